@@ -4,7 +4,9 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
+#include "hanse/actors/caf_private/internal/type_registration.hpp"
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
@@ -42,6 +44,13 @@ std::uint64_t last_version(const std::vector<record>& adverts, const identity& s
   return advert ? advert->value.version : 0;
 }
 
+/// CAF's deterministic fixtures have a clock of their own, and run actors only when their test says so.
+bool runs_by_itself(caf::actor_system& system) {
+  const auto before = caf::actor_clock::clock_type::now();
+  const auto told = system.clock().now();
+  return before <= told && told <= caf::actor_clock::clock_type::now();
+}
+
 /// Sends a message from outside of any actor.
 std::future<answer> post_to(const node_core& core, post p) {
   auto promise = std::make_shared<std::promise<answer>>();
@@ -67,8 +76,8 @@ std::future<answer> post_to(const node_core& core, post p) {
 
 void init_global_meta_objects() {
   caf::core::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::hanse_types>();
-  caf::init_global_meta_objects<caf::id_block::hanse>();
+  internal::register_types<caf::id_block::hanse_types>();
+  internal::register_types<caf::id_block::hanse>();
 }
 
 caf::strong_actor_ptr node_core::local(const identity& engine) const {
@@ -181,6 +190,12 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   const auto withdraw = [](internal::node_metrics* metrics) { metrics->withdraw(); };
   std::unique_ptr<internal::node_metrics, decltype(withdraw)> unless_started{&core->services->counters.metrics()};
 
+  if (!core->services->is_simulated() && !runs_by_itself(system))
+    return error{errc::bad_config, "a node waits for its actors, and CAF's deterministic fixture does not run them; "
+                                   "test nodes in a hanse::test::world"};
+  auto* const loaded = remoting::of(system);
+  core->replaces_middleman = tuning.replaces_middleman || loaded;
+
   auto db = tuning.store;
   const bool waits_for_disk = !db && !options.data_dir.empty();
   if (waits_for_disk) {
@@ -239,6 +254,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.share_adverts = tuning.share_adverts;
   directory.flooded_nodes = options.limits.flooded_nodes;
   directory.order_through_others = options.order_through_others;
+  directory.replaces_middleman = core->replaces_middleman;
+  directory.has_disk = db != nullptr;
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
@@ -253,6 +270,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
   HANSE_CHECK(internal::start_handles(*core));
+  if (loaded) loaded->add_node(core->handles);
 
   node_advert advert{
       self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), outcomes_protocol()}, options.name};
@@ -346,6 +364,7 @@ expected<std::string> node::address_of(const identity& engine) const {
 expected<identity> internal::dial_engine(const node_core& core, std::string_view address) {
   HANSE_TRY(auto where, parse_engine_address(address));
   if (where.node != core.services->self) compat::anon_send(core.router, keep_link_atom_v, where.node, where.at);
+  core.handles->note_host(where.engine, where.node);
   return where.engine;
 }
 

@@ -2,10 +2,9 @@
 add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp nats.cpp zenoh.cpp bare.cpp thin_link.cpp)
 target_include_directories(end_to_end PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(end_to_end PRIVATE hanse::actors nlohmann_json::nlohmann_json hanse_build_options)
-find_package(CAF QUIET COMPONENTS io) # optional: CAF's own remoting is one more column
-if(TARGET CAF::io)
+if(TARGET CAF::openssl) # optional: CAF's middleman
   target_compile_definitions(end_to_end PRIVATE BENCH_HAS_CAF_IO)
-  target_link_libraries(end_to_end PRIVATE CAF::io)
+  target_link_libraries(end_to_end PRIVATE CAF::io CAF::openssl)
 endif()
 pkg_check_modules(nats IMPORTED_TARGET libnats) # optional: one more column
 if(nats_FOUND)

@@ -1,5 +1,5 @@
-// Compares Hanse with Zenoh and NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Only
-// Hanse signs. CAF does not encrypt either. The stacks `thin` and `bare` show how fast a signing stack could be.
+// Compares Hanse with CAF's middleman, Zenoh and NATS, all over TLS, in pairs of processes on loopback. Only
+// Hanse signs. The stacks `thin` and `bare` show how fast a signing stack could be.
 // Prints medians of interleaved rounds.
 // Usage: end_to_end [--rounds N] [--json FILE] [--only WORKLOAD,…] [--stacks STACK,…] [--quick] [--beside PROGRAM]
 // --quick only shows that everything runs. PROGRAM is the end_to_end of another build, or NAME=PATH to name its column.
@@ -137,14 +137,19 @@ std::vector<stack> built_stacks() {
       {"plain", [](const bench::process& self) { bench::run_hanse(self, bench::settings::plain); }, hanse_workloads},
       {"stealing", [](const bench::process& self) { bench::run_hanse(self, bench::settings::stealing); },
        hanse_workloads},
+      {"remoting", [](const bench::process& self) { bench::run_hanse(self, bench::settings::remoting); },
+       common_workloads + ",many,many_calls"},
+#ifdef BENCH_HAS_CAF_IO
+      {"caf", [](const bench::process& self) { bench::run_caf(self, "stealing"); },
+       common_workloads + ",many,many_calls,local"},
+      {"caf_sharing", [](const bench::process& self) { bench::run_caf(self, "sharing"); },
+       common_workloads + ",many,many_calls,local"},
+#endif
 #ifdef BENCH_HAS_ZENOH
       {"zenoh", bench::run_zenoh, common_workloads},
 #endif
 #ifdef BENCH_HAS_NATS
       {"nats", bench::run_nats, common_workloads},
-#endif
-#ifdef BENCH_HAS_CAF_IO
-      {"caf", bench::run_caf, common_workloads + ",many,many_calls,local"},
 #endif
       {"thin", bench::run_thin, "small,many,large,calls,many_calls,reliable,round_trip,local"},
       {"bare", bench::run_bare, "round_trip,beside_others"},

@@ -4,6 +4,7 @@
 #include "bench/stealing.hpp"
 #include "bench/thin_link.hpp"
 
+#include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/system_config.hpp"
 
@@ -12,6 +13,7 @@
 #include <caf/typed_event_based_actor.hpp>
 #ifdef BENCH_HAS_CAF_IO
 #include <caf/io/middleman.hpp>
+#include <caf/openssl/all.hpp>
 #endif
 
 #include <atomic>
@@ -200,6 +202,7 @@ void run_hanse(const process& self, settings which) {
   std::optional<hanse::system_config<>> chosen; // it also sets up the allocator
   auto& config = which == settings::plain ? defaults : chosen.emplace();
   if (which == settings::stealing) steal_without_polling(config);
+  if (which == settings::remoting) config.load<hanse::remoting>();
   caf::actor_system system{config};
   const bool reliable = self.workload == "reliable";
   const auto node = value_or_fail(hanse::node::start(
@@ -224,27 +227,33 @@ void run_hanse(const process& self, settings which) {
 }
 
 #ifdef BENCH_HAS_CAF_IO
-void run_caf(const process& self) {
+void run_caf(const process& self, const char* policy) {
   caf::core::init_global_meta_objects();
   caf::io::middleman::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::bench>();
   caf::actor_system_config config;
-  config.load<caf::io::middleman>();
+  config.load<caf::io::middleman>().load<caf::openssl::manager>().set("caf.scheduler.policy", policy);
+  // Without a certificate, the module uses an old anonymous cipher. The client trusts the server's, and shows the same.
+  std::istringstream ports{self.address};
+  auto keys = self.is_server ? make_certificate().string() : std::string{};
+  if (!self.is_server) ports >> keys;
+  if (config.parse({"--caf.openssl.certificate=" + keys + "/cert.pem", "--caf.openssl.key=" + keys + "/key.pem",
+                    "--caf.openssl.cafile=" + keys + "/cert.pem"}))
+    fail("CAF does not take the options for TLS");
   caf::actor_system system{config};
   const auto spawn_sink = [&] { return sink_actor{system.spawn<sink_actor::stateful_impl<sink_engine>>()}; };
   if (self.is_server) {
-    std::string ports;
+    auto address = keys;
     for (std::size_t i = 0; i < sinks_for(self); ++i)
-      ports += std::to_string(value_or_fail(system.middleman().publish(spawn_sink(), 0, "127.0.0.1"))) + ' ';
-    serve_until_sigterm(ports);
+      address += ' ' + std::to_string(value_or_fail(caf::openssl::publish(spawn_sink(), 0, "127.0.0.1")));
+    serve_until_sigterm(address);
     std::_Exit(0);
   }
-  std::istringstream ports{self.address};
   std::vector<sink_actor> sinks;
   for (std::uint16_t port = 0; ports >> port;)
     sinks.push_back(self.workload == "local"
                         ? spawn_sink()
-                        : value_or_fail(system.middleman().remote_actor<sink_actor>("127.0.0.1", port)));
+                        : value_or_fail(caf::openssl::remote_actor<sink_actor>(system, "127.0.0.1", port)));
   run_on(system, sinks, self.workload, pacing::call);
 }
 #endif

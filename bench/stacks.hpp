@@ -93,6 +93,7 @@ enum class settings {
   chosen,   ///< hanse::system_config
   plain,    ///< the defaults of CAF and the allocator
   stealing, ///< as `chosen`, with the scheduler of stealing.hpp
+  remoting, ///< as `chosen`, with hanse::remoting, so all messages are reliable
 };
 
 void run_hanse(const process& self, settings which);
@@ -100,8 +101,8 @@ void run_hanse(const process& self, settings which);
 /// Runs the same actors with the same settings over a thin_link. In `local`, they are plain CAF actors.
 void run_thin(const process& self);
 
-/// Runs CAF's own remoting. It needs CAF's middleman: `scripts/bootstrap --caf-io`.
-void run_caf(const process& self);
+/// Runs CAF's middleman over TLS, with this policy of its scheduler. It needs `scripts/bootstrap --caf-io`.
+void run_caf(const process& self, const char* policy);
 
 /// Runs NATS over TLS. Its server is a third process.
 void run_nats(const process& self);

@@ -1,6 +1,6 @@
 # Refuses a CAF that Hanse cannot be compiled with. Its version says too little: CAF's main branch calls itself 1.1.0.
 
-# hanse_caf_lacks(VARIABLE) lists what Hanse needs of CAF::core and does not find there.
+# hanse_caf_lacks(VARIABLE ARGUMENTS…) lists what Hanse needs of CAF and does not find. The arguments tell try_compile where CAF is.
 function(hanse_caf_lacks variable)
   set(source [[
     #include <caf/fwd.hpp>
@@ -17,7 +17,7 @@ function(hanse_caf_lacks variable)
     static_assert(std::is_integral_v<caf::type_id_t>, "lacks type ids that are integers;");
   ]])
   set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
-  try_compile(compiles SOURCE_FROM_VAR caf.cpp source NO_CACHE LINK_LIBRARIES CAF::core CXX_STANDARD 20 OUTPUT_VARIABLE said)
+  try_compile(compiles SOURCE_FROM_VAR caf.cpp source NO_CACHE ${ARGN} CXX_STANDARD 20 OUTPUT_VARIABLE said)
   string(REGEX MATCHALL "lacks [^;\n]+" lacks "${said}")
   list(TRANSFORM lacks REPLACE "^lacks " "")
   list(REMOVE_DUPLICATES lacks)
@@ -30,12 +30,22 @@ endfunction()
 if(SKBUILD AND NOT CAF_DIR) # pip runs nothing before CMake
   execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/../scripts/bootstrap --caf-only COMMAND_ERROR_IS_FATAL ANY)
 endif()
-if(NOT TARGET CAF::core) # a project that includes this one may bundle CAF
+if(TARGET CAF::core) # a project that includes this one may bundle CAF
+  get_target_property(hanse_caf_folders CAF::core INTERFACE_INCLUDE_DIRECTORIES)
+  string(REGEX MATCHALL "/[^;>]+" hanse_caf_folders "${hanse_caf_folders}") # also within $<BUILD_INTERFACE:…>
+  list(TRANSFORM hanse_caf_folders REPLACE "(.+)" "\"-I\\1\"")
+  hanse_caf_lacks(hanse_lacks COMPILE_DEFINITIONS ${hanse_caf_folders})
+  if(hanse_lacks AND NOT hanse_lacks MATCHES "^headers") # the project may name their folders in another way
+    list(JOIN hanse_lacks ", " hanse_lacks)
+    message(FATAL_ERROR "Hanse cannot use this project's CAF::core, which lacks ${hanse_lacks}. "
+      "Bundle a release of CAF from 0.18.7 to 1.1, except 0.19.5 and 0.19.6.")
+  endif()
+else()
   find_package(CAF QUIET COMPONENTS core)
   if(NOT TARGET CAF::core)
     list(APPEND hanse_missing CAF)
   else()
-    hanse_caf_lacks(hanse_lacks)
+    hanse_caf_lacks(hanse_lacks LINK_LIBRARIES CAF::core)
     if(hanse_lacks)
       list(JOIN hanse_lacks ", " hanse_lacks)
       message(STATUS "Unfit: the CAF in ${CAF_DIR} lacks ${hanse_lacks}")

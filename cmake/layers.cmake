@@ -99,6 +99,13 @@ function(hanse_layer name)
   add_library(hanse::${name} ALIAS hanse_${name})
   target_include_directories(hanse_${name} PUBLIC ${HANSE_INCLUDE_DIRS})
   set_target_properties(hanse_${name} PROPERTIES EXPORT_NAME ${name})
+  if(NOT HANSE_QUICK_BUILD OR NOT name MATCHES "^(${HANSE_QUICK_LIBRARIES})$") # the others have -fPIC from their precompiled headers
+    set_target_properties(hanse_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON) # for the shared libraries of users
+    target_compile_options(hanse_${name} PRIVATE -fno-semantic-interposition)
+  endif()
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT HANSE_BUILD_PROGRAM)
+    set_target_properties(hanse_${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
   target_link_libraries(hanse_${name} PUBLIC ${arg_USES} PRIVATE ${arg_USES_PRIVATE}
                                       $<BUILD_INTERFACE:hanse_build_options>)
   target_compile_features(hanse_${name} PUBLIC cxx_std_20)

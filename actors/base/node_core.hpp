@@ -50,6 +50,7 @@ struct node_tuning {
   session_maker sessions = {};              ///< of links; empty: TLS with the node's key
   /// Changes how the router treats other nodes and their adverts.
   std::function<void(directory_options&)> adjust_directory = {};
+  bool replaces_middleman = false; ///< as if the actor system had loaded hanse::remoting; for simulated nodes
 };
 
 class post_queue;
@@ -59,6 +60,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   explicit node_core(caf::actor_system& s) : system(s) {}
   caf::actor_system& system;
   services_ptr services;
+  bool replaces_middleman = false; ///< see hanse::remoting
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;

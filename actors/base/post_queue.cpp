@@ -13,6 +13,15 @@ constexpr std::size_t blob_head_size_max = 5;
 constexpr std::size_t burst_room_max = burst_bytes_max + blob_head_size_max + burst_body_size_max;
 constexpr std::size_t reserved_posts_max = 256; ///< the queue expects as many posts as last time, up to this number
 
+void append_to_burst(bytes& bodies, byte_view header, byte_view arguments) {
+  const auto size = header.size() + arguments.size();
+  if (const auto needed = bodies.size() + blob_head_size_max + size; needed > bodies.capacity())
+    bodies.reserve(std::max(needed, std::min(burst_room_growth * bodies.size(), burst_room_max)));
+  internal::append_blob_head(bodies, size);
+  append(bodies, header);
+  append(bodies, arguments);
+}
+
 } // namespace
 
 bool post_queue::add(post&& p, compat::host_type* host) {
@@ -40,13 +49,27 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
     burst.bodies->reserve(burst_room_min);
     waiting_.push_back(pattern);
   }
-  const auto size = header.size() + arguments.size();
-  auto& bodies = *burst.bodies;
-  if (const auto needed = bodies.size() + blob_head_size_max + size; needed > bodies.capacity())
-    bodies.reserve(std::max(needed, std::min(burst_room_growth * bodies.size(), burst_room_max)));
-  internal::append_blob_head(bodies, size);
-  append(bodies, header);
-  append(bodies, arguments);
+  append_to_burst(*burst.bodies, header, arguments);
+  return wake(guard, host);
+}
+
+bool post_queue::add(const reliable_call& call, internal::departures& counted_by, compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  if (closed_) return false;
+  auto& burst = bursts_[call.pattern.message.destination];
+  const bool joins = burst.sender == call.sender && (call.may_overtake || burst.place + 1 == waiting_.size()) &&
+                     burst.reliable_calls < calls_per_burst_max && burst.bodies->size() < burst_bytes_max &&
+                     as_text(*burst.bodies).starts_with(as_text(call.header));
+  if (!joins) {
+    end_burst(burst);
+    burst = {call.sender, waiting_.size(), counted_by.new_body()};
+    append(*burst.bodies, call.header);
+    auto& p = waiting_.emplace_back(call.pattern);
+    p.reply_to = caf::strong_actor_ptr{call.reply_to};
+    p.delays_stop = true;
+  }
+  ++burst.reliable_calls;
+  append_to_burst(*burst.bodies, {}, call.arguments);
   return wake(guard, host);
 }
 
@@ -94,7 +117,7 @@ void post_queue::end_burst(open_burst& burst) {
   if (std::exchange(burst.sender, 0) == 0) return;
   auto& p = waiting_[burst.place];
   const auto bodies = shared_bytes::sharing(std::move(burst.bodies));
-  p.message.body = p.count > 1 ? bodies : bodies.slice(msgpack_reader{bodies.view()}.blob(body_size_max));
+  p.message.body = p.count > 1 || p.reliable ? bodies : bodies.slice(msgpack_reader{bodies.view()}.blob(body_size_max));
 }
 
 void post_queue::end_bursts() {

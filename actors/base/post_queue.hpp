@@ -33,6 +33,17 @@ public:
   bool add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments, compat::host_type* host,
            internal::departures* counted_by = nullptr);
 
+  /// Adds a reliable one-way call whose header has call_form::burst. `sender` is as above, and gets the outcome at
+  /// `reply_to`. Unless the call `may_overtake`, it joins only the last post, which keeps the causal order.
+  struct reliable_call {
+    std::uint64_t sender = 0;
+    const post& pattern;
+    byte_view header, arguments;
+    caf::actor_control_block* reply_to = nullptr;
+    bool may_overtake = false;
+  };
+  bool add(const reliable_call& call, internal::departures& counted_by, compat::host_type* host);
+
   /// Adds the result of a reliable message. Its acknowledgement then shares a signature with the answers.
   void add(const handled& result, compat::host_type* host);
 
@@ -54,6 +65,7 @@ private:
     std::uint64_t sender = 0; ///< 0 after its end
     std::size_t place = 0;    ///< in `waiting_`
     std::shared_ptr<bytes> bodies = {};
+    std::size_t reliable_calls = 0;
   };
 
   void end_burst(open_burst& burst);

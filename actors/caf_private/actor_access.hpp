@@ -112,11 +112,16 @@ private:
 #endif
 };
 
-/// Makes a `proxy`. Handles with the same `id` are equal.
+/// Makes a `proxy`. Handles with the same `node` and `id` are equal.
+template <class Proxy, class... Ts>
+caf::strong_actor_ptr make_proxy_at(caf::actor_system& system, const caf::node_id& node, caf::actor_id id, Ts&&... xs) {
+  caf::actor_config config;
+  return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, node, &system, config, std::forward<Ts>(xs)...);
+}
+
 template <class Proxy, class... Ts>
 caf::strong_actor_ptr make_proxy(caf::actor_system& system, caf::actor_id id, Ts&&... xs) {
-  caf::actor_config config;
-  return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, system.node(), &system, config, std::forward<Ts>(xs)...);
+  return make_proxy_at<Proxy>(system, system.node(), id, std::forward<Ts>(xs)...);
 }
 
 inline bool has_ended(const caf::strong_actor_ptr& actor) {

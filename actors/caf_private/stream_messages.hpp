@@ -15,11 +15,16 @@ struct stream_step {
     none,
     opens,   ///< from the reader
     accepts, ///< from the source
-    ends,    ///< from the source
+    carries, ///< from the source: items
+    ends,    ///< from the source: all items have been sent
+    aborts,  ///< from the source
+    steers,  ///< from the reader, which demands items or cancels
   };
   kind what = kind::none;
   std::uint64_t reader_flow = 0;
   std::uint64_t source_flow = 0; ///< only if it `accepts`
+
+  bool is_from_source() const noexcept { return what >= kind::accepts && what <= kind::aborts; }
 };
 
 inline stream_step stream_step_of([[maybe_unused]] const caf::message& content) {
@@ -35,7 +40,12 @@ inline stream_step stream_step_of([[maybe_unused]] const caf::message& content) 
   case caf::type_id_v<caf::stream_close_msg>:
     return {stream_step::kind::ends, content.get_as<caf::stream_close_msg>(0).sink_flow_id};
   case caf::type_id_v<caf::stream_abort_msg>:
-    return {stream_step::kind::ends, content.get_as<caf::stream_abort_msg>(0).sink_flow_id};
+    return {stream_step::kind::aborts, content.get_as<caf::stream_abort_msg>(0).sink_flow_id};
+  case caf::type_id_v<caf::stream_batch_msg>:
+    return {stream_step::kind::carries, content.get_as<caf::stream_batch_msg>(0).sink_flow_id};
+  case caf::type_id_v<caf::stream_demand_msg>:
+  case caf::type_id_v<caf::stream_cancel_msg>:
+    return {stream_step::kind::steers};
   default:
     break;
   }

@@ -45,6 +45,7 @@ struct loading_object : internal::inspected_object {
   std::vector<caf::type_id_t> types;                          ///< of a caf::message
   bool has_fields = false;                                    ///< its `inspect` has named one
   std::size_t fields_read = 0;
+  const std::byte* value_at = nullptr; ///< where the value of its open field begins
   bool is_in_variant = false;
   bool is_argument = false;
   bool is_wrapper = false; ///< of an optional or a variant, which cannot grow
@@ -72,6 +73,14 @@ public:
   internal::unknown_fields* unknown = nullptr; ///< likewise
 
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
+
+  const std::byte* position() noexcept { return in().rest().data(); }
+
+  /// Skips the struct without fields that stands for a value whose `inspect` has read nothing since `at`.
+  bool skip_if_empty(const std::byte* at) {
+    if (position() == at) in().array_exactly(0);
+    return in().good();
+  }
 
   /// `complete`: every argument was read.
   expected<unit> finish(bool complete, std::size_t read) {
@@ -175,6 +184,7 @@ public:
       if (within.field == "types")
         if (const auto kept = internal::keep_types(within.types); !kept) return refuse(kept.error());
     }
+    skip_if_empty(std::exchange(within.value_at, nullptr));
     if (within.named ? !end_detour() : !in().good()) return false;
     within.field = {};
     within.is_in_variant = false;
@@ -185,6 +195,7 @@ public:
     const bool is_entry = size == 2 && !lists_.empty() && lists_.back() == list{list::map, objects_.size()};
     if (!is_entry) in().array_exactly(size);
     lists_.push_back({list::array, objects_.size()});
+    last_list_ = {position(), size};
     return in().good();
   }
   bool end_tuple() override { return end_sequence(); }
@@ -197,11 +208,14 @@ public:
                       objects_.size()});
     // The reader limits the size to the remaining bytes.
     size = next == token_kind::map ? in().map(arguments_tokens_max) : in().array(arguments_tokens_max);
+    last_list_ = {position(), size};
     if (size > message_types_max && internal::type_id_role(objects_) == internal::type_role::of_message)
       in().fail(errc::too_long);
     return in().good();
   }
   bool end_sequence() override {
+    if (const auto [at, size] = std::exchange(last_list_, {}); position() == at)
+      for (std::size_t i = 0; i < size && in().good(); ++i) in().array_exactly(0);
     const auto ended = lists_.back().form;
     lists_.pop_back();
     return ended != list::binary || end_detour();
@@ -268,6 +282,8 @@ public:
   bool value(std::u16string& x) override { return code_units<std::uint16_t>(x); }
   bool value(std::u32string& x) override { return code_units<std::uint32_t>(x); }
   bool value(caf::span<byte_type> x) override {
+    if (!lists_.empty() && lists_.back().form == list::binary)
+      return std::all_of(x.begin(), x.end(), [this](byte_type& item) { return value(item); });
     bytes buffer;
     const auto data = internal::read_bytes(in(), buffer);
     if (data.size() != x.size()) in().fail(errc::bad_value);
@@ -375,11 +391,13 @@ private:
     const auto missing = [&] {
       return refuse({errc::schema_mismatch, "the field \"" + std::string{name} + "\" is missing"});
     };
+    within.value_at = position();
     if (!within.named) return within.fields-- == 0 ? missing() : in().good();
     const auto given = within.named->extract(name);
     if (!given && !is_optional) return missing();
     static constexpr std::array nil{std::byte{0xc0}};
     detours_.emplace_back(given ? given.mapped() : byte_view{nil});
+    within.value_at = position();
     return true;
   }
 
@@ -421,6 +439,7 @@ private:
     objects_.back().is_in_variant = true;
     in().array_exactly(2);
     const auto name = in().text(256);
+    objects_.back().value_at = position();
     error why{errc::bad_value, "no such alternative"};
     for (index = 0; index < types.size(); ++index) {
       const auto alternative = internal::name_of_alternative(types[index]);
@@ -440,6 +459,8 @@ private:
   std::list<detour> detours_;
   internal::object_stack<loading_object> objects_;
   std::vector<list> lists_;
+  std::pair<const std::byte*, std::size_t>
+      last_list_;              ///< where the items of the list begin that has begun last, and how many
   std::uint8_t last_byte_ = 0; ///< the code of an error, when its category is read
 };
 
@@ -535,8 +556,11 @@ expected<caf::message> internal::load_message(caf::type_id_list types, byte_view
   caf::message result;
   const auto load = [&](caf::deserializer& f, std::size_t& read) {
     auto made = build_message(types, [&](caf::type_id_t type, const type_functions& functions, void* value) {
-      const bool is_read = type == caf::type_id_v<caf::byte_buffer> ? f.apply(*static_cast<caf::byte_buffer*>(value))
-                                                                    : functions.load(f, value);
+      auto& loader = static_cast<body_loader&>(f);
+      const auto* at = loader.position();
+      const bool is_read = type == caf::type_id_v<caf::byte_buffer>
+                               ? f.apply(*static_cast<caf::byte_buffer*>(value))
+                               : functions.load(f, value) && loader.skip_if_empty(at);
       read += is_read ? 1 : 0;
       return is_read;
     });

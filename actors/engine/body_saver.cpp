@@ -62,6 +62,7 @@ public:
     in.field = compat::to_std(name);
     if (in.fields++ == 0) out.array(0);
     ++values_;
+    in.value_at = out.size();
     return true;
   }
   bool begin_field(string_view_type name, bool is_present) override {
@@ -79,6 +80,7 @@ public:
     out.array(2);
     out.text(*alternative);
     values_ += 2;
+    objects_.back().value_at = out.size();
     objects_.back().is_in_variant = true;
     ++lists_;
     return is_within_limits();
@@ -88,6 +90,7 @@ public:
     return is_present ? begin_field(name, types, index) : begin_field(name, false);
   }
   bool end_field() override {
+    fill_if_empty(objects_.back().value_at);
     if (std::exchange(objects_.back().is_in_variant, false)) --lists_;
     return true;
   }
@@ -97,10 +100,17 @@ public:
     ++lists_;
     values_ += size;
     if (!is_within_limits()) return false;
+    const auto at = out.size();
     out.array(size);
+    last_list_ = {at, out.size(), size};
     return true;
   }
   bool end_sequence() override {
+    const auto ended = std::exchange(last_list_, {});
+    if (out.size() == ended.items_at)
+      for (std::size_t i = 0; i < ended.size; ++i) out.array(0);
+    else if (out.size() == ended.span_ends_at)
+      remove_head(ended);
     --lists_;
     return true;
   }
@@ -147,7 +157,15 @@ public:
   bool value(const std::u16string& x) override { return code_units(x); }
   bool value(const std::u32string& x) override { return code_units(x); }
   bool value(caf::span<const byte_type> x) override {
-    return out.blob({reinterpret_cast<const std::byte*>(x.data()), x.size()}), true;
+    const bool fills_list = out.size() == last_list_.items_at && x.size() == last_list_.size && x.size() != 1;
+    out.blob({reinterpret_cast<const std::byte*>(x.data()), x.size()});
+    if (fills_list) last_list_.span_ends_at = out.size();
+    return true;
+  }
+
+  /// A value whose `inspect` has written nothing since `at` travels as a struct without fields.
+  void fill_if_empty(std::size_t at) {
+    if (out.size() == at) out.array(0);
   }
 
   msgpack_writer out;
@@ -158,7 +176,21 @@ private:
     unsigned fields = 0;
     bool is_argument = false;
     bool is_in_variant = false;
+    std::size_t value_at = 0; ///< where the value of its open field begins
   };
+  /// The list that has begun last, while it is open.
+  struct list {
+    std::size_t at = 0, items_at = 0, size = 0;
+    std::size_t span_ends_at = 0; ///< if its first value is a span with a byte for each item
+  };
+
+  /// A sequence whose bytes are written as one span travels as binary.
+  void remove_head(const list& ended) {
+    auto raw = std::move(out).take();
+    raw.erase(raw.begin() + static_cast<std::ptrdiff_t>(ended.at),
+              raw.begin() + static_cast<std::ptrdiff_t>(ended.items_at));
+    out = msgpack_writer::appending_to(std::move(raw));
+  }
 
   bool is_within_limits() {
     if (objects_.size() + lists_ + 2 > arguments_depth_max) // with the body, and the name of its handler
@@ -225,6 +257,7 @@ private:
 
   internal::object_stack<object> objects_;
   std::size_t lists_ = 0;
+  list last_list_;
   std::size_t values_ = 0;
   std::size_t present_at_ = 0; ///< where the value of the last optional field begins
   std::pair<msgpack_writer, std::size_t> before_handle_;
@@ -239,7 +272,11 @@ bool write_argument(caf::serializer& f, caf::type_id_t type, const internal::typ
   if (type == caf::type_id_v<caf::actor>)
     return internal::write_handle(f, caf::actor_cast<caf::strong_actor_ptr>(*static_cast<const caf::actor*>(x)),
                                   nullptr);
-  return functions.save(f, x);
+  auto& saver = static_cast<body_saver&>(f);
+  const auto at = saver.out.size();
+  const bool is_written = functions.save(f, x);
+  saver.fill_if_empty(at);
+  return is_written;
 }
 
 } // namespace

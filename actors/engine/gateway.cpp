@@ -296,12 +296,44 @@ private:
       auto description = describe(to.handlers->list(), &home_system());
       return requests.finish(a.as_request(), caf::make_message(std::move(description)), host);
     }
+    if (kind == call_kind::probe && a.is_awaited())
+      return requests.finish(a.as_request(), caf::make_message(takes_bursts()), host);
+    if (kind == call_kind::call && to.header->form != call_form::with_result &&
+        a.in.message.kind == message_kind::tell && !options_.durable)
+      return take_one_way_calls(a, host);
     const auto done = kind == call_kind::call ? take_call(a, host) : take_control(to, a.payload, host);
     if (!done) return refuse(a, done.error(), host);
     if (kind != call_kind::call && a.is_awaited()) requests.finish(a.as_request(), {}, host);
   }
 
+  /// A burst has one result, which a mark in the mailbox gives.
+  bool takes_bursts() {
+    const auto receiver = engine();
+    return !options_.durable && !(receiver && compat::is_blocking(receiver));
+  }
+
+  void take_one_way_calls(const arrival& a, compat::host_type* host) {
+    const auto delivery = std::exchange(a.in.delivery, std::nullopt); // no single call is awaited
+    const auto done = a.to.header->form == call_form::burst ? take_burst(a, host) : take_call(a, host);
+    a.in.delivery = delivery;
+    if (!done) return refuse(a, done.error(), host);
+    if (delivery) answer_after_mailbox(a.to.receiver, a.as_request(), host);
+  }
+
+  /// Delivers the calls that can be read, and returns the first error.
+  expected<unit> take_burst(const arrival& a, compat::host_type* host) {
+    auto all = ok();
+    msgpack_reader calls{a.payload};
+    for (std::size_t count = 0; count < calls_per_burst_max && calls.peek() == token_kind::blob; ++count)
+      if (auto done = take_call({a.in, a.id, a.to, calls.blob(body_size_max), a.credits}, host); !done && all)
+        all = std::move(done);
+    return all ? calls.finish() : all;
+  }
+
   void refuse(const arrival& a, error why, compat::host_type* host) {
+    if (a.in.message.stream && !a.is_awaited() && why.code != errc::engine_down) // its stream has confirmed it
+      if (const auto call = internal::read_call(a.in.message.body.view()); call && call->header.target)
+        table_->tell_of_refusal(a.to.who.node, call->header.target, why);
     if (why.code == errc::permission_denied) why.detail += refused_error_in_words(a);
     table_->services().refuse("call_refused", a.to.who.id, why);
     if (a.is_awaited())
@@ -331,7 +363,7 @@ private:
     if (!call && !is_refused && options_.durable) options_.durable->set_unreadable(call.error());
     if (!call) return call.error();
     static_cast<internal::remote_actor*>(to.sender->get())->note_arrival();
-    table_->streams.received(compat::stream_step_of(call->content), to.receiver->id());
+    table_->streams.received(call->content, to.header->position.number, to.receiver->id());
     const auto mid = open_request_for(a, *call, question, host);
     auto element = compat::make_element(to.sender, mid, std::move(call->content));
     // A refusal would become the answer to all repetitions of an idempotency key.

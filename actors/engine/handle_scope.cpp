@@ -65,9 +65,9 @@ void scoped_node::expect_in_registry(caf::actor_id id) {
 expected<actor_address> scoped_node::address_in_registry(caf::actor_id id, bool is_stream_end) {
   auto& scope = *handle_scope::now;
   const auto actor = scope.table.system().registry().get(id);
-  if (!actor) return written(scope.table.address_of_ended(id));
-  HANSE_TRY(const auto address, address_for_receiver(actor, nullptr, is_stream_end));
-  note_passed(scope.passed, address.at, scope.table.lineage_in_use(address, actor));
+  HANSE_TRY(const auto address, actor ? address_for_receiver(actor, nullptr, is_stream_end)
+                                      : written(scope.table.address_of_unregistered(id)));
+  note_passed(scope.passed, address.at, scope.table.lineage_in_use(address, actor ? actor->id() : id, actor));
   return address;
 }
 

@@ -1,6 +1,7 @@
 // See internal/handle_table.hpp.
 #include "hanse/actors/engine/internal/handle_table.hpp"
 
+#include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
@@ -42,7 +43,8 @@ void for_each_live(const Entry& e, F f) {
 
 handle_table::handle_table(node_core& core)
     : pieces(core.services->capacity().piece_bytes), system_(core.system), core_(core.weak_from_this()),
-      services_(core.services), router_(core.router), posts_(core.posts), epoch_(next_epoch()),
+      services_(core.services), router_(core.router), posts_(core.posts), replaces_middleman_(core.replaces_middleman),
+      shares_registry_(core.system.has_middleman() && !remoting::of(core.system)), epoch_(next_epoch()),
       renewed_ms_(services_->now_ms()) {}
 
 // --- from addresses to handles ---
@@ -103,7 +105,7 @@ caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> addre
     for (auto [i, end] = known->second.shared.equal_range(use); i != end; ++i)
       if (auto& sender = as_remote(i->second); !sender.has_ended() && sender.speak_for(who, gateway)) return i->second;
   const auto& peer = who.node ? who.node : who.id;
-  make_room(peer, dropped);
+  if (make_room(peer, dropped) && replaces_middleman_ && is_proven && !address->ref) hosts_[who.id] = peer;
   auto sender = add(k, use, {}, peer);
   as_remote(sender).speak_for(who, gateway);
   return sender;
@@ -117,6 +119,26 @@ lineage handle_table::without_own(lineage named) const {
     return namer.node == services_->self && (namer.id == namer.node || (core && core->local(namer.id)));
   });
   return named ? named : lineage{};
+}
+
+void handle_table::note_host(const identity& engine, const identity& node) {
+  if (!replaces_middleman_) return;
+  const std::lock_guard guard{mutex_};
+  hosts_[engine] = node;
+  plan_sweep();
+}
+
+/// An engine whose node is not known stands for that node.
+caf::node_id handle_table::node_id_for(const actor_address& address) const {
+  if (!replaces_middleman_ || !address.at || address.at == services_->self) return system_.node();
+  for (const auto* hosts : {&hosts_, &earlier_hosts_})
+    if (const auto host = hosts->find(address.at); host != hosts->end()) return remoting::node_id_of(host->second);
+  return remoting::node_id_of(address.at);
+}
+
+bool handle_table::has_handles_at(const caf::node_id& node) {
+  const std::lock_guard guard{mutex_};
+  return std::ranges::any_of(remotes_, [&node](const auto& remote) { return remote.second.node == node; });
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
@@ -156,17 +178,24 @@ bool handle_table::make_room(const identity& peer, handles& dropped) {
 /// carries answers. With `same_as`, it is equal to that local actor.
 caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const remote_options& options,
                                         const identity& peer, caf::actor_id same_as) {
-  const auto make = [&](caf::actor_id id, const actor_address& address) {
-    return compat::make_proxy<remote_actor>(system_, id, shared_from_this(), address, use.first, options, use.second,
-                                            options.reliable ? course_between(use.first, address) : nullptr);
+  // A durable engine would store its reliable messages, and repeat them for days.
+  const auto core = replaces_middleman_ ? core_.lock() : nullptr;
+  const bool ends_at_loss = core && !core->durable->find(use.first);
+  auto in_effect = options;
+  in_effect.reliable |= ends_at_loss;
+  const auto make = [&](const caf::node_id& node, caf::actor_id id, const actor_address& address) {
+    return compat::make_proxy_at<remote_actor>(
+        system_, node, id, shared_from_this(), address, use.first, in_effect, use.second,
+        in_effect.reliable ? course_between(use.first, address) : nullptr, ends_at_loss);
   };
-  if (is_closed_) return make(system_.next_actor_id(), k.address);
-  if (!remote_shares_.take(peer)) return make(system_.next_actor_id(), {});
+  if (is_closed_) return make(system_.node(), system_.next_actor_id(), k.address);
+  if (!remote_shares_.take(peer)) return make(system_.node(), system_.next_actor_id(), {});
   auto& e = remotes_[k];
+  if (e.id == 0) e.node = node_id_for(k.address);
   if (e.id == 0 && k.address.at == services_->self) // a message of this node to itself
     if (const auto own = references_.actor_of(k.address.ref)) e.id = own->id();
   if (e.id == 0) e.id = system_.next_actor_id();
-  auto handle = make(same_as != 0 ? same_as : e.id, k.address);
+  auto handle = same_as != 0 ? make(system_.node(), same_as, k.address) : make(e.node, e.id, k.address);
   as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   plan_sweep();
@@ -239,7 +268,7 @@ std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_ac
   return rules ? rules->access : nullptr;
 }
 
-actor_address handle_table::address_of_ended(caf::actor_id id) {
+actor_address handle_table::address_of_unregistered(caf::actor_id id) {
   const std::lock_guard guard{mutex_};
   actor_address address{services_->self, references_.reference_of(id)};
   if (address.ref) return address;
@@ -249,20 +278,21 @@ actor_address handle_table::address_of_ended(caf::actor_id id) {
   return address;
 }
 
-lineage handle_table::lineage_in_use(const actor_address& address, const caf::strong_actor_ptr& registered) {
+lineage handle_table::lineage_in_use(const actor_address& address, caf::actor_id id,
+                                     const caf::strong_actor_ptr& registered) {
   lineage all;
   const std::lock_guard guard{mutex_};
   for (auto i = remotes_.lower_bound({address}); i != remotes_.end() && i->first.address == address; ++i)
     for (const auto& [use, handle] : i->second.shared) {
       // This table, the registry under the serial, the registry under the id and the caller hold references, too.
       const std::size_t idle_refs = 1 + pins_.count(as_remote(handle).serial) + (handle == registered ? 2 : 0);
-      if (handle->id() == registered->id() && handle->strong_refs > idle_refs) all.add(as_remote(handle).use());
+      if (handle->id() == id && handle->strong_refs > idle_refs) all.add(as_remote(handle).use());
     }
   return all;
 }
 
 void handle_table::pin(caf::actor_id key) {
-  if (system_.has_middleman()) return; // it needs the registry as it is
+  if (shares_registry_) return; // CAF's middleman needs the registry as it is
   const auto is_registered = system_.registry().get(key) != nullptr;
   const std::lock_guard guard{mutex_};
   if (is_registered && !pins_.contains(key)) return; // by the program
@@ -322,9 +352,13 @@ void handle_table::gone(const identity& at, const caf::error& reason, const caf:
                         compat::host_type* host) {
   std::unique_lock guard{mutex_};
   places_.erase(at);
-  const auto ending = take_ending(at, [](entry& e, const auto&) {
+  const bool has_restarted = may_return && why == errc::engine_down;
+  const auto ending = take_ending(at, [has_restarted](entry& e, const auto& handle) {
     e.is_held = false;
-    return true;
+    auto& remote = as_remote(handle);
+    remote.forget_abilities();
+    // The next `hold` finds out about a reference. A handle that nobody monitors goes on with the new engine.
+    return !has_restarted || (!remote.where.ref && (remote.ends_at_loss || is_observed(handle).value_or(true)));
   });
   guard.unlock();
   for (const auto& handle : ending) {
@@ -332,7 +366,7 @@ void handle_table::gone(const identity& at, const caf::error& reason, const caf:
     if (may_return)
       remote.lose_touch(reason, host);
     else // the router will learn the outcome of reliable requests
-      remote.end(reason, remote.is_reliable() ? caf::error{} : why, host);
+      remote.end(reason, remote.is_reliable() && !(remote.ends_at_loss && remote.where.ref) ? caf::error{} : why, host);
   }
 }
 
@@ -360,10 +394,17 @@ void handle_table::tell(call_kind kind, const references_by_node& refs) {
     }
 }
 
-void handle_table::tell_down(const identity& node, const reference& ref, const caf::error& reason) {
+void handle_table::tell_down(const identity& node, const reference& ref, const caf::error& reason, bool is_reliable) {
   auto body = encode(call_header{.kind = call_kind::down, .target = ref});
   append(body, encode_error(reason));
-  posts_->add(note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)}), nullptr);
+  auto p = note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)});
+  p.reliable = is_reliable;
+  p.follows_reliable = replaces_middleman_ && !is_reliable;
+  posts_->add(std::move(p), nullptr);
+}
+
+void handle_table::tell_of_refusal(const identity& node, const reference& ref, const error& why) {
+  tell_down(node, ref, to_caf(why), true);
 }
 
 // --- sweeping ---
@@ -388,12 +429,13 @@ void handle_table::sweep() {
     sweep_entries(now, dropped, unreached);
     references_.sweep(now, dropped);
     sweep_pins(now, dropped);
+    earlier_hosts_ = std::exchange(hosts_, {});
     std::erase_if(courses_, [](const auto& course) { return course.second.expired(); });
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
     if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty())
       plan_sweep();
   }
-  streams.sweep();
+  streams.sweep(now);
   const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
   for (const auto& handle : unreached) as_remote(handle).lose_touch(why, nullptr); // it may be durable
 }

@@ -17,6 +17,9 @@ namespace {
 
 constexpr std::size_t kept_buffer_max = 256 * 1024; ///< bytes that a thread keeps to encode its next message
 constexpr std::size_t kept_plans = 251;             ///< for each thread; a prime, because ids come in strides
+/// A handle with so many unconfirmed messages asks whether its receiver takes bursts. Fewer: more needless questions.
+constexpr std::size_t pending_before_bursts = 64;
+constexpr std::array answer_true{std::byte{0x91}, std::byte{0xc3}};
 
 /// As `match_elements`, which calls memcmp.
 template <class T>
@@ -58,9 +61,9 @@ bytes joined(byte_view header, byte_view arguments) {
 
 remote_actor::remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
                            const identity& source, const remote_options& options, lineage named,
-                           std::shared_ptr<course> shared)
-    : compat::proxy(config), where(address), named(std::move(named)), serial(table->system().next_actor_id()),
-      table_(std::move(table)), source_(source), options_(options),
+                           std::shared_ptr<course> shared, bool ends_at_loss)
+    : compat::proxy(config), where(address), named(std::move(named)), ends_at_loss(ends_at_loss),
+      serial(table->system().next_actor_id()), table_(std::move(table)), source_(source), options_(options),
       course_(shared ? std::move(shared) : std::make_shared<course>()) {
   if (address.ref) course_->reader = reader_kind::with_headers;
 }
@@ -81,11 +84,11 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
     if (!is_from_link) take_exit(exit, host);
   } else {
-    follow_stream(*what, host);
     const bool is_request = what->mid.is_request();
     outgoing message{.sender = is_request ? what->sender : std::exchange(what->sender, nullptr),
                      .content = std::exchange(what->payload, {})};
     if (is_request) message.request = std::move(what);
+    if (!is_request) follow_stream(message, host);
     if (const auto timeout = timeout_scope::current(); is_request && timeout <= std::chrono::milliseconds{ttl_max_ms})
       message.deadline_ms = table_->services().now_ms() +
                             static_cast<time_ms>(std::max<std::int64_t>(timeout / std::chrono::milliseconds{1}, 1));
@@ -113,13 +116,19 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
     }
   }
   for (auto& message : lost) fail(std::move(message), why, host, request_outcome::in_doubt);
-  if (has_streams_) table_->streams.lose(serial, reason, host);
+  forget_abilities();
+  if (has_streams_) table_->streams.lose(caf::strong_actor_ptr{ctrl()}, reason, host);
   cleanup(std::move(reason), host);
 }
 
 void remote_actor::lose_touch(caf::error reason, compat::host_type* host) {
   may_return_ = !where.ref;
   end(std::move(reason), {}, host);
+}
+
+void remote_actor::forget_abilities() noexcept {
+  course_->takes_bursts = false;
+  course_->has_asked_for_bursts = false;
 }
 
 outcome_notes& remote_actor::outcomes() const {
@@ -139,12 +148,20 @@ bool remote_actor::remove_backlink(caf::abstract_actor* other) {
   return true;
 }
 
-void remote_actor::follow_stream(const caf::mailbox_element& what, compat::host_type* host) {
-  const auto step = compat::stream_step_of(what.payload);
+void remote_actor::follow_stream(outgoing& message, compat::host_type* host) {
+  const auto step = compat::stream_step_of(message.content);
   if (step.what == compat::stream_step::kind::none) return;
   has_streams_ = true;
-  table_->streams.sent(step, what.sender, serial);
-  if (is_gone()) table_->streams.lose(serial, to_caf(error{errc::engine_down, "the other end has gone"}), host);
+  const caf::strong_actor_ptr self{ctrl()};
+  message.number_in_stream = table_->streams.sent(step, message.sender, self);
+  message.is_reliable = true;
+  message.done = [this, step](const caf::error& why, compat::host_type* later) {
+    if (!why) return;
+    if (!has_ended_) table_->warn("stream_broken", where.at, to_string(why));
+    table_->streams.fail(step, caf::strong_actor_ptr{ctrl()}, why, later);
+  };
+  if (is_gone() && step.what == compat::stream_step::kind::accepts)
+    table_->streams.lose(self, to_caf(error{errc::engine_down, "the other end has gone"}), host);
 }
 
 void remote_actor::take_exit(const caf::exit_msg& exit, compat::host_type* host) {
@@ -268,11 +285,12 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     await_departures(std::move(message.done));
     return true;
   }
-  if (is_gone() && (message.request || message.done)) {
+  const bool is_refused = is_gone() && message.number_in_stream == 0; // a reader has to learn that its stream has ended
+  if (is_refused && (message.request || message.done)) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
     return false;
   }
-  if (is_gone() && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
+  if (is_refused && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
   handle_scope scope{*table_, source_};
   scope.knows_references = course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
@@ -288,7 +306,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     probe_first(std::move(message), host);
     return true;
   }
-  const auto& how = plan_for(message, std::move(scope.passed));
+  const auto& how = plan_for(message, std::move(scope.passed), form_of(message, arguments->size()));
   if (how.handler && !where.ref) name_if_ambiguous(*arguments, *how.handler, how.by->interface.handlers);
   message.content = {};
   if (how.encoded_header.size() + arguments->size() > body_size_max) {
@@ -310,27 +328,52 @@ void remote_actor::await_departures(callback done) {
       [&services = table_->services(), report = std::move(report)]() mutable { services.run_soon(std::move(report)); });
 }
 
+call_form remote_actor::form_of(const outgoing& message, std::size_t size) const {
+  if (!options_.reliable || message.kind != call_kind::call || message.request || message.done)
+    return call_form::with_result;
+  if (course_->takes_bursts && !options_.reports_failures && !options_.traced && size <= burst_body_size_max &&
+      !has_ended_)
+    return call_form::burst;
+  return ends_at_loss ? call_form::one_way : call_form::with_result;
+}
+
+/// The question is unreliable, so that it overtakes the waiting messages. `settle` reads its answer.
+void remote_actor::ask_for_bursts(compat::host_type* host) {
+  if (options_.reports_failures || options_.traced || course_->has_asked_for_bursts.exchange(true)) return;
+  const auto done = [this](const caf::error& why, compat::host_type*) {
+    if (why == errc::timed_out) forget_abilities();
+  };
+  transmit({.kind = call_kind::probe, .done = done, .is_reliable = false}, host);
+}
+
 /// `passed`: the lineages of the handles among the arguments. The plan is valid until this thread plans again.
-const remote_actor::plan& remote_actor::plan_for(const outgoing& message, passed_handles passed) {
-  const auto& usual = usual_plan_for(message);
+const remote_actor::plan& remote_actor::plan_for(const outgoing& message, passed_handles passed, call_form form) {
+  const auto& usual = usual_plan_for(message, form);
   if (usual.delegated) note_passed(passed, usual.delegated->where.at, usual.delegated->use());
-  if (!named && passed.empty() && message.deadline_ms == 0) return usual;
+  if (!named && passed.empty() && message.deadline_ms == 0 && message.number_in_stream == 0) return usual;
   thread_local plan with_lineages;
   with_lineages = usual;
   with_lineages.header.named = use();
   with_lineages.header.passed = std::move(passed);
   with_lineages.header.has_deadline = message.deadline_ms != 0;
+  with_lineages.header.position.number = message.number_in_stream;
   with_lineages.encoded_header = encode(with_lineages.header);
   return with_lineages;
 }
 
 /// Each thread remembers its last plan for a handle, because an actor often sends many similar messages. A sweep of the
 /// table makes it plan again, which renews the sender's reference.
-const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message) {
+const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message, call_form form) {
   const auto types = message.content.types();
-  const std::tuple key{
-      static_cast<const void*>(table_.get()),    table_->epoch(),      serial,      binding_count_.load(), message.kind,
-      message.sender ? message.sender->id() : 0, message.sender.get(), types.data()};
+  const std::tuple key{static_cast<const void*>(table_.get()),
+                       table_->epoch(),
+                       serial,
+                       binding_count_.load(),
+                       message.kind,
+                       message.sender ? message.sender->id() : 0,
+                       message.sender.get(),
+                       types.data(),
+                       form};
   thread_local std::vector<std::pair<std::remove_const_t<decltype(key)>, plan>> plans(kept_plans);
   auto& [last_key, last] = plans[serial % kept_plans];
   if (key == last_key) return last;
@@ -343,7 +386,8 @@ const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message) 
           made = {.by = &b, .handler = &h};
     if (!made.by) made.by = &bind({});
   }
-  made.header = {.kind = message.kind, .target = where.ref, .sender = table_->address_of_sender(message.sender)};
+  made.header = {
+      .kind = message.kind, .target = where.ref, .sender = table_->address_of_sender(message.sender), .form = form};
   made.delegated = of(message.sender);
   if (is_chosen_ && made.header.sender && !made.delegated) table_->note_call(*made.header.sender, where.at);
   if (made.header.sender && made.header.sender->at == source_) made.header.sender->at = {};
@@ -376,6 +420,7 @@ void remote_actor::probe_first(outgoing message, compat::host_type* host) {
 void remote_actor::send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host) {
   const auto key = block_lane(message);
   const auto size = arguments.size();
+  const bool is_reliable = message.is_reliable.value_or(options_.reliable);
   auto held = std::make_shared<outgoing>(std::move(message));
   auto proceed = [this, alive = caf::strong_actor_ptr{ctrl()}, key, held, how = how,
                   size](expected<reference> transfer, compat::host_type* later) mutable {
@@ -394,21 +439,26 @@ void remote_actor::send_large(outgoing message, const plan& how, bytes arguments
     resume_lane(key, later);
   };
   send_in_pieces(table_->outlet(), how.by->pattern.message, shared_bytes{std::move(arguments)}, std::move(proceed),
-                 host, options_.reliable);
+                 host, is_reliable);
 }
 
 bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host) {
   const bool is_call = message.kind == call_kind::call;
   const bool is_tell = is_call && !message.request;
-  const bool has_outcome = !is_tell || options_.reliable || options_.reports_failures;
+  if (how.header.form == call_form::burst)
+    return table_->posts().add(
+        {how.by->burst_key, how.by->pattern, how.encoded_header, arguments, ctrl(), ends_at_loss}, *departures_, host);
+  const bool is_reliable = message.is_reliable.value_or(options_.reliable);
+  const bool has_outcome = !is_tell || is_reliable || options_.reports_failures;
   if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
     return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host,
                                departures_.get());
   auto p = how.by->pattern;
+  p.reliable = is_reliable;
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
-  auto body = !is_tell                                          ? std::make_shared<bytes>()
-              : options_.reports_failures && !options_.reliable ? reporting_body(message)
-                                                                : departures_->new_body();
+  auto body = !is_tell                                    ? std::make_shared<bytes>()
+              : options_.reports_failures && !is_reliable ? reporting_body(message)
+                                                          : departures_->new_body();
   *body = joined(how.encoded_header, arguments);
   p.message.body = shared_bytes::sharing(std::move(body));
   if (message.request) p.message.set_idempotency_key(options_.idempotency_key);
@@ -416,7 +466,9 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
   p.message.transport.patient &= message.deadline_ms == 0;
   if (const auto end = message.deadline_ms; end != 0)
     p.message.ttl_ms = static_cast<std::uint32_t>(end - std::min(end - 1, table_->services().now_ms()));
-  p.delays_stop = is_tell || message.kind == call_kind::probe || message.kind == call_kind::exit;
+  const bool holds_call = message.kind == call_kind::probe && !message.is_reliable.has_value(); // see probe_first
+  p.delays_stop = is_tell || holds_call || message.kind == call_kind::exit;
+  bool is_flood = false;
   if (has_outcome) {
     std::unique_lock guard{mutex_};
     if (!options_.reliable && pending_.size() >= proxy_pending_max) { // the router limits reliable messages
@@ -427,11 +479,13 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
     p.token = ++last_token_;
     p.reply_to = caf::strong_actor_ptr{ctrl()};
     pending_.emplace(p.token, pending{std::move(message), how.by, how.handler});
+    is_flood = is_tell && options_.reliable && pending_.size() >= pending_before_bursts;
   }
   if (auto* turn = durable_engine::current()) {
     turn->send(std::move(p));
     return true;
   }
+  if (is_flood) ask_for_bursts(host);
   const auto token = p.token;
   if (table_->posts().add(std::move(p), host)) return true;
   settle(failed(token, fault_of({errc::cancelled, "the node has stopped"})), host);
@@ -486,6 +540,11 @@ void remote_actor::resume_lane(caf::actor_id key, compat::host_type* host) {
 // --- outcomes ---
 
 void remote_actor::settle(const answer& a, compat::host_type* host) {
+  if (a.token == 0) { // of a burst
+    if (!a.fault) return;
+    if (a.fault->code != errc::queue_full) forget_abilities();
+    return fail({}, to_caf(*a.fault), host);
+  }
   std::unique_lock guard{mutex_};
   auto found = pending_.extract(a.token);
   guard.unlock();
@@ -493,6 +552,8 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
   auto& entry = found.mapped();
   if (a.fault)
     return fail(std::move(entry.message), error_of(*a.fault, entry.by->interface.errors), host, outcome_of(*a.fault));
+  if (entry.message.kind == call_kind::probe && course_->has_asked_for_bursts)
+    course_->takes_bursts = equal(a.body.view(), answer_true);
   if (entry.message.done) return entry.message.done({}, host);
   if (!entry.message.request) return;
   auto results = read_answer(entry, a);
@@ -538,12 +599,26 @@ void remote_actor::fail(outgoing message, caf::error why, compat::host_type* hos
   if (message.done) return message.done(why, host);
   const bool is_call = message.kind == call_kind::call;
   if (!is_call && (why == errc::engine_down || why == errc::cancelled)) return; // it has ended anyway
+  if (ends_at_loss && is_call && where.at && outcome != request_outcome::failed) report_loss(why, host);
   const bool is_refused_exit = message.kind == call_kind::exit && why == errc::permission_denied;
   if (message.sender && (options_.reports_failures || is_refused_exit))
     compat::deliver(message.sender, caf::strong_actor_ptr{ctrl()}, caf::make_message_id(),
                     caf::make_message(std::move(why)), host);
   else
     table_->warn(is_call ? "message_lost" : "link_or_exit_failed", where.at ? where.at : caller().id, to_string(why));
+}
+
+/// The end of the receiver is reported with its own reason. A probe tells whether that end has caused a doubt.
+void remote_actor::report_loss(const caf::error& why, compat::host_type* host) {
+  const auto fire = [this, why](const caf::error& cause, compat::host_type* later) {
+    is_probing_loss_ = false;
+    if (has_ended_ || cause == errc::engine_down) return;
+    for (const auto& same : table_->equals_of(caf::strong_actor_ptr{ctrl()})) of(same)->lose_touch(why, later);
+  };
+  if (why != errc::in_doubt || has_ended_)
+    fire(why, host);
+  else if (!is_probing_loss_.exchange(true))
+    transmit({.kind = call_kind::probe, .done = fire, .is_reliable = false}, host);
 }
 
 void remote_actor::respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host) {

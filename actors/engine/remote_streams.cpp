@@ -1,46 +1,105 @@
 // See internal/remote_streams.hpp.
 #include "hanse/actors/engine/internal/remote_streams.hpp"
 
-#include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
 
 namespace hanse::internal {
+namespace {
 
-void remote_streams::sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender, caf::actor_id far) {
-  const std::lock_guard guard{mutex_};
-  if (step.what == compat::stream_step::kind::ends) {
-    ends_.erase({far, step.reader_flow});
-  } else if (sender) {
-    const auto reader = step.what == compat::stream_step::kind::opens ? sender->id() : far;
-    ends_[{reader, step.reader_flow}] = {caf::weak_actor_ptr{sender.get()}, far, step};
-  }
+using step_kind = compat::stream_step::kind;
+
+caf::message abort_of_stream(std::uint64_t reader_flow, const caf::error& why) {
+  return compat::end_of_stream({step_kind::opens, reader_flow}, why);
 }
 
-void remote_streams::received(const compat::stream_step& step, caf::actor_id receiver) {
-  if (step.what != compat::stream_step::kind::ends) return;
+} // namespace
+
+std::uint64_t remote_streams::sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender,
+                                   const caf::strong_actor_ptr& far) {
+  const auto serial = remote_actor::of(far)->serial;
   const std::lock_guard guard{mutex_};
-  ends_.erase({receiver, step.reader_flow});
+  if (sender && (step.what == step_kind::opens || step.what == step_kind::accepts))
+    ends_[{step.is_from_source() ? serial : sender->id(), step.reader_flow}] = {caf::weak_actor_ptr{sender.get()},
+                                                                                serial, step};
+  if (!step.is_from_source()) return 0;
+  const auto end = ends_.find({serial, step.reader_flow});
+  if (end == ends_.end()) return 1; // it fits only a stream that has not begun
+  const auto number = ++end->second.last_number;
+  if (step.what >= step_kind::ends) ends_.erase(end);
+  return number;
 }
 
-void remote_streams::lose(caf::actor_id far, const caf::error& reason, compat::host_type* host) {
-  std::vector<local_end> lost;
+void remote_streams::received(caf::message& content, std::uint64_t number, caf::actor_id receiver) {
+  const auto step = compat::stream_step_of(content);
+  if (!step.is_from_source()) return;
+  const std::lock_guard guard{mutex_};
+  const auto end = ends_.find({receiver, step.reader_flow});
+  if (end == ends_.end()) return;
+  end->second.silent_ms = 0;
+  const bool follows_hole = number != 0 && number != ++end->second.last_number && step.what != step_kind::aborts;
+  if (follows_hole)
+    content = abort_of_stream(
+        step.reader_flow,
+        to_caf(error{errc::truncated, "a part of the stream could not be delivered; see the log of its source"}));
+  if (follows_hole || step.what >= step_kind::ends) ends_.erase(end);
+}
+
+/// `is_meant` runs under the lock.
+void remote_streams::end_those(const std::function<bool(local_end&)>& is_meant, const caf::error& why,
+                               compat::host_type* host) {
+  std::vector<local_end> ending;
   std::unique_lock guard{mutex_};
-  std::erase_if(ends_, [&](const auto& entry) {
-    if (entry.second.far == far) lost.push_back(entry.second);
-    return entry.second.far == far;
-  });
+  for (auto i = ends_.begin(); i != ends_.end();)
+    if (const auto here = i++; is_meant(here->second)) ending.push_back(std::move(ends_.extract(here).mapped()));
   guard.unlock();
+  for (const auto& end : ending)
+    if (const auto actor = end.actor.lock())
+      compat::deliver(actor, nullptr, caf::make_message_id(), compat::end_of_stream(end.began, why), host);
+}
+
+void remote_streams::fail(const compat::stream_step& step, const caf::strong_actor_ptr& far, const caf::error& why,
+                          compat::host_type* host) {
+  const auto serial = remote_actor::of(far)->serial;
+  // An abort that has found room and has failed all the same has no link, and then the reader's node ends the stream.
+  if (step.is_from_source() && (step.what != step_kind::aborts || why == errc::queue_full || why == errc::table_full)) {
+    const std::lock_guard guard{mutex_};
+    untold_.try_emplace({serial, step.reader_flow}, caf::weak_actor_ptr{far.get()}, why);
+  }
+  const auto is_meant = [&](const local_end& end) {
+    return end.far == serial && !end.has_source_quit && end.began.is_from_source() == step.is_from_source() &&
+           (step.what == step_kind::steers || end.began.reader_flow == step.reader_flow);
+  };
+  end_those(is_meant, why, host);
+}
+
+void remote_streams::lose(const caf::strong_actor_ptr& far, const caf::error& reason, compat::host_type* host) {
+  const auto serial = remote_actor::of(far)->serial;
   // A source that has an exit reason of its own has ended its streams, and its last batches may still be on their way.
   const bool has_quit = !reason || reason.category() != caf::type_id_v<errc>;
-  for (const auto& end : lost) {
-    const auto actor = end.actor.lock();
-    if (!actor || (has_quit && end.began.what == compat::stream_step::kind::opens)) continue;
-    compat::deliver(actor, nullptr, caf::make_message_id(), compat::end_of_stream(end.began, reason), host);
-  }
+  const auto is_meant = [&](local_end& end) {
+    if (end.far != serial) return false;
+    if (end.began.is_from_source() && !has_quit) // the reader may still be there
+      untold_.try_emplace({serial, end.began.reader_flow}, caf::weak_actor_ptr{far.get()}, reason);
+    end.has_source_quit = has_quit && !end.began.is_from_source();
+    return !end.has_source_quit;
+  };
+  end_those(is_meant, reason, host);
 }
 
-void remote_streams::sweep() {
-  const std::lock_guard guard{mutex_};
-  std::erase_if(ends_, [](const auto& entry) { return entry.second.actor.get()->strong_refs == 0; });
+void remote_streams::sweep(time_ms now) {
+  const auto is_over = [now](local_end& end) {
+    if (end.has_source_quit && end.silent_ms == 0) end.silent_ms = now;
+    return end.actor.get()->strong_refs == 0 || (end.has_source_quit && now >= end.silent_ms + ttl_default_ms);
+  };
+  end_those(is_over, to_caf(error{errc::engine_down, "the source has ended, and the rest of its stream has not come"}),
+            nullptr);
+  std::unique_lock guard{mutex_};
+  const auto untold = std::exchange(untold_, {});
+  guard.unlock();
+  for (const auto& [key, reader] : untold)
+    if (const auto far = reader.first.lock())
+      compat::deliver(far, nullptr, caf::make_message_id(), abort_of_stream(key.second, reader.second), nullptr);
 }
 
 } // namespace hanse::internal

@@ -36,7 +36,7 @@ void follow_actor(const caf::strong_actor_ptr& engine, const std::function<recei
                   const std::weak_ptr<void>& hosting, const end_handler& on_end) {
   compat::on_termination(engine, [restart, hosting, on_end](const caf::error& why) {
     if (hosting.expired() || internal::is_closed_reason(why)) return;
-    if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
+    if (why == caf::sec::runtime_error) // CAF's reason after an exception
       if (const auto next = restart()) return follow_actor(next.as<caf::strong_actor_ptr>(), restart, hosting, on_end);
     on_end(why);
   });
@@ -271,14 +271,26 @@ void router_shell::follow(const engine_entry& e) {
     engine ? internal::finish_engine(*engine, remove) : remove();
   };
   const auto actor = e.engine.as<caf::strong_actor_ptr>();
-  actor ? follow_actor(actor, e.restart, hosting, on_end) : on_end({});
+  const auto restart = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, again = e.restart] {
+    auto next = again ? again() : receiver{};
+    if (const auto alive = next ? router.lock() : nullptr)
+      internal::run_in(alive, [this, id] { run([&] { router_.engine_restarted(id); }); });
+    return next;
+  };
+  actor ? follow_actor(actor, restart, hosting, on_end) : on_end({});
 }
 
 void router_shell::remove_ended(const identity& id, const error& why, bytes reason) {
-  hostings_.erase(id);
+  const std::weak_ptr<void> hosting = hostings_[id] = std::make_shared<unit>();
+  const auto remove = [this, id, why, hosting, reason = std::move(reason)] {
+    if (hosting.expired()) return router_.engine_restarted(id); // another actor may have got its key meanwhile
+    hostings_.erase(id);
+    (void)router_.remove_engine(id, why, reason);
+  };
   run([&] {
     take_queue(); // its last messages need its key
-    (void)router_.remove_engine(id, why, std::move(reason));
+    if (!router_.known().options().replaces_middleman) return remove();
+    router_.after_streams([&id](const identity& source, const identity&) { return source == id; }, remove);
   });
 }
 

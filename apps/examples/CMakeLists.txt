@@ -14,7 +14,7 @@ if(TARGET CLI11::CLI11)
   set(with_cli11 group_chat)
 endif()
 foreach(example first_engine local_calculator networked_calculator approval file_sharing three_nodes shared_settings
-    notaries ${with_cli11})
+    notaries without_middleman ${with_cli11})
   add_executable(${example} ${example}.cpp)
   target_link_libraries(${example} PRIVATE hanse::actors hanse_build_options)
   hanse_compile_quickly(${example})

@@ -120,7 +120,8 @@ expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_ef
   m.expires_ms = message.expires_ms();
   m.accepted_ms = m.sent_ms = now;
   m.size = static_cast<std::uint32_t>(message.body.size());
-  capture(s, m, e);
+  const bool is_ordered = config_.orders_across_streams || pasts_.is_durable(key.source);
+  if (is_ordered) capture(s, m, e);
   message.stream = stream_position{s.epoch, seq, {}};
   m.message = std::make_shared<envelope>(std::move(message));
   m.order = ++e.sends;
@@ -134,7 +135,8 @@ expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_ef
   stats_.sent += 1;
   const auto deadline = deadline_of(s, m, now);
   s.expiry_at = s.expiry_at == 0 ? deadline : std::min(s.expiry_at, deadline);
-  if (!s.is_silent) s.own_changes += e.past.add({key.source, key.destination, s.epoch, seq, m.expires_ms}) ? 1 : 0;
+  if (is_ordered && !s.is_silent)
+    s.own_changes += e.past.add({key.source, key.destination, s.epoch, seq, m.expires_ms}) ? 1 : 0;
   s.own_changes += e.past.prune(key.source, key.destination, s.epoch, s.acked) ? 1 : 0;
   s.messages.push_back(std::move(m));
   pump(s, now, out);
@@ -252,6 +254,15 @@ void reliable_sender::unblock(local_engine& e, time_ms now, unicast_effects& out
     if (e.blocked.contains(first)) return;
   }
   e.past.keep_settled(false);
+}
+
+std::vector<std::shared_ptr<const envelope>>
+reliable_sender::last_under_way(const reliable_unicast::stream_filter& is_meant) const {
+  std::vector<std::shared_ptr<const envelope>> found;
+  for (const auto& [key, s] : streams_)
+    if (s.live != 0 && is_meant(key.source, key.destination))
+      found.push_back(std::find_if(s.messages.rbegin(), s.messages.rend(), std::mem_fn(&out_message::live))->message);
+  return found;
 }
 
 void reliable_sender::audit(time_ms now) const {

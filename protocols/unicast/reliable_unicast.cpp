@@ -64,6 +64,10 @@ bool reliable_unicast::is_under_way(const envelope& m) const {
   return impl_->sender.find({m.source, m.destination}, m.id) != nullptr;
 }
 
+std::vector<std::shared_ptr<const envelope>> reliable_unicast::last_under_way(const stream_filter& is_meant) const {
+  return impl_->sender.last_under_way(is_meant);
+}
+
 void reliable_unicast::give_up(const identity& source, const identity& destination, message_id id, const error& why,
                                time_ms now, unicast_effects& out) {
   impl_->sender.give_up({source, destination}, id, why, now, out);

@@ -86,6 +86,8 @@ struct reliable_config {
   std::function<internal::path_state(const identity&)> path_to = {};
 
   internal::capacity books = {}; ///< of the node; they note who holds the tables, whose sizes stand above
+
+  bool orders_across_streams = true; ///< false: only the messages of durable engines have dependencies
 };
 
 /// Identifies a message at its receiver.
@@ -204,6 +206,10 @@ public:
 
   /// Whether a message that was sent has no outcome yet. If it has one, a copy need not be sent any more.
   bool is_under_way(const envelope& message) const;
+
+  /// Returns the last message without an outcome of each stream whose source and destination are meant.
+  using stream_filter = std::function<bool(const identity& source, const identity& destination)>;
+  std::vector<std::shared_ptr<const envelope>> last_under_way(const stream_filter& is_meant) const;
 
   /// Fails the message `id` with `why`, and does not send it again. Only for messages that were certainly not handled:
   /// they never left this node, or the destination's node refused the only copy.

@@ -12,8 +12,8 @@ constexpr std::array call_magic{std::byte{0xc1}, std::byte{'h'}, std::byte{'c'},
 constexpr std::size_t call_prefix_size = call_magic.size() + 2;                                 // with the length
 constexpr std::size_t call_field_count = 7;
 constexpr std::size_t call_header_room = 128; ///< bytes; enough for a header without lineages and type names
-constexpr std::size_t deadline_field = 13;
-constexpr std::size_t call_field_count_max = 15; ///< later versions may add fields
+constexpr std::size_t deadline_field = 13, form_field = 14;
+constexpr std::size_t call_field_count_max = 15; ///< earlier releases refuse more
 
 void write_reference(msgpack_writer& out, const reference& r) {
   if (r)
@@ -111,6 +111,8 @@ expected<unit> read_call_header(byte_view header, call_header& h) {
   for (auto i = known; i < count; ++i) {
     if (i == deadline_field && in.peek() == token_kind::boolean)
       h.has_deadline = in.boolean();
+    else if (i == form_field && in.peek() == token_kind::unsigned_integer)
+      h.form = static_cast<call_form>(in.unsigned_integer(static_cast<std::uint8_t>(call_form::burst)));
     else
       (void)in.raw();
   }
@@ -123,11 +125,13 @@ bytes encode(const call_header& h) {
   auto out = msgpack_writer::with_capacity(call_header_room);
   out.raw(call_magic);
   out.raw(std::array<std::byte, 2>{}); // the length is filled in last
-  const bool has_question = h.question || h.has_deadline;
+  const bool has_form = h.form != call_form::with_result;
+  const bool has_deadline = has_form || h.has_deadline;
+  const bool has_question = h.question || has_deadline;
   const bool has_lineages = has_question || h.named || !h.passed.empty();
   const bool has_position = has_lineages || h.position.number != 0;
   out.array(call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_question ? 2 : 0) +
-            (h.has_deadline ? 1 : 0));
+            (has_deadline ? 1 : 0) + (has_form ? 1 : 0));
   out.unsigned_integer(static_cast<std::uint8_t>(h.kind));
   write_reference(out, h.target);
   if (h.sender && h.sender->at)
@@ -150,7 +154,8 @@ bytes encode(const call_header& h) {
     out.unsigned_integer(h.question.conversation);
     out.unsigned_integer(h.question.index);
   }
-  if (h.has_deadline) out.boolean(true);
+  if (has_deadline) out.boolean(h.has_deadline);
+  if (has_form) out.unsigned_integer(static_cast<std::uint8_t>(h.form));
   auto body = std::move(out).take();
   const auto size = body.size() - call_prefix_size;
   body[call_magic.size()] = static_cast<std::byte>(size >> 8);
@@ -220,7 +225,7 @@ expected<unit> remove_call_header(envelope& e) {
 expected<unit> internal::remove_header(envelope& e, const checked_call& call) {
   if (!call.has_header) return ok();
   const auto& h = call.header;
-  if (h.kind != call_kind::call || h.target || h.types || h.transfer)
+  if (h.kind != call_kind::call || h.target || h.types || h.transfer || h.form == call_form::burst)
     return error{errc::unsupported_version, "only a C++ engine on a node of Hanse 0.3 or later takes this message"};
   e.body = e.body.slice(call.arguments);
   return ok();

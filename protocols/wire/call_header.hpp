@@ -77,6 +77,14 @@ struct question_id {
 };
 } // namespace internal
 
+/// When a reliable one-way call counts as handled. The numbers travel between nodes.
+enum class call_form : std::uint8_t {
+  with_result = 0, ///< when its handler's result is there, as for a request
+  one_way = 1,     ///< when the actor has taken it from its mailbox
+  burst = 2,       ///< likewise, for up to calls_per_burst_max calls whose arguments follow as msgpack binaries
+};
+inline constexpr std::size_t calls_per_burst_max = 128;
+
 struct call_header {
   call_kind kind = call_kind::call;
   reference target = {};                    ///< the receiving actor, unless it is the engine of the envelope
@@ -89,6 +97,7 @@ struct call_header {
   internal::passed_handles passed = {}; ///< who has named `sender`, and the handles among the arguments
   internal::question_id question = {};
   bool has_deadline = false; ///< the caller of a request waits no longer than its ttl
+  call_form form = call_form::with_result;
 };
 
 /// Returns the beginning of a body with this header. The caller appends the arguments.

@@ -1,8 +1,26 @@
 # Remote handles beside CAF's own. registration.cpp must not see Hanse's headers, as in a program that existed before.
 set_source_files_properties(registration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 hanse_test(handles_test LABEL unit USES hanse::actors hanse::test
-  SOURCES delivery_test.cpp differential_test.cpp gate_test.cpp identity_test.cpp registration.cpp values_test.cpp)
+  SOURCES delivery_test.cpp differential_test.cpp gate_test.cpp identity_test.cpp losses_test.cpp registration.cpp values_test.cpp)
 set_tests_properties(handles_test PROPERTIES COST 50)
+if(TARGET CAF::io)
+  hanse_test(middleman_test LABEL sim USES hanse::actors hanse::test CAF::io SOURCES middleman_test.cpp registration.cpp)
+else()
+  add_test(NAME middleman_test COMMAND sh -c "echo 'skipped: it needs scripts/bootstrap --caf-io'; exit 77")
+  set_tests_properties(middleman_test PROPERTIES LABELS sim SKIP_RETURN_CODE 77)
+endif()
+
+add_test(NAME handles_processes COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../handles/processes.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:without_middleman>)
+set_tests_properties(handles_processes PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+
+if(NOT HANSE_TYPE_ID_START)
+  add_executable(clashing_ids clashing_ids.cpp)
+  target_link_libraries(clashing_ids PRIVATE hanse::actors hanse_build_options)
+  target_compile_options(clashing_ids PRIVATE -O0)
+  add_test(NAME handles_clashing_ids COMMAND sh -c "\"$0\" 2>&1 | grep own_atom" $<TARGET_FILE:clashing_ids>)
+  set_tests_properties(handles_clashing_ids PROPERTIES LABELS unit)
+endif()
 
 add_executable(caf_main_program caf_main.cpp)
 target_link_libraries(caf_main_program PRIVATE hanse::actors hanse_build_options)

@@ -5,6 +5,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/node_core.hpp"
 #include "hanse/test/world.hpp"
 
 #include <caf/binary_serializer.hpp>
@@ -151,8 +152,9 @@ public:
 };
 
 struct two_sides {
-  explicit two_sides(std::uint64_t seed = test::seed()) : w{seed} {
+  explicit two_sides(std::uint64_t seed = test::seed(), bool replaces_middleman = false) : w{seed} {
     node_options options;
+    options.tuning = std::make_shared<node_tuning>(node_tuning{.replaces_middleman = replaces_middleman});
     options.sink = [log = warnings](log_level, std::string_view event, const log_fields&) { log->emplace_back(event); };
     w.start("near", {}, options);
     w.start("far", {}, options);
@@ -188,6 +190,11 @@ struct two_sides {
     observer made{w.actors()};
     spawned.push_back(made.handle.address());
     return made;
+  }
+
+  /// Breaks the connection, with all that is on its way. A new one works at once.
+  void cut() {
+    for (endpoint_id end = 1; w.network().open_streams() != 0 && end < 1000; ++end) w.network().reset(end, w.now_ms());
   }
 
   bool warned(const std::string& event) const { return std::ranges::find(*warnings, event) != warnings->end(); }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <caf/allowed_unsafe_message_type.hpp>
+#include <caf/byte_buffer.hpp>
 #include <caf/default_enum_inspect.hpp>
 #include <caf/error.hpp>
 #include <caf/inspector_access.hpp>
@@ -40,6 +41,12 @@ struct record {
   caf::error problem;
   caf::message anything;
 };
+struct nothing {};
+struct raw_bytes {
+  caf::byte_buffer data;
+  nothing none = {};
+  std::vector<nothing> nones = {};
+};
 struct local_only {};
 enum class shop_error : std::uint8_t { closed = 1, empty };
 
@@ -63,6 +70,29 @@ bool inspect(F& f, record& x) {
                             f.field("anything", x.anything));
 }
 template <class F>
+bool inspect(F&, nothing&) {
+  return true;
+}
+/// Writes bytes as one span, as programs do for speed.
+struct one_span {
+  caf::byte_buffer& data;
+};
+template <class F>
+bool inspect(F& f, one_span& x) {
+  auto size = x.data.size();
+  if (!f.begin_sequence(size)) return false;
+  x.data.resize(size);
+  return f.value(caf::span<
+                 std::conditional_t<F::is_loading, caf::byte_buffer::value_type, const caf::byte_buffer::value_type>>{
+             x.data.data(), size}) &&
+         f.end_sequence();
+}
+template <class F>
+bool inspect(F& f, raw_bytes& x) {
+  one_span data{x.data};
+  return f.object(x).fields(f.field("data", data), f.field("none", x.none), f.field("nones", x.nones));
+}
+template <class F>
 bool inspect(F& f, shop_error& x) {
   return f.apply([&x] { return static_cast<std::uint8_t>(x); },
                  [&x](std::uint8_t number) {
@@ -80,6 +110,8 @@ CAF_ADD_TYPE_ID(shop, (shop::deposit))
 CAF_ADD_TYPE_ID(shop, (shop::withdrawal))
 CAF_ADD_TYPE_ID(shop, (shop::tree))
 CAF_ADD_TYPE_ID(shop, (shop::record))
+CAF_ADD_TYPE_ID(shop, (shop::nothing))
+CAF_ADD_TYPE_ID(shop, (shop::raw_bytes))
 CAF_ADD_TYPE_ID(shop, (shop::local_only))
 CAF_ADD_TYPE_ID(shop, (shop::shop_error))
 CAF_ADD_TYPE_ID(shop, (std::vector<std::int32_t>))

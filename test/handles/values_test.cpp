@@ -29,6 +29,17 @@ HANSE_PROTOCOL(handles_test::private_actor, "private/1.0")
 
 namespace handles_test {
 
+TEST_CASE("an inspect may write nothing, or a sequence as one span") {
+  for (const std::size_t size : {0, 1, 2, 300}) {
+    const shop::raw_bytes raw{caf::byte_buffer(size, compat::byte_type{200}), {}, std::vector<shop::nothing>(size)};
+    const auto sent = caf::make_message(shop::nothing{}, raw, shop::nothing{});
+    const auto got = decode_message(sent.types(), encode_message(sent).value());
+    REQUIRE_MESSAGE(got, size, ": ", to_string(got.error()));
+    CHECK((got->get_as<shop::raw_bytes>(1).data == raw.data));
+    CHECK(got->get_as<shop::raw_bytes>(1).nones.size() == size);
+  }
+}
+
 TEST_CASE("a body that fits two handlers is refused with both of them, unless it names one") {
   const auto body = *encode_body(shop::deposit{100});
   const auto refused = decode_message(handlers_of<subject_actor>(), body);

@@ -52,7 +52,10 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
   const auto& s = share_of(key);
   auto& e = engines_.at(to);
   notice_progress(e, now);
-  const auto k = in.message.stream ? reliable : in.message.kind == message_kind::ask ? request : one_way;
+  // A message to a reference leaves its stream when it is delivered, so the stream's window does not bound these.
+  const auto k = in.message.stream && !to.ref                                ? reliable
+                 : in.message.stream || in.message.kind == message_kind::ask ? request
+                                                                             : one_way;
   const auto size = backlog_cost(in.message, in.count);
   if (!(is_local && k == one_way) && !has_room(*s, k, size, from.established)) {
     watched_.insert(to);

@@ -165,6 +165,9 @@ expected<way> directory::way_to(const identity& node, const route_request& reque
   auto chosen =
       choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay, request.size_bytes);
   if (!chosen && is_distant(node) && has_only_private_addresses(node)) return way{}; // it is asked to dial this node
+  if (chosen.code() == errc::permission_denied && with_given_address_.contains(node) &&
+      has_only_private_addresses(node))
+    return way{};
   return chosen;
 }
 

@@ -36,6 +36,8 @@ struct directory_options {
   routing_policies policies = {};
   std::size_t flooded_nodes = 256;  ///< in a larger network, nodes look adverts up; see internal/advert_flood.hpp
   bool order_through_others = true; ///< as in node_options
+  bool replaces_middleman = false;  ///< as in node_tuning
+  bool has_disk = true;             ///< false: reliable messages need not wait for their marks
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -115,6 +117,10 @@ public:
   route_explanation explain(route_request request) const;
   bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
+  const directory_options& options() const noexcept { return options_; }
+
+  /// The program has given an address of this node, which the pool dials even if the node advertises private ones.
+  void note_given_address(const identity& node) { with_given_address_.insert(node); }
   identity host_of(const identity& engine) const { return store_.node_of(engine); }
 
   /// Returns the account that is charged for everything that this node stores for `node`. The account is established if
@@ -277,10 +283,11 @@ private:
   std::unique_ptr<internal::advert_flood> flood_;
   std::unordered_map<route_key, route, route_key::hash> routes_; ///< decided since the last change
   std::map<identity, domain_members> domains_;
-  std::set<identity> local_;                      ///< engines
-  std::map<identity, hidden_engine> hidden_;      ///< of this node
-  std::map<identity, engine_advert> shown_;       ///< whole adverts of hidden engines that are in the store
-  std::set<identity> pinned_;                     ///< nodes whose addresses the operator gave
+  std::set<identity> local_;                 ///< engines
+  std::map<identity, hidden_engine> hidden_; ///< of this node
+  std::map<identity, engine_advert> shown_;  ///< whole adverts of hidden engines that are in the store
+  std::set<identity> pinned_;                ///< nodes whose addresses the operator gave
+  std::set<identity> with_given_address_;
   std::set<identity> former_;                     ///< they have left a domain, and go when they have no link
   std::map<identity, advert_claim> forgotten_;    ///< the last adverts of those that have gone or were evicted
   std::map<identity, link_load> connected_;       ///< with the last measurement

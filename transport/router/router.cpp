@@ -1,4 +1,4 @@
-// The router's durable data, engines, watches and timers. Sending, receiving, gates and links are in router_send.cpp,
+// The router's durable data, engines and timers. Sending, receiving, gates and links are in router_send.cpp,
 // router_receive.cpp, router_gate.cpp and router_links.cpp. router_lookup.cpp finds what the directory lacks.
 #include "hanse/transport/router/router.hpp"
 
@@ -56,7 +56,8 @@ router::router(const key_pair& key, directory_options options, pool_config pool,
                         .only_dependencies_from = directory_.keeps_order_through_others() ? identity{} : scope_.self,
                         .is_durable = [this](const identity& engine) { return is_durable(engine); },
                         .path_to = [this](const identity& destination) { return path_to(destination); },
-                        .books = limits}),
+                        .books = limits,
+                        .orders_across_streams = !directory_.options().replaces_middleman}),
       idempotent_(limits), early_shares_(limits.early_messages), started_ms_(now / 1000) {
   limits.assert_relations();
   scope_.lookup = lookup_.get();
@@ -100,7 +101,8 @@ router_effects router::finish() {
     follow_barriers();
     tend_lingering();
     run<unicast_effects>([&](auto& fx) { unicast_.flush(scope_.now(), fx); });
-  } while (follow_lookups() || dial_for_messages() || !scope_.own_answers.empty());
+  } while (release_unwritten() || report_delayed_ends() || follow_lookups() || dial_for_messages() ||
+           !scope_.own_answers.empty());
   renew_ids();
   persist_ids();
   greet_for_messages();
@@ -136,9 +138,10 @@ void router::follow_directory() {
     });
     if (directory_.flood().publishes()) // a lookup has found the engine while its old node was dialled
       unsent(pool_.take_for_engine(moved.from, moved.engine), {errc::link_closed, "the engine has moved"});
-    if (watches_.is_watched(moved.engine)) watch_at(moved.engine, moved.to);
+    if (watches_.is_watched(moved.engine)) watch_moved(moved.engine, moved.to);
   }
   if (!directory_.take_change()) return;
+  notice_new_adverts();
   for (const auto& [peer, link] : links_) set_tenure(peer, link);
   for (auto& held : std::exchange(unrouted_, {})) resolve_again(std::move(held));
   for (const auto& engine : watches_.unplaced())
@@ -158,6 +161,7 @@ std::optional<time_ms> router::next_timer() const {
   by(lookup_->next_timer());
   if (!unrouted_.empty())
     by(std::max(unrouted_.front().since_ms + route_patience_ms, last_.sought_ms + resolve_again_ms));
+  if (!delayed_ends_.empty()) by(delayed_ends_.front().until_ms);
   if (!departed_.empty()) by(departed_.front().until_ms);
   if (!without_engine_.empty()) by(started_ms_ + hosting_patience_ms);
   if (requests_.size() > 0 || watches_.waits() || windows_.holds_any()) by(last_.tended_ms + router_tend_ms);
@@ -212,8 +216,10 @@ void router::tend() {
   for (const auto id : requests_.overdue(now))
     if (!waits_for_link(id)) settle_unheard(id, {errc::timed_out, "no answer before the message expired"});
   for (const auto& node : watches_.take_lost_nodes(now))
-    for (const auto& engine : watches_.watched_at(node))
+    for (const auto& engine : watches_.watched_at(node)) {
+      give_up_calls_to(engine, "its node is gone");
       engine_is_down(engine, {errc::unreachable, "its node is gone"});
+    }
   for (const auto& [engine, node] : watches_.take_released(now))
     if (node) tell_monitor(node, {.engine = engine, .unwatch = true});
   for (const auto& engine : watches_.take_unwatched(now))
@@ -310,7 +316,9 @@ void router::perform(unicast_effects&& effects) {
       transport_preferences wanted;
       if (slow_streams_.contains({control->source, control->destination})) wanted.security = security_kind::any;
       send_control(control->source, control->destination, unicast_protocol(), std::move(control->body), wanted);
-    } else if (auto* write = std::get_if<unicast_persist>(&effect)) {
+    } else if (auto* write = std::get_if<unicast_persist>(&effect); write && !directory_.options().has_disk) {
+      unwritten_ = write->token;
+    } else if (write) {
       std::vector<record> records;
       records.reserve(write->writes.size());
       for (auto& w : write->writes)
@@ -341,6 +349,12 @@ void router::perform(unicast_effects&& effects) {
       scope_.drop(std::get<unicast_dropped>(effect).why);
     }
   }
+}
+
+bool router::release_unwritten() {
+  if (unwritten_ == 0) return false;
+  run<unicast_effects>([&](auto& fx) { unicast_.persisted(std::exchange(unwritten_, 0), scope_.now(), fx); });
+  return true;
 }
 
 /// Remembers streams that need no encryption. Their control messages may travel the same ways as their messages.
@@ -456,43 +470,6 @@ expected<unit> router::claim(const identity& destination, const std::string& pro
   if (service && (!destination || destination == scope_.self || engines_.contains(destination)))
     return error{errc::bad_value, "engines and nodes are not claimed"};
   return services_.claim(destination, protocol, service);
-}
-
-// --- watches ---
-
-bool router::watch(const identity& engine) {
-  if (!watches_.is_watching()) last_.renewed_ms = scope_.now();
-  if (!watches_.watch(engine)) return false;
-  if (const auto node = reporter_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
-  if (!reporter_of(engine) && engine.kind() == identity_kind::individual)
-    (void)lookup_->seek({engine, scope_.self, scope_.now() + ttl_default_ms});
-  return true;
-}
-
-bool router::is_within_reach(const identity& destination) {
-  const auto decided = directory_.decide({destination, {}, {}});
-  if (!decided) return false;
-  return decided->what != route::kind::remote || !decided->by.carrier.empty() || links_.contains(decided->next_hop);
-}
-
-/// The node that hosts a watched engine, or the watched node itself. None if it is unknown.
-identity router::reporter_of(const identity& watched) const {
-  if (const auto host = directory_.host_of(watched)) return host;
-  return directory_.adverts().node(watched) && reads_call_headers(watched) ? watched : identity{};
-}
-
-/// Asks the node that hosts a watched engine to report when the engine is gone.
-void router::watch_at(const identity& engine, const identity& node) {
-  // The link may have closed only because it was idle. So the node's time to answer begins with the first watch.
-  if (!directory_.connected(node) && watches_.watched_at(node).empty() && watches_.found(node))
-    watches_.lost(node, scope_.now());
-  watches_.place(engine, node);
-  tell_monitor(node, {engine});
-}
-
-void router::engine_is_down(const identity& engine, const error& why, bytes exit_reason) {
-  watches_.unwatch(engine);
-  scope_.out.gone.push_back({engine, why, std::move(exit_reason), why.code == errc::unreachable && is_durable(engine)});
 }
 
 } // namespace hanse

@@ -1,5 +1,5 @@
 // The router of a node as a state machine: it takes posts from engines and verified messages from links, and decides
-// where each of them goes. Nodes run it in an actor (actors/router/router_shell.hpp), the simulator directly.
+// where each of them goes. Nodes run it in an actor (actors/router/router_shell.hpp).
 //
 // Use: call `restore` with what is stored. For each burst of inputs, call `set_time`, then the functions for the
 // inputs, then `finish`, and perform the effects that it returns. Call `tick` when `next_timer` is due. The caller
@@ -42,6 +42,10 @@ inline constexpr std::string_view router_tables[] = {clock_table, advert_table, 
 /// The last messages of an engine may still wait for an id, a route or a link when it ends. So its key outlives it.
 inline constexpr std::uint32_t last_words_ms = 30'000;
 inline constexpr std::size_t departed_engines_max = 256;
+
+/// The report of an actor's end waits at most so long for its reliable messages. Longer: one receiver that is away
+/// delays all monitors for longer.
+inline constexpr std::uint32_t end_report_delay_max_ms = 5000;
 
 /// Pings between nodes.
 inline const protocol_id& node_protocol() {
@@ -97,6 +101,11 @@ public:
   void retire(); ///< advertises that all engines here end; they finish their work
   /// `reason`: none if it moves away. `exit_reason` is for its watchers; see engine_gone. Error: `not_found`.
   expected<engine_entry> remove_engine(const identity& engine, const error& reason, bytes exit_reason = {});
+  /// Tells the watchers of an engine that a new actor has taken its place, unless it is durable.
+  void engine_restarted(const identity& engine);
+  /// Calls `then` within `finish`, when these streams have delivered what they have now, or after
+  /// end_report_delay_max_ms.
+  void after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then);
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
   expected<unit> serve(const std::string& protocol, const receiver& service);
   expected<unit> claim(const identity& destination, const std::string& protocol, const receiver& service);
@@ -170,6 +179,12 @@ private:
     bool serves_programs = false; ///< it has carried more than the protocols of the node's services
     message_id id_floor = 0;      ///< the peer refuses ids up to this one; all new ids are above it
     std::shared_ptr<const internal::path_gauge> gauge = {};
+    std::uint64_t life = 0; ///< of the peer
+  };
+  struct delayed_end {
+    std::vector<std::shared_ptr<const envelope>> earlier;
+    time_ms until_ms = 0;
+    std::function<void()> report;
   };
   struct unrouted_message {
     envelope message;
@@ -301,6 +316,17 @@ private:
   void greet(const identity& peer);
   void greet_for_messages();
 
+  // router_watches.cpp
+  identity reporter_of(const identity& watched) const;
+  void watch_at(const identity& engine, const identity& node);
+  void watch_moved(const identity& engine, const identity& node);
+  bool notice_restart(const identity& node, std::uint64_t life);
+  void notice_new_adverts();
+  void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
+  void state_is_lost(const identity& engine, const char* why);
+  void give_up_calls_to(const identity& engine, const char* why);
+  bool report_delayed_ends();
+
   // router_copies.cpp
   void meet_rival(const engine_advert& rival);
 
@@ -311,9 +337,7 @@ private:
   void audit() const;
   void tend();
   bytes advertise_end(const engine_entry& e);
-  identity reporter_of(const identity& watched) const;
-  void watch_at(const identity& engine, const identity& node);
-  void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
+  bool release_unwritten();
   void perform(unicast_effects&& effects);
   void persist_ids();
   void save(std::vector<record> records, std::function<void()> then);
@@ -346,6 +370,8 @@ private:
   } stored_;
   std::map<std::uint64_t, std::function<void()>> after_write_;
   std::uint64_t last_write_ = 0;
+  std::uint64_t unwritten_ = 0;           ///< the last token of the streams, at a node without a disk
+  std::vector<delayed_end> delayed_ends_; ///< in order of until_ms
 
   std::deque<post> without_id_;
   std::vector<link_batch> without_new_ids_; ///< see `renew_ids`

@@ -30,12 +30,17 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   pool_.link_up(id, peer, far.life, scope_.now(), fx, far.marks);
   if (pool_.link_of(peer) == id) {
     raise_ids(far.id_floor);
-    link_entry entry{link, id, far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last()), far.gauge};
+    link_entry entry{link,      id,      far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last()),
+                     far.gauge, far.life};
     if (const auto old = links_.find(peer); old != links_.end() && pool_.is_handing_over(peer)) {
       entry.channel = old->second.channel; // a proof that is bound to it may be under way
       entry.serves_programs = old->second.serves_programs;
     }
     links_[peer] = std::move(entry);
+    if (notice_restart(peer, far.life))
+      for (auto& waiting : fx.transmit)
+        std::erase_if(waiting.messages,
+                      [this](const outbound& m) { return m.message.stream && !unicast_.is_under_way(m.message); });
     requests_.link_up(peer);
   }
   if (std::ranges::any_of(fx.close, [id](const auto& c) { return c.link == id && c.why == errc::already_exists; }))
@@ -83,8 +88,11 @@ void router::keep_link(const identity& peer, const std::string& address) {
   if (directory_.adverts().trust(peer) == trust_banned) return;
   pool_effects fx;
   find_addresses(peer, fx);
-  if (!address.empty() && !directory_.connected(peer) && directory_.addresses_of(peer).empty())
-    (void)pool_.set_addresses(peer, {{address, 1}}, address_origin::configured, scope_.now(), fx);
+  const bool is_configured =
+      directory_.origin_of(peer) == address_origin::configured && !directory_.addresses_of(peer).empty();
+  if (!address.empty() && !is_configured &&
+      pool_.set_addresses(peer, {{address, 1}}, address_origin::configured, scope_.now(), fx))
+    directory_.note_given_address(peer);
   pool_.set_permanent(peer, true, scope_.now(), fx);
   perform(std::move(fx));
   note_kept_link(peer);
@@ -228,8 +236,11 @@ void router::peer_down(const identity& peer) {
   directory_.set_connected(peer, false);
   requests_.link_down(peer);
   watches_.lost(peer, scope_.now());
+  const auto watched = watches_.watched_at(peer);
+  for (const auto& engine : watched)
+    if (const auto* advert = directory_.adverts().engine(engine)) watches_.note_version(engine, advert->value.version);
   // The pool closes idle links. Where we watch engines, we need a link, so that we notice when the node is gone.
-  if (const auto watched = watches_.watched_at(peer); !watched.empty()) tell_monitor(peer, {watched.front()});
+  if (!watched.empty()) tell_monitor(peer, {watched.front()});
   for (const auto& lost : {groups_.copies_at(peer), requests_.ending_with_link(peer)})
     for (const auto id : lost) settle(id, failed(0, fault_of({errc::unreachable, "the link to its node broke"})));
   dial_for_answers(peer);

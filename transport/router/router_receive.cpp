@@ -163,7 +163,7 @@ void router::dispatch(inbound&& in) {
   }
   const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
   if (!is_answer && m.destination != scope_.self) return to_engine(std::move(in));
-  const auto delivery = std::move(in.delivery);
+  const auto delivery = in.delivery;
   if (is_answer)
     take_answer(in);
   else
@@ -270,7 +270,11 @@ void router::to_service(const receiver& service, inbound&& in) {
       in.message.destination == scope_.self && in.message.protocol.name == actors_protocol().name;
   const auto call = internal::read_call(in.message.body.view());
   const auto decided = ask_gate_of_services(in, call);
-  if (!decided) return reject(in, decided.why);
+  const auto refuse_it = [&](const error& why) {
+    if (in.delivery) handled({{*in.delivery, why.code}});
+    reject(in, why);
+  };
+  if (!decided) return refuse_it(decided.why);
   if (in.message.idempotency_key() && in.message.destination != scope_.self)
     return reject(in, {errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"});
   if (call && in.peer == scope_.self) in.position = call->header.position;
@@ -278,7 +282,7 @@ void router::to_service(const receiver& service, inbound&& in) {
   if (is_for_actors && is_window_barrier(in.message, call))
     return take_barrier({{scope_.self, call->header.target}}, in, call->header);
   if (const auto room = is_for_actors ? charge_actors_message(scope_.self, in, call) : ok(); !room)
-    return reject(in, room.error());
+    return refuse_it(room.error());
   scope_.trace(in.message, "deliver");
   in.delivery.reset();
   in.needs_outcome = is_own_reliable_request(in);
@@ -314,6 +318,8 @@ void router::take_monitor(const inbound& in) {
   if (said->down != errc::none) {
     if (watches_.is_placed(engine, from)) // only its host may say so
       engine_is_down(engine, {said->down, said->why}, said->exit_reason);
+  } else if (said->has_restarted) {
+    if (watches_.is_placed(engine, from)) state_is_lost(engine, "the engine has restarted after an exception");
   } else if (engine == scope_.self) {
     return; // the watcher notices by its link when this node is gone
   } else if (said->unwatch) {

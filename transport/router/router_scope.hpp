@@ -64,7 +64,7 @@ struct engine_gone {
   identity engine;
   error why;
   bytes exit_reason = {};  ///< of its actor, as its node has encoded it; empty if unknown
-  bool may_return = false; ///< it is durable, and only its node is away
+  bool may_return = false; ///< with `unreachable`: it is durable; otherwise: it runs again without its state
 };
 
 /// Deliveries, and the answers that follow them.

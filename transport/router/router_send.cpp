@@ -68,8 +68,13 @@ void router::posted(std::vector<post> posts) {
     const auto& e = p.message;
     const bool has_policy =
         topic_policy_.order && e.source == scope_.self && p.count == 1 && e.protocol.name == topics_protocol_name;
+    const auto leads_there = [&](const identity&, const identity& to) {
+      return to == e.destination || directory_.host_of(to) == e.destination;
+    };
     if (lingering_.contains(e.source) && !key_of_departed(e.source))
       refuse_for_removed(p);
+    else if (p.follows_reliable && !scope_.limits.unrouted_messages.is_reached_by(delayed_ends_.size()))
+      after_streams(leads_there, [this, p] { send_or_hold(post{p}); });
     else if (const auto topic = has_policy ? topic_of_body(e.body.view()) : identity{})
       by_topic[topic].push_back(std::move(p));
     else

@@ -8,6 +8,7 @@
 namespace hanse {
 
 bytes encode(const monitor_message& m) {
+  if (m.has_restarted) return internal::encode_array("restart", m.engine);
   if (m.down == errc::none) return internal::encode_array(m.unwatch ? "unwatch" : "watch", m.engine);
   const auto why = std::string_view{m.why}.substr(0, fault_detail_size_max); // may be cut within a character
   if (m.exit_reason.empty()) return internal::encode_array("down", m.engine, m.down, as_byte_view(why));
@@ -29,7 +30,8 @@ expected<monitor_message> decode_monitor_message(byte_view body) {
   HANSE_CHECK(in.finish());
   if (!engine) return engine.error();
   m.unwatch = what == "unwatch";
-  if (count >= 4 ? what != "down" : what != "watch" && !m.unwatch) return errc::schema_mismatch;
+  m.has_restarted = what == "restart";
+  if (count >= 4 ? what != "down" : what != "watch" && !m.unwatch && !m.has_restarted) return errc::schema_mismatch;
   m.engine = *engine;
   return m;
 }
@@ -43,6 +45,8 @@ bool watch_table::watch(const identity& engine) {
 
 void watch_table::unwatch(const identity& engine) {
   watched_.erase(engine);
+  lives_.erase(engine);
+  versions_.erase(engine);
   let_go_.erase(engine);
 }
 
@@ -108,6 +112,11 @@ std::vector<identity> watch_table::take_unwatched(time_ms now) {
     return true;
   });
   return unheld;
+}
+
+std::set<identity> watch_table::watchers_of(const identity& engine) const {
+  const auto found = watchers_.find(engine);
+  return found == watchers_.end() ? std::set<identity>{} : found->second;
 }
 
 std::set<identity> watch_table::take_watchers(const identity& engine) {

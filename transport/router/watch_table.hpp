@@ -33,7 +33,8 @@ struct monitor_message {
   errc down = errc::none; ///< none: watch it, or unwatch it
   std::string why = {};   ///< why it is down; at most fault_detail_size_max bytes
   bool unwatch = false;
-  bytes exit_reason = {}; ///< see engine_gone; only for nodes that speak actors_protocol
+  bytes exit_reason = {};     ///< see engine_gone; only for nodes that speak actors_protocol
+  bool has_restarted = false; ///< the engine runs again after an exception, without its state
 };
 bytes encode(const monitor_message& m);
 expected<monitor_message>
@@ -57,6 +58,16 @@ public:
   std::vector<identity> unplaced() const { return watched_at({}); }
   std::vector<identity> watched_at(const identity& node) const;
 
+  /// Notes the life of a watched engine's node. Returns whether the engine was watched in another one.
+  bool note_life(const identity& engine, std::uint64_t life) {
+    return lives_.try_emplace(engine, life).first->second != life;
+  }
+  bool was_reached(const identity& engine) const { return lives_.contains(engine); }
+
+  /// Notes the version of a watched engine's advert when the link breaks, which may swallow the report of its end.
+  void note_version(const identity& engine, std::uint64_t version) { versions_.try_emplace(engine, version); }
+  const std::map<identity, std::uint64_t>& versions() const { return versions_; }
+
   // --- links ---
   void lost(const identity& node, time_ms now) { lost_[node] = now; }
   bool found(const identity& node) { return lost_.erase(node) > 0; } ///< whether it was lost
@@ -65,6 +76,7 @@ public:
   // --- engines here that other nodes watch ---
   bool add_watcher(const identity& engine, const account& node, time_ms now); ///< false: its share is used up
   void remove_watcher(const identity& engine, const identity& node, time_ms now);
+  std::set<identity> watchers_of(const identity& engine) const;
   std::set<identity> take_watchers(const identity& engine);
   void released(const identity& engine); ///< it moved away: its next advert tells its watchers
   void hosted(const identity& engine);
@@ -91,12 +103,13 @@ private:
   const recent_end* find_end(const identity& engine) const;
 
   internal::limit watched_max_;
-  std::map<identity, identity> watched_;            ///< engine -> the node that reports its end; none: unknown
-  std::map<identity, time_ms> let_go_;              ///< of watched_ -> when it is unwatched
-  std::map<identity, time_ms> lost_;                ///< node -> when its link went away
-  std::map<identity, std::set<identity>> watchers_; ///< engine here -> nodes
-  quota<> shares_;                                  ///< of watchers_
-  std::map<identity, time_ms> leases_;              ///< engine here -> when it ends
+  std::map<identity, identity> watched_;               ///< engine -> the node that reports its end; none: unknown
+  std::map<identity, time_ms> let_go_;                 ///< of watched_ -> when it is unwatched
+  std::map<identity, std::uint64_t> lives_, versions_; ///< of watched_
+  std::map<identity, time_ms> lost_;                   ///< node -> when its link went away
+  std::map<identity, std::set<identity>> watchers_;    ///< engine here -> nodes
+  quota<> shares_;                                     ///< of watchers_
+  std::map<identity, time_ms> leases_;                 ///< engine here -> when it ends
   std::set<identity> released_;
   std::deque<recent_end> recent_ends_;
 };

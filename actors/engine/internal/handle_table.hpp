@@ -50,6 +50,12 @@ public:
                                   const identity& receiver, const caf::weak_actor_ptr& gateway,
                                   const provenance& from = {});
 
+  /// Notes where an engine runs, for the handles that are made before the second sweep from now.
+  void note_host(const identity& engine, const identity& node);
+
+  /// Whether a handle of this table has this `node()`.
+  bool has_handles_at(const caf::node_id& node);
+
   /// Notes that a local actor calls an engine or node that its program has chosen.
   void note_call(const actor_address& caller, const identity& callee);
 
@@ -75,12 +81,13 @@ public:
                                        std::shared_ptr<const engine_access> rules);
   /// Returns the rules of the engine that sends a message, or of the engine that signs it. Null if it has none.
   std::shared_ptr<const engine_access> rules_of(const caf::strong_actor_ptr& sender, const identity& source) const;
-  /// CAF's registry forgets an actor when it ends. If it is unknown here too, the address leads nowhere.
-  actor_address address_of_ended(caf::actor_id id);
+  /// CAF's registry lacks actors that have ended, and those with another `node()`. If such an actor is unknown here
+  /// too, the address leads nowhere.
+  actor_address address_of_unregistered(caf::actor_id id);
 
   /// CAF's registry has one handle for each actor, which need not be the one in the message. Returns the lineages of
-  /// all handles in use that are equal to the `registered` one, together.
-  lineage lineage_in_use(const actor_address& address, const caf::strong_actor_ptr& registered);
+  /// all handles in use that have this `id`, together. `registered` may be null.
+  lineage lineage_in_use(const actor_address& address, caf::actor_id id, const caf::strong_actor_ptr& registered);
 
   /// Keeps track of an actor that `inspect` puts into CAF's registry as `key`, so that it is taken out again.
   void pin(caf::actor_id key);
@@ -93,6 +100,8 @@ public:
   /// An engine, or a node with all of its references, is gone.
   void gone(const identity& at, const caf::error& reason, const caf::error& why, bool may_return,
             compat::host_type* host);
+  /// Ends the handles with which `node` has sent a reliable message that did not reach the actor.
+  void tell_of_refusal(const identity& node, const reference& ref, const error& why);
   void reached(const identity& at);
   void link_up(const identity& node);
 
@@ -121,6 +130,7 @@ private:
   using usage = std::pair<identity, lineage>;
   struct entry {
     caf::actor_id id = 0;
+    caf::node_id node = {};
     std::multimap<usage, caf::strong_actor_ptr> shared = {}; ///< without options
     std::multimap<usage, caf::strong_actor_ptr> with_options = {};
     bool is_held = false;
@@ -146,7 +156,8 @@ private:
   template <class Predicate>
   handles take_ending(const identity& at, Predicate is_affected);
   void tell(call_kind kind, const references_by_node& refs);
-  void tell_down(const identity& node, const reference& ref, const caf::error& reason);
+  void tell_down(const identity& node, const reference& ref, const caf::error& reason, bool is_reliable = false);
+  caf::node_id node_id_for(const actor_address& address) const;
   void plan_sweep();
 
   caf::actor_system& system_;
@@ -154,6 +165,7 @@ private:
   const services_ptr services_;
   const router_actor router_;
   const std::shared_ptr<post_queue> posts_;
+  const bool replaces_middleman_, shares_registry_;
   caf::weak_actor_ptr service_;
   std::atomic<std::uint64_t> epoch_;
   std::atomic<bool> is_closed_{false};
@@ -166,6 +178,7 @@ private:
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   std::map<std::pair<identity, actor_address>, std::weak_ptr<remote_actor::course>> courses_; ///< of reliable handles
+  std::map<identity, identity> hosts_, earlier_hosts_; ///< of `note_host`, since the last sweep and the one before
   time_ms renewed_ms_;
   std::size_t wishes_for_room_ = 0; ///< since `make_room` has searched
   bool is_sweep_planned_ = false;

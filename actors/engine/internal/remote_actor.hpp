@@ -17,10 +17,10 @@ public:
   struct course;
 
   /// An empty `address` stands for a caller that cannot be sent messages: the shell, Python, or a node of Hanse 0.2.
-  /// Handles with one `shared` course keep one order.
+  /// Handles with one `shared` course keep one order. One that `ends_at_loss` is reliable; see hanse::remoting.
   remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
                const identity& source, const remote_options& options, lineage named = {},
-               std::shared_ptr<course> shared = {});
+               std::shared_ptr<course> shared = {}, bool ends_at_loss = false);
 
   /// Null if `handle` is another kind of actor.
   static remote_actor* of(const caf::strong_actor_ptr& handle) noexcept;
@@ -34,6 +34,9 @@ public:
 
   /// The actor cannot be reached. Its monitors and links get `reason`. An engine may return, so requests go on.
   void lose_touch(caf::error reason, compat::host_type* host);
+
+  /// Another actor may have taken the receiver's place.
+  void forget_abilities() noexcept;
 
   outcome_notes& outcomes() const;
 
@@ -64,7 +67,8 @@ public:
   bool has_ended() const noexcept { return has_ended_; }
 
   const actor_address where;
-  const lineage named;        ///< who has named `where`
+  const lineage named; ///< who has named `where`
+  const bool ends_at_loss;
   const caf::actor_id serial; ///< unlike `id()`, which all representatives of one actor share
 
   // The handle_table keeps these under its lock.
@@ -82,6 +86,8 @@ private:
     callback done = {};                    ///< gets the outcome, unless it is a request
     time_ms deadline_ms = 0;               ///< of a request; 0: none
     bool stays_here = false;               ///< a barrier that only waits for the departure of earlier messages
+    std::optional<bool> is_reliable = {};  ///< none: as the handle's options say
+    std::uint64_t number_in_stream = 0;    ///< see remote_streams
   };
   /// An interface of the actor, and a post without kind and body from which its messages are made.
   struct binding {
@@ -116,15 +122,17 @@ private:
   bool is_gone() const noexcept { return has_ended_ && !may_return_; }
   bool add_backlink(caf::abstract_actor* other) override;
   bool remove_backlink(caf::abstract_actor* other) override;
-  void follow_stream(const caf::mailbox_element& what, compat::host_type* host);
+  void follow_stream(outgoing& message, compat::host_type* host);
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
   bool send(outgoing&& message, compat::host_type* host);
   void send_in_turn(durable_engine& turn, outgoing message);
   bool transmit(outgoing&& message, compat::host_type* host);
   void await_departures(callback done);
-  const plan& plan_for(const outgoing& message, passed_handles passed);
-  const plan& usual_plan_for(const outgoing& message);
+  const plan& plan_for(const outgoing& message, passed_handles passed, call_form form = call_form::with_result);
+  const plan& usual_plan_for(const outgoing& message, call_form form);
+  call_form form_of(const outgoing& message, std::size_t size) const;
+  void ask_for_bursts(compat::host_type* host);
   const binding& bind(const engine_interface& interface);
   void probe_first(outgoing message, compat::host_type* host);
   void send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host);
@@ -136,6 +144,7 @@ private:
 
   void settle(const answer& a, compat::host_type* host);
   expected<caf::message> read_answer(const pending& request, const answer& a);
+  void report_loss(const caf::error& why, compat::host_type* host);
   void fail(outgoing message, caf::error why, compat::host_type* host,
             request_outcome outcome = request_outcome::unhandled);
   void respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host);
@@ -146,6 +155,7 @@ private:
   const std::shared_ptr<departures> departures_ = std::make_shared<departures>();
   const std::shared_ptr<course> course_;
   std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
+  std::atomic<bool> is_probing_loss_ = false;
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 
@@ -162,7 +172,8 @@ private:
 struct remote_actor::course {
   std::atomic<reader_kind> reader{reader_kind::unknown};
   std::atomic<bool> has_lanes{false};
-  std::mutex mutex; ///< guards `lanes`
+  std::atomic<bool> has_asked_for_bursts{false}, takes_bursts{false}; ///< of reliable calls
+  std::mutex mutex;                                                   ///< guards `lanes`
   std::map<caf::actor_id, lane> lanes;
 };
 

@@ -1,37 +1,52 @@
-// The streams of CAF 1.x between actors here and on other nodes. If one end is lost, the other would wait for ever. CAF
-// itself watches only readers with another CAF node id, and a representative has the id of this process.
+// The streams of CAF 1.x between actors here and on other nodes. CAF expects that no message of a stream is lost, so
+// these messages are reliable. If one fails all the same, or one end is lost, both ends are told. A source numbers its
+// messages, so that its reader never gets one that follows a hole.
 #pragma once
 
 #include "hanse/actors/caf_private/stream_messages.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
 
 #include <map>
 
 namespace hanse::internal {
 
-/// `far` is the serial of the representative of a stream's other end. Thread-safe.
+/// `far` is the representative of a stream's other end. Thread-safe.
 class remote_streams {
 public:
-  /// Notes a message that `sender` sends to `far`.
-  void sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender, caf::actor_id far);
+  /// Notes a message that `sender` sends to `far`. Returns its number in the stream, or 0 if it needs none.
+  std::uint64_t sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender,
+                     const caf::strong_actor_ptr& far);
 
-  /// Notes a message of another node to `receiver`.
-  void received(const compat::stream_step& step, caf::actor_id receiver);
+  /// Notes a message of another node to `receiver`. Replaces it with the end of its stream if it follows a hole.
+  void received(caf::message& content, std::uint64_t number, caf::actor_id receiver);
+
+  /// Ends the stream of a message that has not reached `far`.
+  void fail(const compat::stream_step& step, const caf::strong_actor_ptr& far, const caf::error& why,
+            compat::host_type* host);
 
   /// Ends the streams with `far`, which has ended for `reason`.
-  void lose(caf::actor_id far, const caf::error& reason, compat::host_type* host);
+  void lose(const caf::strong_actor_ptr& far, const caf::error& reason, compat::host_type* host);
 
-  /// Forgets the streams of local actors that are gone.
-  void sweep();
+  /// Tells readers of the streams that have broken, and forgets the streams of local actors that are gone.
+  void sweep(time_ms now);
 
 private:
   struct local_end {
     caf::weak_actor_ptr actor;
-    caf::actor_id far = 0;
+    caf::actor_id far = 0; ///< its serial
     compat::stream_step began;
+    std::uint64_t last_number = 0;
+    bool has_source_quit = false;
+    time_ms silent_ms = 0; ///< since when nothing has come from a source that has quit
   };
+  using stream_key = std::pair<caf::actor_id, std::uint64_t>; ///< the reader, and its number for the stream
 
-  std::mutex mutex_;
-  std::map<std::pair<caf::actor_id, std::uint64_t>, local_end> ends_; ///< by the reader, and its number for the stream
+  void end_those(const std::function<bool(local_end&)>& is_meant, const caf::error& why, compat::host_type* host);
+
+  std::mutex mutex_; ///< guards the members below
+  std::map<stream_key, local_end> ends_;
+  std::map<stream_key, std::pair<caf::weak_actor_ptr, caf::error>>
+      untold_; ///< remote readers, and why their streams broke
 };
 
 } // namespace hanse::internal

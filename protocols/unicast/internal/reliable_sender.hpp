@@ -33,6 +33,7 @@ public:
   void reachable(const identity& destination, time_ms now, unicast_effects& out, bool repeats_all = false);
   void moved(const identity& destination, time_ms now, unicast_effects& out);
   const out_message* find(const stream_key& key, message_id id) const; ///< null unless it is live
+  std::vector<std::shared_ptr<const envelope>> last_under_way(const reliable_unicast::stream_filter& is_meant) const;
   void give_up(const stream_key& key, message_id id, const error& why, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, unicast_effects& out);
 
@@ -81,7 +82,7 @@ private:
   engine_pasts& pasts_;
   reliable_stats& stats_;
   quota<> places_, answer_bytes_, call_bytes_;                          ///< by the node of the destination
-  std::unordered_map<stream_key, out_stream, stream_key_hash> streams_; // never iterated
+  std::unordered_map<stream_key, out_stream, stream_key_hash> streams_; // its order is never seen
   std::unordered_map<identity, std::set<identity>> by_destination_;     ///< destination -> sources
   timer_queue<out_stream> timers_;
   std::uint64_t serials_ = 0;

@@ -3,5 +3,11 @@ cmake_minimum_required(VERSION 3.25)
 project(consumer LANGUAGES CXX)
 find_package(hanse 0.3 REQUIRED COMPONENTS crypto protocols transport domains sim actors)
 
-add_executable(consumer consumer.cpp)
-target_link_libraries(consumer PRIVATE hanse::actors hanse::sim)
+add_library(with_node OBJECT consumer.cpp)
+set_target_properties(with_node PROPERTIES POSITION_INDEPENDENT_CODE ON)
+target_link_libraries(with_node PUBLIC hanse::actors hanse::sim)
+
+add_executable(consumer)
+target_link_libraries(consumer PRIVATE with_node)
+add_library(shared_consumer SHARED)
+target_link_libraries(shared_consumer PRIVATE with_node)

@@ -1,0 +1,29 @@
+// Writes to CAF's table of types.
+#pragma once
+
+#include <caf/init_global_meta_objects.hpp>
+
+#include <array>
+
+namespace hanse::internal {
+
+/// caf::init_global_meta_objects finds each name by its id. Without optimisation, the linker merges the names of two
+/// types that have one id, and CAF then takes the types for one. This function finds each name by its type.
+template <class Block>
+void register_types() {
+  []<std::uint16_t... Ids>(std::integer_sequence<std::uint16_t, Ids...>) {
+    const std::array<caf::detail::meta_object, sizeof...(Ids)> types{
+        caf::detail::make_meta_object<caf::type_by_id_t<Ids>>(caf::type_name<caf::type_by_id_t<Ids>>::value)...};
+    caf::detail::set_global_meta_objects(Block::begin, {types.data(), types.size()});
+  }
+  (caf::detail::make_type_id_sequence<Block>{});
+}
+
+/// CAF aborts if a module has the middleman's place and the first type id of `caf::io` is free. This fills that id.
+inline void stand_in_for_io_types() {
+  if (!caf::detail::global_meta_objects()[caf::detail::io_module_begin].type_name.empty()) return;
+  const auto type = caf::detail::make_meta_object<caf::unit_t>("hanse::remoting");
+  caf::detail::set_global_meta_objects(caf::detail::io_module_begin, {&type, std::size_t{1}});
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,115 @@
+// How the router learns that a watched engine has ended or has lost its state, and when it reports an end itself.
+#include "hanse/transport/router/internal/identity_lookup.hpp"
+#include "hanse/transport/router/router.hpp"
+
+namespace hanse {
+
+bool router::watch(const identity& engine) {
+  if (!watches_.is_watching()) last_.renewed_ms = scope_.now();
+  if (!watches_.watch(engine)) return false;
+  if (const auto node = reporter_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
+  if (!reporter_of(engine) && engine.kind() == identity_kind::individual)
+    (void)lookup_->seek({engine, scope_.self, scope_.now() + ttl_default_ms});
+  return true;
+}
+
+bool router::is_within_reach(const identity& destination) {
+  const auto decided = directory_.decide({destination, {}, {}});
+  if (!decided) return false;
+  return decided->what != route::kind::remote || !decided->by.carrier.empty() || links_.contains(decided->next_hop);
+}
+
+/// The node that hosts a watched engine, or the watched node itself. None if it is unknown.
+identity router::reporter_of(const identity& watched) const {
+  if (const auto host = directory_.host_of(watched)) return host;
+  return directory_.adverts().node(watched) && reads_call_headers(watched) ? watched : identity{};
+}
+
+/// Asks the node that hosts a watched engine to report when the engine is gone.
+void router::watch_at(const identity& engine, const identity& node) {
+  // The link may have closed only because it was idle. So the node's time to answer begins with the first watch.
+  if (!directory_.connected(node) && watches_.watched_at(node).empty() && watches_.found(node))
+    watches_.lost(node, scope_.now());
+  watches_.place(engine, node);
+  if (const auto link = links_.find(node); link != links_.end()) watches_.note_life(engine, link->second.life);
+  tell_monitor(node, {engine});
+}
+
+void router::engine_is_down(const identity& engine, const error& why, bytes exit_reason) {
+  watches_.unwatch(engine);
+  scope_.out.gone.push_back({engine, why, std::move(exit_reason), why.code == errc::unreachable && is_durable(engine)});
+}
+
+/// Only a durable engine keeps its state in a restart or a move.
+void router::state_is_lost(const identity& engine, const char* why) {
+  if (is_durable(engine)) return;
+  watches_.unwatch(engine);
+  scope_.out.gone.push_back({engine, {errc::engine_down, why}, {}, true});
+}
+
+void router::watch_moved(const identity& engine, const identity& node) {
+  if (watches_.was_reached(engine)) state_is_lost(engine, "the engine has started anew on another node");
+  if (watches_.is_watched(engine)) watch_at(engine, node);
+}
+
+/// Returns whether a watched engine of this node has run in an earlier life.
+bool router::notice_restart(const identity& node, std::uint64_t life) {
+  bool has_restarted = false;
+  for (const auto& engine : watches_.watched_at(node)) {
+    if (!watches_.note_life(engine, life)) continue;
+    has_restarted = true;
+    give_up_calls_to(engine, "its node has restarted");
+    state_is_lost(engine, "its node has restarted");
+  }
+  return has_restarted;
+}
+
+/// An engine gets a new advert with each start.
+void router::notice_new_adverts() {
+  std::vector<identity> restarted;
+  for (const auto& [engine, version] : watches_.versions()) {
+    const auto* advert = directory_.adverts().engine(engine);
+    if (advert && advert->value.version > version && !advert->value.protocols.empty()) restarted.push_back(engine);
+  }
+  for (const auto& engine : restarted) state_is_lost(engine, "the engine has started anew");
+}
+
+/// As with CAF's middleman, what was meant for an actor that is down does not reach its successor.
+void router::give_up_calls_to(const identity& engine, const char* why) {
+  if (!directory_.options().replaces_middleman || is_durable(engine) || !directory_.adverts().engine(engine)) return;
+  const error doubt{errc::in_doubt, std::string{why} + "; the message may have been handled"};
+  for (const auto id : requests_.all()) {
+    const auto* r = requests_.find(id);
+    if (!r || !r->reliable || r->destination != engine || is_durable(r->source)) continue;
+    give_up(id, doubt);
+    settle(id, failed(0, fault_of(doubt))); // it may have left its stream
+  }
+}
+
+// --- engines of this node ---
+
+void router::engine_restarted(const identity& engine) {
+  const auto* entry = engines_.find(engine);
+  if (!entry || entry->is_durable) return;
+  advertise(*entry, entry->advert_version);
+  for (const auto& node : watches_.watchers_of(engine)) tell_monitor(node, {.engine = engine, .has_restarted = true});
+}
+
+void router::after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then) {
+  delayed_ends_.push_back({unicast_.last_under_way(is_meant), scope_.now() + end_report_delay_max_ms, std::move(then)});
+}
+
+/// Returns whether it has reported any.
+bool router::report_delayed_ends() {
+  if (delayed_ends_.empty()) return false;
+  std::vector<std::function<void()>> due;
+  for (auto& [earlier, until_ms, report] : delayed_ends_) {
+    while (!earlier.empty() && !unicast_.is_under_way(*earlier.back())) earlier.pop_back();
+    if (earlier.empty() || scope_.now() >= until_ms) due.push_back(std::exchange(report, {}));
+  }
+  std::erase_if(delayed_ends_, [](const delayed_end& end) { return !end.report; });
+  for (const auto& report : due) report();
+  return !due.empty();
+}
+
+} // namespace hanse
