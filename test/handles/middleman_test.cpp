@@ -72,12 +72,14 @@ private:
 class middleman_stage final : public stage {
 public:
   explicit middleman_stage(const fault_plan& plan) : plan_(plan) {}
-  /// The registry of CAF 0.18 deadlocks if it stops with the last handle of an actor.
+  /// CAF 0.18 crashes if it stops while it writes to a peer, and deadlocks if its registry has an actor's last handle.
   ~middleman_stage() override {
+    cut();
     for (auto* system : {&server_, &client_}) {
       system->await_actors_before_shutdown(false);
       for (caf::actor_id id = 1; id <= system->latest_actor_id(); ++id) system->registry().erase(id);
     }
+    settle();
   }
 
   caf::actor_system& clients() override { return client_; }
@@ -105,7 +107,10 @@ public:
   }
 
   void before_turn() override {
-    if (!plan_.is_due()) return;
+    if (plan_.is_due()) cut();
+  }
+
+  void cut() {
     for (int fd = 0; fd < 1024; ++fd) {
       sockaddr_in peer{};
       socklen_t size = sizeof peer;
