@@ -2,6 +2,7 @@
 // the middleman, and loses nothing unless a monitor fires. The middleman uses real sockets, and Hanse the simulator.
 #include "handles/programs.hpp"
 
+#include <caf/actor_registry.hpp>
 #include <caf/io/middleman.hpp>
 #include <caf/scoped_actor.hpp>
 
