@@ -6,7 +6,7 @@ import collections
 import dataclasses
 import itertools
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .declared import ObjectKey, read_as
@@ -15,6 +15,7 @@ from .kinds import Kind, Loss, StateMemo
 from .values import pack_results, unpack
 
 log = logging.getLogger("hanse")
+Path = tuple[Any, ...]
 
 
 class StoredState:
@@ -28,6 +29,7 @@ class StoredState:
             raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}; go back to the '
                                               "earlier type, or convert the state in the dataclass's method upgrade_stored") from None
         self._unknown = memo.unknown
+        self._originals = dict(_parts_of(self.value, ())) if self._unknown else {}
         try:
             self._unchanged = _bytes_of(self.value)  # unlike `stored`, these have the defaults of new fields
         except Error:  # the handler may still replace or erase a value that cannot be stored
@@ -46,22 +48,25 @@ class StoredState:
         try:
             _read_whole(self._kind, packed, may_upgrade=False)
             if self._unknown:
-                packed = _bytes_of(self._with_unknown_fields(value, self.value if type(value) is type(self.value) else value))
+                packed = _bytes_of(self._with_unknown_fields(value, ()))
                 _read_whole(self._kind, packed, may_upgrade=True)
         except (Error, TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the handler has left the object "{self._key}" in a state that does not fit its '
                                               f"type: {e}; change the value or the annotation") from None
         return packed
 
-    def _with_unknown_fields(self, value: Any, original: Any) -> Any:
-        """Returns a plain value, with the fields that the dataclasses lacked when they were read. `value` replaces `original`."""
+    def _with_unknown_fields(self, value: Any, path: Path | None) -> Any:
+        """Returns a plain value, with the fields that the dataclasses lacked when they were read. A new dataclass gets those
+        of the one that it replaces. An item of a list has no `path`."""
         if dataclasses.is_dataclass(value):
-            _, unknown = self._unknown.get(id(value)) or self._unknown.get(id(original)) or (None, {})
+            original = self._originals.get(path)
+            is_replacement = id(value) not in self._unknown and type(original) is type(value)
+            _, unknown = self._unknown.get(id(original if is_replacement else value), (None, {}))
             value = unknown | {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Mapping):
-            return {key: self._with_unknown_fields(item, item) for key, item in value.items()}
+            return {key: self._with_unknown_fields(item, None if path is None else (*path, key)) for key, item in value.items()}
         if isinstance(value, (list, tuple, collections.deque)):
-            return [self._with_unknown_fields(item, item) for item in value]
+            return [self._with_unknown_fields(item, None) for item in value]
         return value
 
     def _warn_of_misfit(self) -> bool:
@@ -73,6 +78,15 @@ class StoredState:
                         "change the value or the annotation", self._key, e)
             return True
         return False
+
+
+def _parts_of(value: Any, path: Path) -> Iterator[tuple[Path | None, Any]]:
+    """Yields the dataclasses that names and keys lead to."""
+    if dataclasses.is_dataclass(value):
+        yield path, value
+        value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    for key, item in value.items() if isinstance(value, Mapping) else ():
+        yield from _parts_of(item, (*path, key))
 
 
 def _read_whole(kind: Kind, stored: bytes, may_upgrade: bool) -> tuple[Any, StateMemo]:
@@ -98,7 +112,9 @@ def _refuse_renamed_fields(memo: StateMemo) -> None:
     new_fields = {name: (kind, default) for name, kind, default in memo.new_fields}
     for made, unknown in memo.unknown.values():
         for (old, stored), (new, (kind, default)) in itertools.product(unknown.items(), new_fields.items()):
-            if stored != default and (kind.fit(stored, {}) or isinstance(stored, float) and kind.fit(0, {})):
+            has_parts = isinstance(stored, (list, dict)) or kind.has_fields or kind.fit([], {}) or kind.fit({}, {})
+            is_lossless = stored == default or default is None and stored in ("", [], {})
+            if not is_lossless and (has_parts or kind.fit(stored, {}) or isinstance(stored, float) and kind.fit(0, {})):
                 raise Loss(f"{type(made).__name__} lacks the stored field {old}, which may have become {new}")
 
 

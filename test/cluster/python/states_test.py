@@ -165,6 +165,20 @@ class States(NodeTest):
             await (await self.version(record(sum=int, added=added), lambda o: setattr(o.state, "sum", 2))).change(str(key))
             self.assertEqual(await (await self.version(older)).get(str(key)), {"fax": fax, "sum": 2})
 
+    async def test_a_nested_dataclass_that_is_replaced_keeps_its_unknown_fields(self):
+        def replace(o):
+            o.state.inner = dataclasses.replace(o.state.inner, sum=2)
+
+        older = record(inner=record(sum=int, fax=str))
+        await (await self.version(older)).put("k", {"inner": {"sum": 1, "fax": "555"}})
+        await (await self.version(record(inner=record(sum=int)), replace)).change("k")
+        self.assertEqual(await (await self.version(older)).get("k"), {"inner": {"sum": 2, "fax": "555"}})
+
+    async def test_a_field_that_may_have_become_a_list_or_a_part_of_a_dataclass_is_refused(self):
+        await (await self.version(record(email=str))).put("k", {"email": "a@example.org"})
+        for newer in record(emails=list[str]), record(contact=record(email=str)):
+            self.assertIn("lacks the stored field email", (await self.error_of((await self.version(newer)).get("k"))).detail)
+
     async def test_a_field_that_has_moved_is_refused_or_upgraded(self):
         await (await self.version(record(inner=record(a=int, b=int)))).put("k", {"inner": {"a": 1, "b": 2}})
         moved = await self.version(record(inner=record(a=int), b=int))
