@@ -234,26 +234,29 @@ void run_caf(const process& self, const char* policy) {
   caf::actor_system_config config;
   config.load<caf::io::middleman>().load<caf::openssl::manager>().set("caf.scheduler.policy", policy);
   // Without a certificate, the module uses an old anonymous cipher. The client trusts the server's, and shows the same.
-  std::istringstream ports{self.address};
+  std::istringstream address{self.address};
   auto keys = self.is_server ? make_certificate().string() : std::string{};
-  if (!self.is_server) ports >> keys;
+  if (!self.is_server) address >> keys;
   if (config.parse({"--caf.openssl.certificate=" + keys + "/cert.pem", "--caf.openssl.key=" + keys + "/key.pem",
                     "--caf.openssl.cafile=" + keys + "/cert.pem"}))
     fail("CAF does not take the options for TLS");
   caf::actor_system system{config};
   const auto spawn_sink = [&] { return sink_actor{system.spawn<sink_actor::stateful_impl<sink_engine>>()}; };
   if (self.is_server) {
-    auto address = keys;
-    for (std::size_t i = 0; i < sinks_for(self); ++i)
-      address += ' ' + std::to_string(value_or_fail(caf::openssl::publish(spawn_sink(), 0, "127.0.0.1")));
-    serve_until_sigterm(address);
+    const auto maker = system.spawn(
+        [&] { return caf::behavior{[&](sync_atom) { return caf::actor_cast<caf::actor>(spawn_sink()); }}; });
+    serve_until_sigterm(keys + ' ' + std::to_string(value_or_fail(caf::openssl::publish(maker, 0, "127.0.0.1"))));
     std::_Exit(0);
   }
+  std::uint16_t port = 0; // only one, because the module hangs after a second connection to a node
+  address >> port;
+  const auto maker = value_or_fail(caf::openssl::remote_actor(system, "127.0.0.1", port));
   std::vector<sink_actor> sinks;
-  for (std::uint16_t port = 0; ports >> port;)
-    sinks.push_back(self.workload == "local"
-                        ? spawn_sink()
-                        : value_or_fail(caf::openssl::remote_actor<sink_actor>(system, "127.0.0.1", port)));
+  const auto add = [&](const caf::actor& far) {
+    sinks.push_back(self.workload == "local" ? spawn_sink() : caf::actor_cast<sink_actor>(far));
+  };
+  for (const caf::scoped_actor asker{system}; sinks.size() < sinks_for(self);)
+    asker->request(maker, caf::infinite, sync_atom_v).receive(add, request_failed);
   run_on(system, sinks, self.workload, pacing::call);
 }
 #endif

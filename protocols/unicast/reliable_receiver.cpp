@@ -310,6 +310,8 @@ void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast
   assert_that(m.stream->epoch == s.epoch && m.stream->seq == s.next, "a stream releases its messages in order");
   assert_that(s.in_window(s.next), "a stream releases only what fits its window");
   pasts_.absorb(m.destination, m.stream->deps, now);
+  s.may_delay_ack =
+      !config_.orders_across_streams && m.kind == message_kind::reply && m.stream->deps.empty() && open_cost(m) == 1;
   const bool waits = !s.has_durable_engine && !may_precede_mark(s, m);
   s.set_state(s.next, waits ? in_state::marking : in_state::delivered);
   s.cost(s.next) = open_.take(open_share(s), open_cost(m), s.from.established) ? open_cost(m) : 0;

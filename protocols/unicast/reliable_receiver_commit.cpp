@@ -92,7 +92,7 @@ void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, u
     // A release here could overtake the deliveries that the caller has not performed yet.
     if (s->awaits_window && s->resume_at == 0) s->resume_at = now;
     make_dirty(*s, now);
-    queue_ack(*s, true);
+    queue_ack(*s, !s->may_delay_ack);
   } else {
     const auto old = s->old_open.extract({m.epoch, m.seq});
     if (!old) return;
