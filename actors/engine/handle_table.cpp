@@ -437,6 +437,11 @@ void handle_table::sweep() {
   }
   streams.sweep(now);
   const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
+  for (const auto& handle : replaces_middleman_ ? unreached : handles{}) {
+    auto withdrawal = note_to(services_->self, as_remote(handle).where.at, actors_protocol(), {});
+    withdrawal.withdraws = true;
+    posts_->add(std::move(withdrawal), nullptr);
+  }
   for (const auto& handle : unreached) as_remote(handle).lose_touch(why, nullptr); // it may be durable
 }
 
@@ -486,6 +491,7 @@ void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreach
     if (observed.empty() || p.doubted_ms == 0) p.doubted_ms = observed.empty() ? 0 : now;
     if (!observed.empty()) compat::anon_send(router_, watch_engine_atom_v, at); // the router answers if it is reached
     auto& to = p.doubted_ms != 0 && now >= p.doubted_ms + unreached_after_ms ? unreached : dropped;
+    if (&to == &unreached && replaces_middleman_) p.doubted_ms = 0; // a new handle gets its own time
     std::ranges::move(observed, std::back_inserter(to));
   }
 }

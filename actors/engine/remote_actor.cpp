@@ -122,7 +122,7 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
 }
 
 void remote_actor::lose_touch(caf::error reason, compat::host_type* host) {
-  may_return_ = !where.ref;
+  may_return_ = !where.ref && !ends_at_loss;
   end(std::move(reason), {}, host);
 }
 
@@ -290,7 +290,8 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
     return false;
   }
-  if (is_refused && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
+  if (is_refused && (where.ref || ends_at_loss || message.kind != call_kind::call))
+    return false; // only an engine can come back
   handle_scope scope{*table_, source_};
   scope.knows_references = course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};

@@ -1,6 +1,7 @@
 // A server that adds numbers, and its client, with Hanse in place of CAF's middleman. docs/guide/middleman.md explains
 // it.
 #include <hanse/actors/caf_module.hpp>
+#include <hanse/actors/system_config.hpp>
 #include <hanse/crypto/keys/key_file.hpp>
 
 #include <caf/scoped_actor.hpp>

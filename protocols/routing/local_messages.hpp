@@ -92,6 +92,7 @@ struct post {
   bool ends_with_link = false;   ///< an unreliable ask that fails at once with the link on which it has left
   bool is_repeated = false;      ///< its sender tries again after a refusal, so it leaves the reserve to other messages
   bool follows_reliable = false; ///< to a node: it waits for the earlier reliable messages to that node and its engines
+  bool withdraws = false;        ///< no message: the handles of its destination are down, so their calls are given up
 };
 
 /// The outcome of a post, reported once: a reply, a fault, or the acknowledgement of a reliable tell.

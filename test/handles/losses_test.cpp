@@ -123,6 +123,20 @@ TEST_CASE("in place of the middleman, a message that cannot be sent or is refuse
   }
 }
 
+TEST_CASE("in place of the middleman, a handle delivers nothing after its down, and a new one works") {
+  watched_list s{true};
+  s.w.cut_off("far");
+  s.cut();
+  s.w.run_for(100);
+  compat::anon_send(s.far, caf::put_atom_v, 1);
+  s.w.run_for(8000);
+  REQUIRE(s.client.saw("down"));
+  compat::anon_send(s.far, caf::put_atom_v, 2);
+  s.w.heal();
+  CHECK(s.w.ask<void>(s.w["near"].remote<list_actor>(s.w.key("list").identity()), caf::put_atom_v, 3));
+  CHECK((s.got == std::vector{3}));
+}
+
 TEST_CASE("a node that is not simulated refuses an actor system that does not run by itself") {
   test::world w{test::seed()};
   CHECK(node::start(w.actors(), {}).code() == errc::bad_config);

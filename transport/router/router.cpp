@@ -215,11 +215,7 @@ void router::tend() {
   tend_windows();
   for (const auto id : requests_.overdue(now))
     if (!waits_for_link(id)) settle_unheard(id, {errc::timed_out, "no answer before the message expired"});
-  for (const auto& node : watches_.take_lost_nodes(now))
-    for (const auto& engine : watches_.watched_at(node)) {
-      give_up_calls_to(engine, "its node is gone");
-      engine_is_down(engine, {errc::unreachable, "its node is gone"});
-    }
+  for (const auto& node : watches_.take_lost_nodes(now)) node_is_down(node, "its node is gone");
   for (const auto& [engine, node] : watches_.take_released(now))
     if (node) tell_monitor(node, {.engine = engine, .unwatch = true});
   for (const auto& engine : watches_.take_unwatched(now))

@@ -179,7 +179,8 @@ private:
     bool serves_programs = false; ///< it has carried more than the protocols of the node's services
     message_id id_floor = 0;      ///< the peer refuses ids up to this one; all new ids are above it
     std::shared_ptr<const internal::path_gauge> gauge = {};
-    std::uint64_t life = 0; ///< of the peer
+    std::uint64_t life = 0;     ///< of the peer
+    bool follows_break = false; ///< this node had taken the peer for gone
   };
   struct delayed_end {
     std::vector<std::shared_ptr<const envelope>> earlier;
@@ -325,6 +326,9 @@ private:
   void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
   void state_is_lost(const identity& engine, const char* why);
   void give_up_calls_to(const identity& engine, const char* why);
+  void node_is_down(const identity& node, const char* why);
+  void tell_of_break(const identity& node);
+  void hear_of_break(const identity& node);
   bool report_delayed_ends();
 
   // router_copies.cpp

@@ -34,10 +34,11 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
                      far.gauge, far.life};
     if (const auto old = links_.find(peer); old != links_.end() && pool_.is_handing_over(peer)) {
       entry.channel = old->second.channel; // a proof that is bound to it may be under way
+      entry.follows_break = old->second.follows_break;
       entry.serves_programs = old->second.serves_programs;
     }
     links_[peer] = std::move(entry);
-    if (notice_restart(peer, far.life))
+    if (notice_restart(peer, far.life) || directory_.options().replaces_middleman)
       for (auto& waiting : fx.transmit)
         std::erase_if(waiting.messages,
                       [this](const outbound& m) { return m.message.stream && !unicast_.is_under_way(m.message); });
@@ -54,6 +55,7 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
       greet(peer);
     else // it may serve only a lookup
       scope_.out.adverts.insert(scope_.out.adverts.begin(), {{own->wire}, {}, peer, {link}});
+    tell_of_break(peer);
   }
   drop_repeats(peer);
 }

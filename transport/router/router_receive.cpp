@@ -318,6 +318,8 @@ void router::take_monitor(const inbound& in) {
   if (said->down != errc::none) {
     if (watches_.is_placed(engine, from)) // only its host may say so
       engine_is_down(engine, {said->down, said->why}, said->exit_reason);
+  } else if (said->has_restarted && engine == from) {
+    hear_of_break(from);
   } else if (said->has_restarted) {
     if (watches_.is_placed(engine, from)) state_is_lost(engine, "the engine has restarted after an exception");
   } else if (engine == scope_.self) {

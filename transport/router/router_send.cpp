@@ -71,7 +71,9 @@ void router::posted(std::vector<post> posts) {
     const auto leads_there = [&](const identity&, const identity& to) {
       return to == e.destination || directory_.host_of(to) == e.destination;
     };
-    if (lingering_.contains(e.source) && !key_of_departed(e.source))
+    if (p.withdraws)
+      give_up_calls_to(e.destination, "its node cannot be reached");
+    else if (lingering_.contains(e.source) && !key_of_departed(e.source))
       refuse_for_removed(p);
     else if (p.follows_reliable && !scope_.limits.unrouted_messages.is_reached_by(delayed_ends_.size()))
       after_streams(leads_there, [this, p] { send_or_hold(post{p}); });

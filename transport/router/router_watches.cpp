@@ -76,14 +76,38 @@ void router::notice_new_adverts() {
 
 /// As with CAF's middleman, what was meant for an actor that is down does not reach its successor.
 void router::give_up_calls_to(const identity& engine, const char* why) {
-  if (!directory_.options().replaces_middleman || is_durable(engine) || !directory_.adverts().engine(engine)) return;
+  if (!directory_.options().replaces_middleman || is_durable(engine)) return;
+  const bool is_node = directory_.adverts().node(engine) != nullptr; // its services get messages, too
   const error doubt{errc::in_doubt, std::string{why} + "; the message may have been handled"};
   for (const auto id : requests_.all()) {
     const auto* r = requests_.find(id);
-    if (!r || !r->reliable || r->destination != engine || is_durable(r->source)) continue;
+    if (!r || !r->reliable || r->destination != engine || is_durable(r->source) || (is_node && !r->delays_stop))
+      continue;
     give_up(id, doubt);
     settle(id, failed(0, fault_of(doubt))); // it may have left its stream
   }
+}
+
+void router::node_is_down(const identity& node, const char* why) {
+  for (const auto& engine : watches_.watched_at(node)) {
+    give_up_calls_to(engine, why);
+    engine_is_down(engine, {errc::unreachable, why});
+  }
+}
+
+/// A node that was suspended has not noticed its absence. As with CAF's middleman, both ends must see the break.
+void router::tell_of_break(const identity& node) {
+  const auto link = links_.find(node);
+  if (link == links_.end() || !watches_.take_break(node, link->second.life) || !directory_.options().replaces_middleman)
+    return;
+  link->second.follows_break = true;
+  tell_monitor(node, {.engine = scope_.self, .has_restarted = true});
+}
+
+void router::hear_of_break(const identity& node) {
+  const auto link = links_.find(node);
+  if (directory_.options().replaces_middleman && link != links_.end() && !link->second.follows_break)
+    node_is_down(node, "its node has taken this one for gone");
 }
 
 // --- engines of this node ---

@@ -7,6 +7,8 @@
 
 namespace hanse {
 
+constexpr std::size_t remembered_breaks_max = 4096;
+
 bytes encode(const monitor_message& m) {
   if (m.has_restarted) return internal::encode_array("restart", m.engine);
   if (m.down == errc::none) return internal::encode_array(m.unwatch ? "unwatch" : "watch", m.engine);
@@ -78,8 +80,18 @@ std::vector<identity> watch_table::take_lost_nodes(time_ms now) {
   std::vector<identity> gone;
   for (const auto& [node, since] : lost_)
     if (now >= since + down_after_ms) gone.push_back(node);
-  for (const auto& node : gone) lost_.erase(node);
+  for (const auto& node : gone) {
+    lost_.erase(node);
+    const auto watched = watched_at(node);
+    const auto reached = std::ranges::find_if(watched, [this](const identity& e) { return was_reached(e); });
+    if (reached != watched.end()) breaks_.emplace_back(node, lives_.at(*reached));
+    if (breaks_.size() > remembered_breaks_max) breaks_.pop_front();
+  }
   return gone;
+}
+
+bool watch_table::take_break(const identity& node, std::uint64_t life) {
+  return std::erase(breaks_, std::pair{node, life}) > 0;
 }
 
 bool watch_table::add_watcher(const identity& engine, const account& node, time_ms now) {

@@ -33,8 +33,9 @@ struct monitor_message {
   errc down = errc::none; ///< none: watch it, or unwatch it
   std::string why = {};   ///< why it is down; at most fault_detail_size_max bytes
   bool unwatch = false;
-  bytes exit_reason = {};     ///< see engine_gone; only for nodes that speak actors_protocol
-  bool has_restarted = false; ///< the engine runs again after an exception, without its state
+  bytes exit_reason = {}; ///< see engine_gone; only for nodes that speak actors_protocol
+  bool has_restarted =
+      false; ///< the engine runs again without its state; of a node: it has taken the receiver for gone
 };
 bytes encode(const monitor_message& m);
 expected<monitor_message>
@@ -69,6 +70,7 @@ public:
   const std::map<identity, std::uint64_t>& versions() const { return versions_; }
 
   // --- links ---
+  bool take_break(const identity& node, std::uint64_t life); ///< whether it was watched and lost in this life
   void lost(const identity& node, time_ms now) { lost_[node] = now; }
   bool found(const identity& node) { return lost_.erase(node) > 0; } ///< whether it was lost
   std::vector<identity> take_lost_nodes(time_ms now);                ///< lost for down_after_ms
@@ -112,6 +114,7 @@ private:
   std::map<identity, time_ms> leases_;                 ///< engine here -> when it ends
   std::set<identity> released_;
   std::deque<recent_end> recent_ends_;
+  std::deque<std::pair<identity, std::uint64_t>> breaks_; ///< the last lost nodes, with their lives
 };
 
 } // namespace hanse
