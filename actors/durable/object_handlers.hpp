@@ -123,6 +123,15 @@ struct handler_form<object<State>, Atom, Parameters...> {
     return signature_of(std::make_index_sequence<plain>{}, std::make_index_sequence<outcomes>{});
   }
 
+  static bool read_earlier_state([[maybe_unused]] caf::deserializer& f) {
+    if constexpr (requires { State::upgrade_stored; }) {
+      State value{};
+      std::size_t count = 0;
+      return upgrading_reader(value, State::upgrade_stored)(f, count);
+    }
+    return false;
+  }
+
   static bool read_new_state(caf::deserializer& f) {
     State value{};
     return f.apply(value);
@@ -236,7 +245,7 @@ private:
     if constexpr (has_object<Handler>)
       own.push_back({form_of<Handler>::signature(),
                      [handler](const object_message& m) { return form_of<Handler>::run_own(*handler, m); },
-                     form_of<Handler>::read_new_state});
+                     form_of<Handler>::read_new_state, form_of<Handler>::read_earlier_state});
   }
 
   template <class Handler>

@@ -120,8 +120,10 @@ caf::error error_for_caller(const error& why) {
 
 void set_object_handlers(std::vector<object_handler> handlers) {
   auto& mailbox = mailbox_of_turn();
-  if (auto* engine = durable_engine::current(); engine && !handlers.empty())
-    set_state_reader(*engine, handlers.front().read_new_state);
+  std::vector<new_state_reader> readers;
+  for (const auto& h : handlers) readers.insert(readers.end(), {h.read_new_state, h.read_earlier_state});
+  std::erase(readers, nullptr);
+  if (auto* engine = durable_engine::current()) set_state_readers(*engine, std::move(readers));
   mailbox.object_handlers = std::move(handlers);
 }
 
@@ -129,7 +131,7 @@ void run_object_message(std::span<const object_handler> handlers, byte_view wire
   const auto message = decode_object_message(wire);
   if (!message) throw store_error{message.error()};
   std::string why = "the engine has no such handler any more";
-  for (const auto& [signature, run, read_new_state] : handlers) {
+  for (const auto& [signature, run, read_new_state, read_earlier_state] : handlers) {
     if (handler_name_in(signature.arguments) != message->handler) continue;
     const bool has_its_outcomes = signature.takes_list || signature.answers.size() == message->outcomes.size();
     const auto done = has_its_outcomes ? run(*message) : error{errc::schema_mismatch, "it takes other outcomes"};

@@ -54,7 +54,8 @@ struct object_handler {
   /// Runs the handler. Fails, before it has opened the object, if the message's arguments do not fit.
   std::function<expected<unit>(const object_message&)> run;
 
-  bool (*read_new_state)(caf::deserializer&) = nullptr; ///< for a description of its type
+  bool (*read_new_state)(caf::deserializer&) = nullptr;     ///< for a description of its type
+  bool (*read_earlier_state)(caf::deserializer&) = nullptr; ///< what `upgrade_stored` takes
 };
 
 /// Gives the actor whose `make_behavior` this thread runs the handlers for its objects' own messages.

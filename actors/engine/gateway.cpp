@@ -111,13 +111,15 @@ private:
     byte_view payload;
     std::vector<credit_ptr>& credits;
 
-    bool is_awaited() const { return in.message.kind == message_kind::ask || in.delivery; }
+    bool is_awaited() const { return in.message.kind == message_kind::ask || in.delivery || is_only_copy(); }
+    bool is_only_copy() const { return in.was_kept && in.peer && in.message.kind == message_kind::tell; }
 
     /// The request takes over the credits and the delivery.
     open_request as_request() const {
       open_request r{{in.message, std::exchange(credits, {}), in.delivery, in.peer, payload.size(), in.deadline_ms},
                      !to.encoded.empty(),
                      to.header && to.header->types};
+      r.is_only_copy = is_only_copy();
       r.message.id = id;
       r.message.body = {};
       return r;

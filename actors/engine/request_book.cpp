@@ -6,7 +6,7 @@
 #include "hanse/actors/engine/internal/sender_numbers.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -101,6 +101,8 @@ void request_book::answered(std::uint64_t number, const caf::message& content, c
   guard.unlock();
   keep_until_commit(r);
   if (!by) return fail(r, fault_of({errc::engine_down, "the engine has ended"}), host);
+  if (r.is_only_copy && content.match_elements<caf::error>() && content.get_as<caf::error>(0))
+    refuse_stored_message(*durable_, r.message, to_hanse(content.get_as<caf::error>(0)));
   if (!r.result_to || (r.withholds_error && content.match_elements<caf::error>())) return finish(r, content, host);
   if (!content.empty() && !content.match_elements<caf::unit_t>())
     compat::deliver(r.result_to, by, caf::make_message_id(), content, host);

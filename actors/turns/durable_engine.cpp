@@ -107,7 +107,14 @@ public:
     return work(*machine_);
   }
 
-  std::atomic<internal::new_state_reader> read_new_state = nullptr;
+  void set_state_readers(std::vector<internal::new_state_reader> readers) {
+    const std::lock_guard guard{mutex_};
+    state_readers_ = std::move(readers);
+  }
+  std::vector<internal::new_state_reader> state_readers() {
+    const std::lock_guard guard{mutex_};
+    return state_readers_;
+  }
 
 private:
   /// Locks the machine for one input. At its end it performs the machine's effects without the lock. If another thread
@@ -179,6 +186,7 @@ private:
   std::vector<turn_effect> effects_; ///< wait for the thread that performs earlier ones
   bool is_performing_ = false, is_awaited_ = false, awaits_backlog_ = false;
   std::atomic<time_us> last_commit_us_{0};
+  std::vector<internal::new_state_reader> state_readers_;
   caf::weak_actor_ptr gateway_;
   std::function<void()> wake_;
   caf::disposable tick_;
@@ -427,13 +435,29 @@ expected<unit> internal::change_objects(const node_core& core, const identity& i
   return *done;
 }
 
-void internal::set_state_reader(durable_engine& engine, new_state_reader read) {
-  if (auto* shell = dynamic_cast<turn_shell*>(&engine)) shell->read_new_state = read;
+void internal::set_state_readers(durable_engine& engine, std::vector<new_state_reader> readers) {
+  if (auto* shell = dynamic_cast<turn_shell*>(&engine)) shell->set_state_readers(std::move(readers));
 }
 
-internal::new_state_reader internal::state_reader_of(durable_engine& engine) {
-  const auto* shell = dynamic_cast<turn_shell*>(&engine);
-  return shell ? shell->read_new_state.load() : nullptr;
+std::vector<internal::new_state_reader> internal::state_readers_of(durable_engine& engine) {
+  auto* shell = dynamic_cast<turn_shell*>(&engine);
+  return shell ? shell->state_readers() : std::vector<new_state_reader>{};
+}
+
+std::uint64_t internal::quota_of(durable_engine& engine) {
+  std::uint64_t quota = 0;
+  static_cast<void>(with_machine(engine, [&quota](turn_machine& machine) {
+    quota = machine.quota_bytes();
+    return ok();
+  }));
+  return quota;
+}
+
+void internal::refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why) {
+  static_cast<void>(with_machine(engine, [&](turn_machine& machine) {
+    machine.set_refused(stored, why);
+    return ok();
+  }));
 }
 
 void internal::finish_engine(durable_engine& engine, std::function<void()> done) {

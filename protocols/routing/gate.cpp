@@ -102,10 +102,10 @@ verdict gate::decide(const visit& v) const {
   return result;
 }
 
-verdict gate::decide_event(const identity& publisher, std::span<const identity> hosts) const {
-  auto best = decide({.signer = {publisher, publisher}});
+verdict gate::decide_event(const identity& publisher, std::span<const identity> hosts, byte_view arguments) const {
+  auto best = decide({.signer = {publisher, publisher}, .arguments = arguments});
   for (const auto& node : hosts)
-    if (auto other = decide({.signer = {publisher, node}});
+    if (auto other = decide({.signer = {publisher, node}, .arguments = arguments});
         other && (!best || other.closed.size() < best.closed.size()))
       best = std::move(other);
   assert_that(best.is != verdict::kind::not_yet, "the gate decides an event at once");

@@ -78,7 +78,7 @@ struct gate {
   }
 
   /// Decides a call by an event. The publisher has the rights of the best node among `hosts`, from which it publishes.
-  verdict decide_event(const identity& publisher, std::span<const identity> hosts) const;
+  verdict decide_event(const identity& publisher, std::span<const identity> hosts, byte_view arguments = {}) const;
 
   /// Whether a node may do this, for itself or for an engine that it hosts.
   bool admits_node(purpose what, const identity& node, const std::function<identity(const identity&)>& host_of) const;

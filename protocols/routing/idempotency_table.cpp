@@ -24,6 +24,36 @@ bool was_handled(const envelope& answer) {
 
 } // namespace
 
+bytes internal::encode_idempotency_record(const idempotency_record& r) {
+  return encode_array(idempotency_version, r.request, r.forget_ms, r.end.kind, r.end.body);
+}
+
+expected<internal::idempotency_record> internal::decode_idempotency_record(byte_view value) {
+  idempotency_record r;
+  msgpack_reader in{value};
+  read_head(in, 5, idempotency_version);
+  read_values(in, r.request, r.forget_ms, field(r.end.kind, message_kind::fault),
+              field(r.end.body, idempotent_answer_max));
+  HANSE_CHECK(in.finish());
+  return r;
+}
+
+digest internal::digest_of_request(const envelope& request) {
+  return blake2b_256({as_byte_view(request.protocol.name), split_call(request.body.view()).arguments});
+}
+
+expected<unit> internal::check_same_request(const digest& first, const envelope& repetition) {
+  if (first == digest_of_request(repetition)) return ok();
+  return error{errc::bad_value, "the idempotency key has been used for another request; take a new one"};
+}
+
+std::optional<idempotency_table::outcome> internal::outcome_to_remember(const envelope& answer) {
+  using outcome = idempotency_table::outcome;
+  if (!was_handled(answer)) return std::nullopt;
+  if (answer.body.size() <= idempotent_answer_max) return outcome{answer.kind, answer.body};
+  return outcome{message_kind::fault, doubt("it was handled; the answer was too large to be remembered")};
+}
+
 record idempotency_table::record_of(const key& k, const entry* e) {
   const auto& [caller, engine, number] = k;
   record r{std::string{idempotency_records}, {}, {}};
@@ -31,8 +61,8 @@ record idempotency_table::record_of(const key& k, const entry* e) {
   append(r.key, engine.wire());
   for (int shift = 56; shift >= 0; shift -= 8) r.key.push_back(static_cast<std::byte>(number >> shift));
   if (!e) return r;
-  r.value = internal::encode_array(idempotency_version, e->request, e->forget_ms,
-                                   e->waiting.empty() ? e->end.kind : message_kind::ask, e->end.body);
+  r.value = internal::encode_idempotency_record(
+      {e->request, e->forget_ms, {e->waiting.empty() ? e->end.kind : message_kind::ask, e->end.body}});
   return r;
 }
 
@@ -49,12 +79,8 @@ expected<idempotency_table::key> idempotency_table::key_in(const record& r) {
 
 expected<unit> idempotency_table::restore(const record& r) {
   HANSE_TRY(const auto k, key_in(r));
-  msgpack_reader in{r.value};
-  entry e;
-  internal::read_head(in, 5, idempotency_version);
-  internal::read_values(in, e.request, e.forget_ms, internal::field(e.end.kind, message_kind::fault),
-                        internal::field(e.end.body, idempotent_answer_max));
-  HANSE_CHECK(in.finish());
+  HANSE_TRY(const auto stored, internal::decode_idempotency_record(r.value));
+  entry e{stored.request, stored.forget_ms, {}, stored.end};
   if (e.end.kind == message_kind::ask)
     e.end = {message_kind::fault, doubt("its node stopped while the engine handled it")};
   if (!entries_.insert_or_assign(k, std::move(e)).second) return ok();
@@ -81,11 +107,9 @@ expected<bool> idempotency_table::adopt(const identity& engine, const record& r)
 expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now,
                                                              const account& from) {
   const key k{request.source, request.destination, request.idempotency_key()};
-  const auto hash = blake2b_256({as_byte_view(request.protocol.name), split_call(request.body.view()).arguments});
   if (const auto i = entries_.find(k); i != entries_.end()) {
     auto& e = i->second;
-    if (e.request != hash)
-      return error{errc::bad_value, "the idempotency key has been used for another request; take a new one"};
+    HANSE_CHECK(internal::check_same_request(e.request, request));
     if (e.waiting.empty()) return verdict{false, e.end};
     e.waiting.push_back(request.id);
     return verdict{};
@@ -100,6 +124,7 @@ expected<idempotency_table::verdict> idempotency_table::take(const envelope& req
                                        "; each is for an hour"};
   }
   ++per_caller_[request.source];
+  const auto hash = internal::digest_of_request(request);
   open_.emplace(std::pair{request.source, request.id}, k);
   const auto& e = entries_.emplace(k, entry{hash, now + idempotency_ms, {request.id}, {}, from.node}).first->second;
   return verdict{true, {}, record_of(k, &e)};
@@ -114,14 +139,13 @@ std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::ans
   auto& e = i->second;
   auto others = std::exchange(e.waiting, {});
   std::erase(others, answer.in_reply_to);
-  if (!was_handled(answer)) { // the engine did not handle it, so it may get a repetition
+  const auto end = internal::outcome_to_remember(answer);
+  if (!end) {
     auto gone = record_of(i->first, nullptr);
     erase(i);
     return {std::move(others), std::move(gone)};
   }
-  const bool is_kept = answer.body.size() <= idempotent_answer_max;
-  e.end = is_kept ? outcome{answer.kind, answer.body}
-                  : outcome{message_kind::fault, doubt("it was handled; the answer was too large to be remembered")};
+  e.end = *end;
   return {std::move(others), record_of(i->first, &e)};
 }
 

@@ -1,6 +1,6 @@
 // Requests with an idempotency key: the engine handles the first one, and repetitions get the same answer. So a caller
-// that was told `in_doubt` can safely repeat its request. The router has one table, and each durable engine has
-// its own.
+// that was told `in_doubt` can safely repeat its request. The router has this table for plain engines. A durable
+// engine has protocols/turn/internal/idempotency_rows.hpp.
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
@@ -97,4 +97,22 @@ private:
   std::map<std::pair<identity, message_id>, key> open_; ///< by caller and request
 };
 
+namespace internal {
+
+/// The kind of `end` is `ask` until there is an answer.
+struct idempotency_record {
+  digest request;
+  time_ms forget_ms = 0;
+  idempotency_table::outcome end = {};
+};
+bytes encode_idempotency_record(const idempotency_record& record);
+expected<idempotency_record> decode_idempotency_record(byte_view value);
+
+digest digest_of_request(const envelope& request);
+expected<unit> check_same_request(const digest& first, const envelope& repetition); ///< error: `bad_value`
+
+/// Returns none if the engine has not handled the request, so that it may get a repetition.
+std::optional<idempotency_table::outcome> outcome_to_remember(const envelope& answer);
+
+} // namespace internal
 } // namespace hanse

@@ -1,7 +1,9 @@
 // See internal/given_up_rows.hpp.
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
 
+#include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
+#include "hanse/protocols/turn/turn_ready.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -36,6 +38,76 @@ expected<std::vector<given_up_message>> scan_given_up(const turn_rows& rows, std
                         error{row.why.code, row.why.detail}, to_bytes(split_call(message.body.view()).arguments)});
   }
   return messages;
+}
+
+std::size_t dead_letters::keep(envelope message, fault_body why, const identity& node, std::uint64_t now_us) {
+  const auto number = message.id = header_.next_number(now_us);
+  auto rows = tail_rows_of(message);
+  rows.emplace_back(given_up_key(number),
+                    encode(given_up_row{now_us / 1000, std::move(why), head_of(std::move(message)), node}));
+  std::size_t size = 0;
+  for (auto& [key, value] : rows) {
+    size += value.size();
+    state_.add_between_turns(key, std::move(value));
+  }
+  return size;
+}
+
+void dead_letters::note_set_aside(const envelope& message, const error& why, time_ms now) {
+  const auto arguments = split_call(message.body.view()).arguments;
+  const auto body = arguments.size() <= body_size_max ? arguments : byte_view{}; // a larger one does not fit a row
+  const auto slot = header_.set_aside++ % set_aside_slots;
+  rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
+      encode_array(header_.set_aside, now, message.source, to_bytes(to_string(why)), body);
+}
+
+expected<dead_letter> dead_letters::read(std::uint64_t number) const {
+  HANSE_TRY(auto stored, rows_.get(given_up_key(number)));
+  if (stored.empty()) return error{errc::not_found, "no given-up message has the number " + std::to_string(number)};
+  HANSE_TRY(auto row, decode_given_up_row(stored));
+  dead_letter kept{{}, row.node, {}};
+  HANSE_TRY(kept.message.message, with_tail(std::move(row.message), rows_));
+  kept.message.reliable = kept.message.is_patient = true;
+  kept.rows = tail_rows_of(kept.message.message);
+  kept.rows.emplace_back(given_up_key(number), std::move(stored));
+  return kept;
+}
+
+expected<unit> dead_letters::erase(const dead_letter& kept) {
+  caused_by_.clear();
+  for (const auto& row : kept.rows) HANSE_CHECK(state_.write(row.first, {}));
+  return state_.change_share(kept.node, -kept_cost(kept.message.message));
+}
+
+void dead_letters::erase_between_turns(const dead_letter& kept) {
+  caused_by_.clear();
+  for (const auto& [key, value] : kept.rows) state_.erase_between_turns(key, value.size());
+}
+
+expected<unit> dead_letters::drop_all_of(const identity& node) {
+  for (std::uint64_t after = 0;;) {
+    HANSE_TRY(const auto next, rows_.scan(row_key(row_kind::given_up), given_up_key(after) + '\0', 1));
+    if (next.empty()) return ok();
+    after = from_sortable(next.front().first.substr(1));
+    HANSE_TRY(const auto kept, read(after));
+    if (kept.node == node) HANSE_CHECK(erase(kept));
+  }
+}
+
+void dead_letters::blame(const identity& node, const envelope& call) {
+  caused_by_[node] += static_cast<std::size_t>(kept_cost(call));
+}
+
+expected<unit> dead_letters::check_room_for_calls(const account& node) const {
+  if (state_.exceeds_quota()) {
+    HANSE_TRY(const auto kept, rows_.scan(row_key(row_kind::given_up), {}, 1));
+    if (!kept.empty())
+      return error{errc::table_full, "given-up messages fill the engine's quota; see `hanse engine failed`"};
+  }
+  const auto held = caused_by_.find(node.node);
+  if (held == caused_by_.end() || state_.is_within_share(node, held->second)) return ok();
+  return error{errc::table_full,
+               "too many messages that this node has caused were given up; see `hanse engine failed`"};
 }
 
 } // namespace hanse::internal

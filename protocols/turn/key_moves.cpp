@@ -11,6 +11,7 @@ namespace {
 using spread_stage = key_spread::stage;
 
 constexpr time_ms hello_pause_ms = 1000;
+constexpr std::size_t named_rules_max = 4096;
 constexpr std::size_t keys_swept_at_once = 64;
 constexpr std::size_t congested_lane_size = 256;                         ///< then a sweep slows down
 constexpr time_ms congested_pause_ms = 20;                               ///< for each key
@@ -41,9 +42,33 @@ expected<unit> key_moves::load() {
   name_ = spread_->name();
   const auto others = spread_->at == spread_stage::greeting ? spread_->others(engine_) : std::vector<identity>{};
   unheard_ = {others.begin(), others.end()};
+  std::erase_if(rules_, [this](const auto& named) { return named.first != engine_; });
   swept_.clear();
   sweep_pause_ms_ = sweep_pause_min_ms;
   sweep_ms_ = spread_->at == spread_stage::offered ? now() + sweep_pause_ms_ : 0;
+  return ok();
+}
+
+void key_moves::set_rules(const engine_access* access) {
+  auto& own = rules_[engine_] = {};
+  if (!access) return;
+  if (access->is_hidden()) own.emplace_back();
+  for (const auto handler : access->closed_handlers({}, {})) own.emplace_back(handler);
+}
+
+/// Who may call can differ, for example by the engine's node. An engine on Hanse 0.6 does not name its rules.
+expected<unit> key_moves::check_rules() const {
+  for (const auto& [giver, closed] : rules_)
+    for (const auto& [taker, others] : rules_) {
+      if (!std::ranges::binary_search(spread_->from, giver) || !std::ranges::binary_search(spread_->to, taker))
+        continue;
+      for (const auto& rule : closed)
+        if (std::ranges::find(others, rule) == others.end())
+          return error{errc::permission_denied,
+                       "no key moves, because " + to_short_string(taker) + " lacks the rule of " +
+                           to_short_string(giver) + " for the callers of " +
+                           (rule.empty() ? "the engine" : '"' + rule + '"') + "; start it with that rule"};
+    }
   return ok();
 }
 
@@ -272,7 +297,8 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
   const auto& from = message.source;
   switch (said.word) {
   case sibling_word::offer:
-    return take_offer(from, said.key);
+    return payload.empty() ? take_offer(from, said.key)
+                           : m_.keys.adopt(said.key, payload, lag_of_sender(message), now());
   case sibling_word::offered_all:
     return std::erase(spread_->unfinished, from) > 0 ? write_spread(m_.state, *spread_) : ok();
   case sibling_word::claim:
@@ -284,7 +310,7 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
   case sibling_word::conflict:
     return take_conflict(from, said.key);
   default:
-    return take_greeting(from, said.word);
+    return take_greeting(from, said.word, payload);
   }
 }
 
@@ -297,14 +323,28 @@ bool key_moves::is_ready() const {
   return spread_->at != spread_stage::greeting || std::ranges::none_of(spread_->from, is_behind);
 }
 
-expected<unit> key_moves::take_greeting(const identity& from, sibling_word word) {
+void key_moves::greet(const identity& sibling, sibling_word word) {
+  tell(sibling, word, {}, encode_array(rules_[engine_]));
+}
+
+expected<unit> key_moves::take_greeting(const identity& from, sibling_word word, byte_view rules) {
   if (!is_ready()) return ok();
-  if (word == sibling_word::hello) tell(from, sibling_word::welcome);
+  if (word == sibling_word::hello) greet(from, sibling_word::welcome);
   // An engine that was restored from a backup greets again.
   if (word == sibling_word::hello && spread_->at >= spread_stage::offered && !is_congested(from))
     tell(from, sibling_word::offered_all);
+  if (spread_->at != spread_stage::greeting) return ok();
+  if (!rules.empty()) {
+    msgpack_reader in{rules};
+    read_array(in, list_of(rules_[from] = {}, named_rules_max, rules.size()));
+    HANSE_CHECK(in.finish());
+  }
   unheard_.erase(from);
-  return unheard_.empty() ? reach(spread_stage::offering) : ok();
+  if (!unheard_.empty()) return ok();
+  if (check_rules()) return reach(spread_stage::offering);
+  const auto others = spread_->others(engine_);
+  unheard_ = {others.begin(), others.end()}; // one may come back with other rules
+  return ok();
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {
@@ -358,6 +398,11 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   }
   for (auto* messages : {&packed->promised, &packed->waiting})
     for (auto& m : *messages) HANSE_CHECK(prepare_to_leave(key, m.in));
+  while (true) { // Hanse 0.6 ignores the offer of a key that it has claimed
+    HANSE_TRY(const auto records, m_.keys.hand_over(key));
+    if (records.empty()) break;
+    tell(from, sibling_word::offer, key, records);
+  }
   tell(from, sibling_word::object, key, is_new ? bytes{} : encode(*packed));
   HANSE_CHECK(m_.packer.erase(key));
   return erase_key_mark(m_.state, key);
@@ -437,7 +482,7 @@ expected<unit> key_moves::sweep() {
   case spread_stage::greeting:
     sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);
     if (!is_ready()) return ok();
-    for (const auto& sibling : unheard_) tell(sibling, sibling_word::hello);
+    for (const auto& sibling : unheard_) greet(sibling, sibling_word::hello);
     return unheard_.empty() ? reach(spread_stage::offering) : ok();
   case spread_stage::offering:
     return offer_next_objects();
@@ -453,9 +498,14 @@ bool key_moves::is_congested(const identity& sibling) const {
   return m_.outbox.count_to(sibling) >= congested_lane_size;
 }
 
-/// An object without a row counts while its messages are undelivered.
+/// An object without a row counts while its messages are undelivered, or while it has idempotency keys.
 expected<std::optional<std::string>> key_moves::next_key_to_sweep() const {
   auto key = m_.outbox.next_sender(swept_);
+  HANSE_TRY(auto with_keys, m_.keys.next_object(swept_));
+  while (with_keys && rendezvous(*with_keys, spread_->from) != engine_) { // an earlier change has moved it
+    HANSE_TRY(with_keys, m_.keys.next_object(*with_keys + '\1'));
+  }
+  if (with_keys && (!key || with_keys < key)) key = std::move(with_keys);
   HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, swept_), 1));
   for (const auto& [row, value] : next)
     if (auto stored = row.substr(1, row.find('\0') - 1); !key || stored < *key) key = std::move(stored);

@@ -41,6 +41,17 @@ void turn_input::read_header() {
   lacks_pieces = call->header.transfer && position.number != 0;
 }
 
+input_kind turn_input::kind(const identity& engine) const {
+  const bool is_event = !in.peer && in.message.destination != engine;
+  const bool is_one_way = in.message.kind == message_kind::tell && !is_event;
+  if (name.empty()) return input_kind::unreliable;
+  if (!timer.empty()) return is_one_way ? input_kind::timer : input_kind::postponed;
+  if (is_event) return input_kind::event;
+  if (in.was_kept && is_one_way) return carrier ? input_kind::forwarded : input_kind::skipped;
+  if (position.number == 0) return input_kind::reliable;
+  return question ? input_kind::question : input_kind::numbered;
+}
+
 expected<unit> turn_inputs::load() {
   HANSE_TRY(const auto stored, rows_.scan(row_key(row_kind::tries)));
   for (const auto& [key, value] : stored) {

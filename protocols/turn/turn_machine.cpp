@@ -3,7 +3,6 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -12,7 +11,6 @@ namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
 constexpr time_ms notice_pause_ms = 1000;
-constexpr time_ms key_sweep_ms = 60'000;
 constexpr time_ms members_poll_ms = 20; ///< how often an engine looks whether its node has loaded its domains
 
 bool answers_request(const post& p, const envelope& request) {
@@ -41,10 +39,6 @@ void replace_by_doubt(post& answer, const error& why) {
   if (stored) answer = as_stored_answer(answer, stored->first);
 }
 
-void write_key_record(turn_rows::changes& to, record r) {
-  to[row_key(row_kind::idempotency, as_text(r.key))] = std::move(r.value);
-}
-
 } // namespace
 
 // --- its life ---
@@ -55,8 +49,7 @@ turn_machine::turn_machine(turn_config config, turn_rows rows, random_source& ra
 expected<unit> turn_machine::load() {
   HANSE_TRY(const auto header, rows_.get(row_key(row_kind::header)));
   HANSE_TRY(header_, decode_engine_header(header));
-  HANSE_TRY(auto keys, rows_.scan(row_key(row_kind::idempotency)));
-  for (auto& [key, value] : keys) HANSE_CHECK(keys_.restore({{}, to_bytes(key.substr(1)), std::move(value)}));
+  HANSE_CHECK(keys_.load());
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(callers_.load());
   HANSE_CHECK(given_.load(now()));
@@ -68,12 +61,14 @@ expected<unit> turn_machine::load() {
 
 /// A stored request is still open when all others are in doubt, so its repetitions wait for its answer.
 void turn_machine::reopen_keys() {
-  if (!keys_.empty()) callers_.for_each_request([this](const envelope& request) { keys_.reopen(request); });
+  keys_.close_all();
+  callers_.for_each_request([this](const envelope& request) { keys_.reopen(request); });
 }
 
 void turn_machine::describe(engine_entry& entry) {
   entry.is_durable = true;
   gate_ = {config_.node, entry.access, entry.supervisors, true};
+  moves_.set_rules(entry.access.get());
   entry.streams = marks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
@@ -144,7 +139,6 @@ bool turn_machine::revive(std::uint64_t quota_bytes) {
   failures_ = 0;
   notice_.reset();
   state_.set_quota(quota_bytes);
-  keys_.engine_removed(config_.engine);
   reopen_keys();
   return true;
 }
@@ -574,14 +568,11 @@ verdict turn_machine::judge_again() {
 /// Ends the open turn and returns false if its request repeats an idempotency key.
 bool turn_machine::is_first_with_its_key() {
   const auto& request = turn_->input->in.message;
-  if (!request.idempotency_key() || request.destination != config_.engine || turn_->input->in.was_kept) return true;
-  sweep_keys();
-  auto known = keys_.take(request, now(), turn_->input->in.sender_node);
-  if (known && known->is_first) {
-    write_key_record(rows_.turn, *std::move(known->change));
-    turn_->has_new_key = true;
-    return true;
-  }
+  const bool is_for_domain = request.destination != config_.engine && !moves_.is_sibling(request.destination);
+  if (!request.idempotency_key() || is_for_domain) return true;
+  const auto known = keys_.check(turn_->input->in, now());
+  turn_->holds_key = known && known->may_run;
+  if (turn_->holds_key) return true;
   if (!known) {
     answer_turn(refusal_for(request, known.error()));
   } else if (known->answer) {
@@ -589,7 +580,7 @@ bool turn_machine::is_first_with_its_key() {
     p.message.kind = known->answer->kind;
     answer_turn(std::move(p));
   }
-  end_turn();
+  if (survives(finish_handling())) end_turn();
   return false;
 }
 
@@ -713,10 +704,15 @@ void turn_machine::set_result(const stream_ref& message, errc result) {
 
 void turn_machine::set_unreadable(const error& why) {
   if (!check_turn() || !turn_->input) return;
-  // Nobody else would learn of these for certain.
-  const auto& input = *turn_->input;
-  if (!input.timer.empty() || input.in.was_kept || input.position.number != 0 || is_reliable_event(input))
-    keep_input(why);
+  const auto kind = kind_of_turn();
+  const bool has_caller = kind == input_kind::unreliable || kind == input_kind::reliable; // it learns of the error
+  if (!has_caller || turn_->input->in.was_kept) keep_input(why);
+}
+
+/// The promise of an earlier turn may bring such an error, too.
+void turn_machine::set_refused(const envelope& stored, const error& why) {
+  const auto* open = check_turn() ? message() : nullptr;
+  if (open && open->source == stored.source && open->id == stored.id && !objects_.keeps_message()) keep_input(why);
 }
 
 void turn_machine::spoil(error why) {
@@ -741,14 +737,8 @@ expected<unit> turn_machine::drop_holdings(const identity& holder) {
     objects_.refuse(kept->in.message, why);
     HANSE_CHECK(erase_kept_message(state_, *kept));
   }
-  for (std::uint64_t after = 0; kept_bytes != 0;) {
-    HANSE_TRY(const auto next, rows_.scan(row_key(row_kind::given_up), given_up_key(after) + '\0', 1));
-    if (next.empty()) break;
-    after = from_sortable(next.front().first.substr(1));
-    HANSE_TRY(auto kept, read_given_up(after));
-    if (kept.node == holder) HANSE_CHECK(take_given_up(std::move(kept), false));
-  }
-  for (auto& gone : keys_.drop(holder)) write_key_record(rows_.next, std::move(gone));
+  if (kept_bytes != 0) HANSE_CHECK(dead_.drop_all_of(holder));
+  HANSE_CHECK(keys_.drop(holder));
   while (marks_.forget_oldest(holder, now())) continue;
   outbox_effects effects;
   outbox_->drop(holder, now(), effects);
@@ -763,6 +753,7 @@ expected<unit> turn_machine::commit() {
   survives(ok());
   HANSE_CHECK(check_turn());
   if (turn_->spoiled.code != errc::none) return turn_->spoiled;
+  if (turn_->given_up) HANSE_CHECK(check_room_for_dead_letter());
   HANSE_CHECK(finish_handling());
   const auto room = check_room();
   turn_->lacks_room = !room;
@@ -814,17 +805,8 @@ expected<unit> turn_machine::check_room() {
         p && p->reliable && !is_promised_answer(*p) && !is_notice(p->message))
       stored.push_back(p);
   const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
-  if (state_.exceeds_quota() && std::ranges::any_of(stored, is_call)) {
-    HANSE_TRY(const auto kept, rows_.scan(row_key(row_kind::given_up), {}, 1));
-    if (!kept.empty())
-      return error{errc::table_full, "given-up messages fill the engine's quota; see `hanse engine failed`"};
-  }
   const auto caused_by = cause();
-  if (const auto held = given_up_for_.find(caused_by.node.node);
-      held != given_up_for_.end() && !state_.is_within_share(caused_by.node, held->second) &&
-      std::ranges::any_of(stored, is_call))
-    return error{errc::table_full,
-                 "too many messages that this node has caused were given up; see `hanse engine failed`"};
+  if (std::ranges::any_of(stored, is_call)) HANSE_CHECK(dead_.check_room_for_calls(caused_by.node));
   post doubt; // stands for the answer that `end_turn` stores if the turn has given none
   if (const auto& input = turn_->input; stored.empty() && input && is_reliable_request(input->in.message)) {
     doubt.message.kind = message_kind::fault;
@@ -869,6 +851,16 @@ void turn_machine::end_turn() {
   auto ended = std::move(*turn_);
   turn_.reset();
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
+  const bool is_only_copy = ended.input && fates_of(ended.input->kind(config_.engine)).refused == fate::dead_letter;
+  assert_that(!is_only_copy || ended.result == errc::none || ended.given_up,
+              "an only copy that fails is a dead letter");
+  if (ended.holds_key) {
+    const auto& in = ended.input->in;
+    const bool will_come_again = is_kept && !objects_.has_promised();
+    if (!survives(will_come_again ? keys_.note_waiting(in, now()) : keys_.note_run(in, objects_.key_of_turn(), now())))
+      return discard(std::move(ended.outputs));
+    commits_.require(now_us_);
+  }
   objects_.end_turn();
   moves_.end_turn();
   const auto* marked = ended.input && ended.input->delivered().delivery ? &ended.input->delivered() : nullptr;
@@ -880,8 +872,10 @@ void turn_machine::end_turn() {
     commits_.require(now_us_, rows_.end_turn());
   state_.end_turn(true);
   if (ended.input) inputs_.forget_tries(ended.input->name);
-  if (const auto* in = ended.given_up ? &ended.input->in : nullptr)
+  if (auto* in = ended.given_up ? &ended.input->in : nullptr) {
+    if (moves_.is_sibling(in->message.destination)) in->message.destination = config_.engine;
     keep_given_up(in->message, *std::move(ended.given_up), in->message.id != 0 ? in->peer : identity{});
+  }
   if (marked) {
     // A durable sender would take such a code for the network's, repeat the message, and hear that it was handled.
     if (ended.input->position.number != 0 && may_pass(ended.result)) ended.result = errc::engine_error;
@@ -938,93 +932,101 @@ void turn_machine::undo_writes() {
   state_.end_turn(false);
 }
 
+/// A sibling keeps a forwarded message while its sender's share has no room. Other only copies have their room.
+expected<unit> turn_machine::check_room_for_dead_letter() const {
+  const auto& in = turn_->input->in;
+  if (kind_of_turn() != input_kind::forwarded) return ok();
+  return state_.check_share(in.sender_node, static_cast<std::size_t>(kept_cost(in.message)));
+}
+
+/// Nobody repeats an event, so the engine has the patience for it that a durable sender has for a message.
+turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const {
+  const auto& input = *turn_->input;
+  const auto kind = kind_of_turn();
+  const auto since_ms = input.skipped.empty() ? input.put_off_ms : input.made_ms;
+  const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
+                                                  : kind != input_kind::postponed || !turn_->is_asker_full;
+  if (may_wait && (turn_->lacks_room || moves_.is_too_early())) return turn_result::outbox_full;
+  if (may_wait && why.code == errc::table_full) return turn_result::quota_full;
+  if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
+  return check_room_for_dead_letter() ? turn_result::refused : turn_result::quota_full;
+}
+
 /// Undoing an object's turn does not restart the engine, because the object has all its state in rows.
 void turn_machine::abort(const error& why, bool may_retry) {
   if (!turn_) return;
-  const auto key = objects_.key_to_hold(why, may_retry);
-  auto undone = *std::exchange(turn_, std::nullopt);
+  const auto next = turn_->input ? fate_of(kind_of_turn(), result_of_turn(why, may_retry)) : fate::done;
+  const bool is_unreliable = turn_->input && kind_of_turn() == input_kind::unreliable;
+  const auto held = next == fate::wait || is_unreliable ? std::nullopt : objects_.key_to_hold(why, may_retry);
+  const auto object = objects_.key_of_turn();
   const bool restarts = !objects_.has_turn();
-  if (undone.input && !undone.has_outcome) {
+  has_lacked_room_ =
+      turn_->lacks_room || moves_.is_too_early() || (next == fate::wait && kind_of_turn() == input_kind::event);
+  auto undone = *std::exchange(turn_, std::nullopt);
+  auto& input = undone.input;
+  if (input && !undone.has_outcome) {
     const bool lacks_any_room = why.code == errc::table_full || why.code == errc::rate_limited;
-    undone.input->outcome = lacks_any_room ? request_outcome::unhandled : request_outcome::failed;
-  }
-  undone.lacks_room |= moves_.is_too_early();
-  if (undone.input && undone.input->carrier) {
-    undone.input->in = *std::exchange(undone.input->carrier, nullptr);
-    undone.input->is_from_sibling = true;
+    input->outcome = lacks_any_room ? request_outcome::unhandled : request_outcome::failed;
   }
   undo_writes();
   discard(std::move(undone.outputs));
   if (!survives(ok())) return;
   // Callers in Python routinely ask a program's engine for a description in C++, and take this error for an answer.
-  const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && undone.input &&
-                          undone.input->name.empty() && undone.input->in.message.kind == message_kind::ask;
+  const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && is_unreliable &&
+                          input->in.message.kind == message_kind::ask;
   if (!is_routine) ready_.effects.emplace_back(turn_report{"turn_undone", why});
-  const bool is_waiting_event = undone.input && may_wait_for_room(*undone.input, why);
-  has_lacked_room_ = undone.lacks_room || is_waiting_event;
-  if (undone.has_new_key) keys_.undo(undone.input->in.message);
   if (restarts) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
-    keys_.engine_removed(config_.engine);
+    if (!input) ++failures_;
     reopen_keys();
     outbox_->give_up_requests();
   }
-  if (!undone.input)
-    failures_ += restarts ? 1 : 0;
-  else if (undone.lacks_room && !undone.is_asker_full && !undone.input->timer.empty())
-    postpone(*undone.input);
-  else if (is_waiting_event)
-    wait_for_room(*std::move(undone.input));
-  else if (key && !undone.input->name.empty())
-    hold(*std::move(undone.input), *key, why);
-  else
-    fail(*std::move(undone.input), why, may_retry);
+  // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
+  const bool is_declined = undone.has_outcome && input->outcome == request_outcome::failed && !may_retry && !held &&
+                           why.code != errc::table_full && why.code != errc::schema_mismatch && next == fate::reject;
+  if (is_declined && undone.holds_key && !survives(keys_.note_run(input->in, object, now()))) return;
+  if (input && input->carrier) {
+    input->in = *std::exchange(input->carrier, nullptr);
+    input->is_from_sibling = true;
+  }
+  if (held)
+    hold(*std::move(input), *held, why);
+  else if (input)
+    meet(next, *std::move(input), why);
   flush();
   ready_.wakes = true;
 }
 
-void turn_machine::fail(turn_input input, const error& why, bool may_retry) {
-  if (input.name.empty()) return refuse(input.in, why, input.outcome);
-  // Its sender keeps it until there is room. But an asker can deal with a full quota, and may have more to ask.
-  if (input.position.number != 0 && why.code == errc::table_full && (has_lacked_room_ || !input.question)) {
-    inputs_.forget_tries(input.name);
-    return after_commit(handled{*input.in.delivery, why.code});
+void turn_machine::meet(fate next, turn_input input, const error& why) {
+  switch (next) {
+  case fate::done:
+    return;
+  case fate::wait:
+    return wait_for_room(std::move(input));
+  case fate::try_again:
+    if (!input.is_counted) inputs_.count_try(input, now());
+    input.is_counted = false;
+    return inputs_.put_back(std::move(input));
+  case fate::reject:
+  case fate::dead_letter:
+    return input.name.empty() ? refuse(input.in, why, input.outcome) : set_aside(std::move(input), why);
   }
-  if (!input.is_counted) inputs_.count_try(input, now());
-  input.is_counted = false;
-  if (may_retry && inputs_.tries(input) < turn_tries_max)
-    inputs_.put_back(std::move(input));
-  else
-    set_aside(std::move(input), why);
 }
 
-/// Lets a timer fire again later, when the outbox may have room for its messages.
-void turn_machine::postpone(const turn_input& timer) {
-  const auto name = engine_state::timer_name(timer.timer);
+/// A timer fires again, and a sender repeats its message. The cursor stays before an event, so that comes again after
+/// a crash, too.
+void turn_machine::wait_for_room(turn_input input) {
+  inputs_.forget_tries(input.name);
+  if (const auto& delivery = input.delivered().delivery) return after_commit(handled{*delivery, errc::table_full});
+  if (input.timer.empty()) {
+    input.is_counted = false;
+    if (input.put_off_ms == 0) input.put_off_ms = now();
+    return inputs_.put_off(std::move(input), now() + outbox_retry_max_ms);
+  }
+  const auto name = engine_state::timer_name(input.timer);
   turn_ = open_turn{};
-  inputs_.forget_tries(timer.name);
   const auto stored = state_.read_timer(name);
   if (survives(stored ? timers_.set(name, outbox_retry_max_ms, stored->body.view()) : stored.error())) end_turn();
-}
-
-bool turn_machine::is_reliable_event(const turn_input& input) const {
-  return !input.name.empty() && !input.in.peer && input.in.message.destination != config_.engine;
-}
-
-/// Nobody repeats an event, so the engine has the patience for it that a durable sender has for a message. An event
-/// that an object has postponed comes by a timer, and no longer belongs to its topic's order.
-bool turn_machine::may_wait_for_room(const turn_input& input, const error& why) const {
-  if (why.code != errc::table_full || !is_reliable_event(input) || !input.timer.empty()) return false;
-  const auto since_ms = input.skipped.empty() ? input.put_off_ms : input.made_ms;
-  return since_ms == 0 || now() < since_ms + outbox_patience_ms;
-}
-
-/// The cursor stays before the event, so the event also comes again after a crash.
-void turn_machine::wait_for_room(turn_input event) {
-  inputs_.forget_tries(event.name);
-  event.is_counted = false;
-  if (event.put_off_ms == 0) event.put_off_ms = now();
-  inputs_.put_off(std::move(event), now() + outbox_retry_max_ms);
 }
 
 /// Returns the input of the open turn.
@@ -1040,7 +1042,9 @@ turn_input turn_machine::undo_without_handler() {
 void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
   if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
   if (const auto held = objects_.hold(key, why); !held) {
-    if (may_wait_for_room(*turn_->input, held.error())) return wait_for_room(undo_without_handler());
+    const bool may_wait = kind_of_turn() == input_kind::event || !check_room_for_dead_letter();
+    if (may_wait && result_of_turn(held.error(), false) == turn_result::quota_full)
+      return wait_for_room(undo_without_handler());
     return end_without_handler(why);
   }
   if (survives(finish_handling())) end_turn();
@@ -1060,18 +1064,12 @@ void turn_machine::end_without_handler(const error& why) {
   if (survives(finish_handling())) end_turn();
 }
 
-/// Keeps the input of the open turn for the operator. The engine gives up a timer, because it is its sender, and a
-/// one-way message that it had put aside, because its sender has forgotten it.
+/// Lists the input of the open turn for the operator. This is the only place that makes an input a dead letter.
 void turn_machine::keep_input(const error& why) {
   const auto& m = turn_->input->in.message;
-  const auto arguments = split_call(m.body.view()).arguments;
-  const auto body = arguments.size() <= body_size_max ? arguments : byte_view{}; // a larger one does not fit a row
-  const auto slot = header_.set_aside++ % set_aside_slots;
-  rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
-      encode_array(header_.set_aside, now(), m.source, to_bytes(to_string(why)), body);
+  dead_.note_set_aside(m, why, now());
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
-  const bool is_event = m.destination != config_.engine;
-  if (m.kind != message_kind::tell || is_event || (turn_->input->timer.empty() && !turn_->input->in.was_kept)) return;
+  if (fate_of(kind_of_turn(), turn_result::refused) != fate::dead_letter) return;
   // It stays in its sender's share. If that row cannot be read, `survives` halts the engine.
   if (!turn_->given_up && m.id != 0) static_cast<void>(state_.change_share(turn_->input->in.peer, kept_cost(m)));
   turn_->given_up = fault_of(why);
@@ -1119,23 +1117,26 @@ bool turn_machine::is_relayed(const envelope& e) const {
   return moves_.is_sibling(e.source) && is_any_answer(e);
 }
 
+void turn_machine::answer_repetitions(const post& answer, const turn_cause& caused_by) {
+  const auto repetitions = keys_.answered(answer.message); // if the disk cannot be read, `survives` halts the engine
+  if (!repetitions || !*repetitions) return;
+  commits_.require(now_us_, std::min(answer.message.body.size(), idempotent_answer_max));
+  for (const auto request : **repetitions) {
+    auto again = answer;
+    again.message.source = config_.engine;
+    again.message.in_reply_to = request;
+    again.reliable = outbox_->expects_answer(again.message.destination, request);
+    send_after_commit(std::move(again), caused_by);
+  }
+}
+
 void turn_machine::send_after_commit(post&& p, const turn_cause& caused_by) {
+  if (is_answer_kind(p.message)) answer_repetitions(p, caused_by);
   if (is_relayed(p.message)) {
     for (auto& part : moves_.relay(p)) send_after_commit(std::move(part), caused_by);
     return;
   }
   if (is_answer_kind(p.message)) callers_.answered(p.message);
-  if (!keys_.empty() && is_answer_kind(p.message)) {
-    auto [repetitions, change] = keys_.answered(p.message);
-    if (change) commits_.require(now_us_, change->value.size());
-    if (change) write_key_record(rows_.next, *std::move(change));
-    for (const auto request : repetitions) {
-      auto again = p;
-      again.message.in_reply_to = request;
-      again.reliable = outbox_->expects_answer(p.message.destination, request);
-      send_after_commit(std::move(again), caused_by);
-    }
-  }
   if (!p.reliable) return after_commit(std::move(p));
   commits_.require(now_us_, p.message.body.size());
   after_commit(outbox_->add(std::move(p), caused_by, now_us_));
@@ -1177,8 +1178,7 @@ void turn_machine::follow(outbox_effects&& effects) {
   bool has_given_up = false;
   for (auto& ended : effects.ended) {
     commits_.suggest(now());
-    if (ended.is_given_up && ended.cause && !ended.is_dropped)
-      given_up_for_[ended.cause] += kept_cost(ended.message.message);
+    if (ended.is_given_up && ended.cause && !ended.is_dropped) dead_.blame(ended.cause, ended.message.message);
     if (ended.question) {
       end_question(std::move(ended));
       continue;
@@ -1246,15 +1246,8 @@ void turn_machine::give_up_sent(const envelope& message, const fault_body& why, 
 }
 
 void turn_machine::keep_given_up(envelope message, fault_body why, const identity& node) {
-  const auto number = message.id = header_.next_number(now_us_);
   ready_.effects.emplace_back(turn_report{"message_given_up", {why.code, why.detail}, true, message.destination});
-  auto rows = tail_rows_of(message);
-  rows.emplace_back(given_up_key(number),
-                    encode(given_up_row{now(), std::move(why), head_of(std::move(message)), node}));
-  for (auto& [key, value] : rows) {
-    commits_.require(now_us_, value.size());
-    state_.add_between_turns(key, std::move(value));
-  }
+  commits_.require(now_us_, dead_.keep(std::move(message), std::move(why), node, now_us_));
   may_have_news_ = ready_.wakes = true;
 }
 
@@ -1265,33 +1258,17 @@ expected<unit> turn_machine::on_given_up(byte_view body) {
   return ok();
 }
 
-expected<turn_machine::stored_given_up> turn_machine::read_given_up(std::uint64_t number) const {
-  HANSE_TRY(auto stored, rows_.get(given_up_key(number)));
-  if (stored.empty()) return error{errc::not_found, "no given-up message has the number " + std::to_string(number)};
-  HANSE_TRY(auto row, decode_given_up_row(stored));
-  stored_given_up kept{{}, row.node, {}};
-  HANSE_TRY(kept.message.message, with_tail(std::move(row.message), rows_));
-  kept.message.reliable = kept.message.is_patient = true;
-  kept.rows = tail_rows_of(kept.message.message);
-  kept.rows.emplace_back(given_up_key(number), std::move(stored));
+expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sends_again) const {
+  HANSE_TRY(auto kept, dead_.read(number));
+  if (sends_again && kept.is_for_object()) HANSE_CHECK(moves_.check_alive(kept.message.message.body.view()));
   return kept;
 }
 
-expected<unit> turn_machine::check_repeatable(const stored_given_up& kept) const {
-  return kept.is_for_object() ? moves_.check_alive(kept.message.message.body.view()) : ok();
-}
-
+/// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
 expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {
   HANSE_CHECK(check_turn());
-  HANSE_TRY(auto kept, read_given_up(number));
-  if (sends_again) HANSE_CHECK(check_repeatable(kept));
-  return take_given_up(std::move(kept), sends_again);
-}
-
-/// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
-expected<unit> turn_machine::take_given_up(stored_given_up kept, bool sends_again) {
-  HANSE_CHECK(state_.change_share(kept.node, -kept_cost(kept.message.message)));
-  given_up_for_.clear();
+  HANSE_TRY(auto kept, read_given_up(number, sends_again));
+  HANSE_CHECK(dead_.erase(kept));
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
     if (kept.is_for_object()) in.message.id = 0;
@@ -1300,26 +1277,20 @@ expected<unit> turn_machine::take_given_up(stored_given_up kept, bool sends_agai
   } else if (sends_again) {
     send(std::move(kept.message));
   }
-  for (const auto& row : kept.rows) HANSE_CHECK(state_.write(row.first, {}));
   return ok();
 }
 
 expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, bool sends_again) {
   if (life_ != life::open) return error{errc::cancelled, "the engine has stopped"};
-  HANSE_TRY(auto kept, read_given_up(number));
-  if (sends_again) HANSE_CHECK(check_repeatable(kept));
+  HANSE_TRY(auto kept, read_given_up(number, sends_again));
   if (kept.node || (sends_again && kept.is_for_object()))
-    return run_between_turns([number, sends_again](turn_machine& m) -> expected<unit> {
-      HANSE_TRY(auto stored, m.read_given_up(number));
-      return m.take_given_up(std::move(stored), sends_again);
-    });
+    return run_between_turns([number, sends_again](turn_machine& m) { return m.take_given_up(number, sends_again); });
   if (sends_again) {
     HANSE_CHECK(prepare(kept.message));
     HANSE_CHECK(outbox_->check_room({&kept.message}, {}));
     send_after_commit(std::move(kept.message));
   }
-  for (const auto& [key, value] : kept.rows) state_.erase_between_turns(key, value.size());
-  given_up_for_.clear();
+  dead_.erase_between_turns(kept);
   commits_.require(now_us_);
   flush();
   return ok();
@@ -1345,15 +1316,9 @@ void turn_machine::flush() {
   if (!is_closed() && commits_.may_submit(now())) submit();
 }
 
-void turn_machine::sweep_keys() {
-  if (now() < keys_swept_ms_ + key_sweep_ms) return;
-  keys_swept_ms_ = now();
-  for (auto& gone : keys_.sweep(now())) write_key_record(rows_.next, std::move(gone));
-}
-
 void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
-  sweep_keys();
+  static_cast<void>(keys_.sweep(now()));
   static_cast<void>(given_.trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);

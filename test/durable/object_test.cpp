@@ -46,7 +46,8 @@ struct talker {
   }
 
   talker_actor::behavior_type make_behavior() const {
-    const auto on_word = [h = h](talk_object& o, run_atom, const std::string& word) {
+    const auto on_word = [h = h](talk_object& o, run_atom, const std::string& word) -> caf::result<std::string> {
+      if (word == "when open $" && o->log.ends_with("closed")) return caf::make_error(caf::sec::invalid_argument);
       if (word == "done") o.done();
       if (word.starts_with('+')) o->log += word.substr(1);
       if (!word.empty() && word != "done" && !word.starts_with('+')) h->on_word(o, word);
@@ -510,6 +511,27 @@ TEST_CASE("a postponed one-way message that fails later is given up by its recei
   CHECK(t.say("a", "") == "open x");
   t.say("a", "done");
   CHECK(t.bytes_at("a") == 0);
+}
+
+TEST_CASE("a postponed one-way message whose handler later returns an error is a dead letter") {
+  talkers t;
+  const auto a = id_of(t.w, "a");
+  compat::anon_send(t.w["client"].remote<talker_actor>(a, reliably), run_atom_v, "k", "when open $");
+  t.w.run_for(1000);
+  t.say("a", "+closed");
+  const auto kept = given_up_messages(t.w["a"], a);
+  REQUIRE(kept->size() == 1);
+  t.say("a", "+ open ");
+  REQUIRE(send_again(t.w["a"], a, kept->front().number));
+  CHECK(t.say("a", "") == "closed open $");
+}
+
+TEST_CASE("an operator's state must have the type that a handler declares") {
+  talkers t;
+  const auto a = id_of(t.w, "a");
+  t.say("a", "+x");
+  CHECK(internal::check_state_types(t.w["a"], a, {{"k", *read_object_state(t.w["a"], a, "k")}}));
+  CHECK(internal::check_state_types(t.w["a"], a, {{"k", *encode_body(5)}}).code() == errc::schema_mismatch);
 }
 
 TEST_CASE("a question whose repetition meets a new rule is in doubt, because its first copy was handled") {

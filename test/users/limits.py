@@ -91,7 +91,7 @@ TESTS = {
     "pairs of sender and receiver for which message ids are remembered": "a full table refuses new pairs of engines",
     "reliable streams to a node": "a message is refused if a queue or table is full",
     "difference between two clocks": "a message is in time within the allowed clock skew",
-    "idempotency keys at a node, and at each durable engine": "no seed has reached the limit",
+    "idempotency keys at the plain engines of a node": "no seed has reached the limit",
     "value of an engine's event in the log": "test_a_stranger_reaches_no_closed_handler_and_leaves_no_trace",
     "relays between two nodes": "a path has at most four relays",
     "clients of each socket of a node": "is limited, and one that leaves makes room for another",

@@ -17,6 +17,7 @@ struct open_request : open_call {
   std::function<expected<bytes>(byte_view)> sign = {}; ///< if set, makes the body of the answer from the results
   std::string_view handler = {}; ///< its name in the engine's rules, which the actors in the answer inherit
   time_ms began_ms = 0;          ///< of its handler; 0: unknown
+  bool is_only_copy = false;     ///< a one-way message that a durable engine has stored
 };
 
 /// Thread-safe.

@@ -66,10 +66,15 @@ expected<unit> pause_between_turns(const node_core& core, const identity& engine
 expected<unit> change_objects(const node_core& core, const identity& engine,
                               std::function<expected<unit>(turn_objects&)> change);
 
-/// An engine in C++ leaves a function that reads a new state of its objects. Any other engine has none.
+/// An engine in C++ leaves functions that read the states of its objects. Any other engine has none.
 using new_state_reader = bool (*)(caf::deserializer&);
-void set_state_reader(durable_engine& engine, new_state_reader read);
-new_state_reader state_reader_of(durable_engine& engine);
+void set_state_readers(durable_engine& engine, std::vector<new_state_reader> readers);
+std::vector<new_state_reader> state_readers_of(durable_engine& engine);
+
+std::uint64_t quota_of(durable_engine& engine);
+
+/// See turn_machine::set_refused.
+void refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why);
 
 /// See turn_machine::finish. `done` is called from any thread.
 void finish_engine(durable_engine& engine, std::function<void()> done);

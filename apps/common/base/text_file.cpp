@@ -68,13 +68,15 @@ expected<std::string> read_text_file(const fs::path& file, std::size_t size_max)
 
 expected<unit> read_input_lines(std::size_t size_max,
                                 const std::function<bool(const std::string& line, std::size_t number)>& use,
-                                const std::function<bool()>& pause) {
-  const std::string name = "standard input";
+                                const std::function<bool()>& pause, const fs::path& file) {
+  const auto name = file == "-" ? "standard input" : file.string();
+  HANSE_TRY(const auto opened, file == "-" ? unique_fd{} : open_file(file));
+  const auto fd = opened ? opened.get() : STDIN_FILENO;
   std::string arrived, line;
   text_decoder decoder{name, [&](std::string_view part) { arrived += part; }};
   std::array<char, 65536> buffer{};
   for (std::size_t number = 1;;) {
-    const auto n = ::read(STDIN_FILENO, buffer.data(), buffer.size());
+    const auto n = ::read(fd, buffer.data(), buffer.size());
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return io_failure(name, errno);
     HANSE_CHECK(n == 0 ? decoder.finish() : decoder.add({buffer.data(), static_cast<std::size_t>(n)}));
@@ -91,7 +93,7 @@ expected<unit> read_input_lines(std::size_t size_max,
     }
     if (n == 0) return ok();
     arrived.clear();
-    pollfd input{STDIN_FILENO, POLLIN, 0};
+    pollfd input{fd, POLLIN, 0};
     if (::poll(&input, 1, 0) <= 0 && !pause()) return ok();
   }
 }

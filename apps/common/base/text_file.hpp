@@ -17,12 +17,12 @@ expected<unique_fd> open_file(const std::filesystem::path& file, int flags = O_R
 /// `not_found`, `too_long`, `bad_value`, `io_error`; the detail names the file.
 expected<std::string> read_text_file(const std::filesystem::path& file, std::size_t size_max);
 
-/// Calls `use` for each line of standard input that is not blank, as soon as it has arrived, until `use` returns false.
+/// Calls `use` for each line of a file that is not blank, as soon as it has arrived, until `use` returns false.
 /// Calls `pause` before it waits for more input; that may return false, too.
 /// Errors: `too_long` (a line of more than `size_max` bytes), and those of read_text_file.
 expected<unit> read_input_lines(std::size_t size_max,
                                 const std::function<bool(const std::string& line, std::size_t number)>& use,
-                                const std::function<bool()>& pause);
+                                const std::function<bool()>& pause, const std::filesystem::path& file = "-");
 
 /// Reads the rest of an open file, of at most `size_max` bytes; `name` is for messages. Errors: `too_long`,
 /// `io_error`.

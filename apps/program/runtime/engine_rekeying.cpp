@@ -2,14 +2,21 @@
 
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/object_data.hpp"
+#include "hanse/actors/objects.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
+#include "hanse/transport/router/directory.hpp"
+
+#include <bit>
 
 namespace hanse::app {
 
 namespace {
 
 constexpr std::size_t copied_bytes_at_once = std::size_t{4} << 20;
+
+constexpr std::size_t telling_keys_min = 3; ///< n keys look like a share by chance once in 2^n times
 
 /// Says why a row cannot pass to another identity, or nothing if it can.
 std::string_view obstacle_in(std::string_view row) {
@@ -46,6 +53,33 @@ expected<unit> copy_data(node& host, const engine_record& from, const identity& 
   }
 }
 
+/// These are the keys of a plain engine. Those of a durable one are among its data.
+expected<unit> copy_idempotency_keys(node& host, const identity& from, const identity& to) {
+  HANSE_TRY(auto rows, read_idempotency_keys(host, from));
+  for (auto& row : rows) std::ranges::copy(to.wire(), row.key.begin() + 1 + identity::size_bytes);
+  return write_idempotency_keys(host, to, std::move(rows));
+}
+
+/// Only the callers know their list of engines. But then `engine_for` prefers this one to each other for all its keys.
+expected<unit> check_shares_no_keys(node& host, const engine_record& engine) {
+  HANSE_TRY(const auto keys, object_keys(host, engine.id));
+  HANSE_TRY(const auto known, host.engines());
+  const auto own = std::ranges::find(known, engine.id, &engine_info::id);
+  const auto protocol = own == known.end() || own->protocols.empty() ? std::string{} : own->protocols.front().name;
+  if (keys.size() < telling_keys_min + (protocol.empty() ? std::bit_width(known.size()) : 0)) return ok();
+  for (const auto& other : known) {
+    const std::vector both{engine.id, other.id};
+    const bool is_alike = other.id != engine.id && !other.protocols.empty() &&
+                          (protocol.empty() || other.protocols.front().name == protocol);
+    if (is_alike && std::ranges::all_of(keys, [&](const auto& key) { return engine_for(key, both) == engine.id; }))
+      return error{errc::permission_denied,
+                   engine.name + " seems to share its keys with " + to_short_string(other.id) +
+                       ", and callers would miss its objects under a new identity; replace it by a new engine with "
+                       "`hanse engine spread`, or use `hanse engine rekey --force` if no caller uses engine_for"};
+  }
+  return ok();
+}
+
 /// Erases the data and the record of an identity, but neither its children nor the key file that has its name.
 expected<unit> discard(engine_host& h, engine_record e) {
   e.place = engine_place::gone;
@@ -57,7 +91,7 @@ expected<unit> discard(engine_host& h, engine_record e) {
 
 } // namespace
 
-expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine) {
+expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine, bool is_forced) {
   if (engine.place != engine_place::here) return cannot_run(engine);
   if (!h.records().contains(engine.key_file))
     return error{errc::permission_denied,
@@ -65,6 +99,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   const bool was_running = h.is_running(engine.id);
   if (was_running && engine.type.empty())
     return error{errc::permission_denied, "a program runs " + engine.name + "; stop that program first"};
+  if (!is_forced) HANSE_CHECK(check_shares_no_keys(h.node(), engine));
   HANSE_CHECK(h.keys().key_of(engine));
   HANSE_TRY(const auto copy, copy_of(h.node(), engine.id));
   if (copy.stopped != errc::none) return copy.stopped;
@@ -81,6 +116,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
     HANSE_CHECK(h.keys().save(next.key_file, key, random));
     if (was_running) HANSE_CHECK(h.node().release(engine.id, true));
     HANSE_CHECK(copy_data(h.node(), engine, next.id));
+    HANSE_CHECK(copy_idempotency_keys(h.node(), engine.id, next.id));
     const auto written = std::exchange(next.key_file, engine.key_file);
     next.place = engine_place::here;
     HANSE_CHECK(h.records().save(next));

@@ -1,7 +1,9 @@
 // See failed_messages.hpp.
 #include "hanse/program/runtime/failed_messages.hpp"
 
+#include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
@@ -77,6 +79,8 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     troubles.name = entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name;
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
     troubles.has_given_up = !first.empty();
+    troubles.used_bytes = e.bytes;
+    if (const auto open = n.core()->durable->find(e.id)) troubles.quota_bytes = internal::quota_of(*open);
     HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
     HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, conversations_examined));
   }

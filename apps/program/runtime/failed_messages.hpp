@@ -19,8 +19,9 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
 struct engine_troubles {
   std::string name; ///< its identity if it does not run
   bool has_given_up = false;
-  std::vector<failed_object> failed;         ///< the oldest one, if any
-  std::vector<waiting_conversation> waiting; ///< the oldest few
+  std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
+  std::vector<failed_object> failed;             ///< the oldest one, if any
+  std::vector<waiting_conversation> waiting;     ///< the oldest few
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

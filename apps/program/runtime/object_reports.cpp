@@ -4,6 +4,8 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
+#include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::app {
 
@@ -14,6 +16,8 @@ namespace {
 constexpr std::size_t objects_per_page = 128;           ///< their list fits a message to an operator's node
 constexpr std::size_t conversations_per_page = 6;       ///< likewise, although each may wait for a thousand engines
 constexpr std::size_t state_bytes_per_page = 64 * 1024; ///< then a page takes no further state
+
+constexpr std::uint32_t state_check_patience_ms = 5000;
 
 json describe_conversation(const waiting_conversation& c) {
   return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for, unreached);
@@ -63,11 +67,30 @@ control_result list_object_states(node& n, const identity& engine, const std::st
     HANSE_TRY(const auto stored, read_object_state(n, engine, keys[count]));
     if (stored.empty()) continue;
     HANSE_TRY(auto state, body_to_json(stored));
-    answer["states"].push_back({{"key", keys[count]}, {"state", std::move(state)}});
+    answer["states"].push_back({{"key", keys[count]},
+                                {"state", std::move(state)},
+                                {"version", internal::version_of_state(engine, {keys[count], stored})}});
     size += stored.size();
   }
   if (count < keys.size() || count == objects_per_page) answer["continue_after"] = keys[count - 1];
   return answer;
+}
+
+/// A program that does not know this question answers with its description.
+expected<unit> check_states(node& n, const identity& engine, const std::vector<object_state>& states) {
+  const protocol_id description{"hanse.description", 1, 0};
+  HANSE_TRY(const auto running, n.local_engines());
+  const auto entry = std::ranges::find(running, engine, &engine_entry::id);
+  if (entry == running.end() || std::ranges::count(entry->protocols, description) == 0)
+    return internal::check_state_types(n, engine, states);
+  for (const auto& [key, state] : states) {
+    auto question = note_to(n.id(), engine, description, shared_bytes{internal::encode_array("?", key, state)});
+    question.message.kind = message_kind::ask;
+    question.message.ttl_ms = state_check_patience_ms;
+    if (question.message.body.size() > body_size_max) return errc::too_long;
+    if (const auto fault = n.send(std::move(question)).get().fault) return error{fault->code, fault->detail};
+  }
+  return ok();
 }
 
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after) {

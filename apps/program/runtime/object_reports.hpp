@@ -13,6 +13,9 @@ control_result list_object_states(node& n, const identity& engine, const std::st
                                   const std::optional<std::string>& after);
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after);
 
+/// Lets the engine read the states with its own types. Error: `schema_mismatch`.
+expected<unit> check_states(node& n, const identity& engine, const std::vector<object_state>& states);
+
 /// Shows an object as it is, and then may end its conversations or erase it. Errors: `not_found`, `engine_down`.
 control_result show_object(node& n, const identity& engine, const std::string& key, bool ends_waiting, bool erases);
 

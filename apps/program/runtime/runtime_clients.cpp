@@ -357,6 +357,7 @@ control_result program_engines::host(control_request& r) {
   const auto is_durable = r.in.flag("durable");
   if (is_durable && (e.name.empty() || !as_msgpack))
     r.in.problem("durable", "a durable engine needs a name, by which it finds its data, and \"msgpack\": true");
+  const auto quota_bytes = is_durable ? r.in.number("store_quota_bytes", 1, INT64_MAX, 0) : 0;
   const auto seed = from_hex(r.in.text("seed"));
   if (!seed || (!seed->empty() && (seed->size() != 32 || !e.name.empty())))
     r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
@@ -396,8 +397,8 @@ control_result program_engines::host(control_request& r) {
   const auto id = e.id;
   if (is_durable) {
     const auto version = e.advert_version;
-    auto ended = host_durable_engine(parts_, life_, std::move(records), r, std::move(e), std::move(one_at_a_time),
-                                     restore_rules);
+    auto ended = host_durable_engine(parts_, life_, std::move(records), r, std::move(e), quota_bytes,
+                                     std::move(one_at_a_time), restore_rules);
     if (ended.code() != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return ended;
     return error{errc::link_closed, "the engine's move was refused; run it here again"};
   }

@@ -243,13 +243,8 @@ private:
   expected<unit> check_event(const envelope& m) const {
     const auto terms = terms_.find(m.destination);
     if (!access_ || terms == terms_.end() || !terms->second.checks_callers) return ok();
-    const internal::gate rules{host_.id(), access_};
-    const auto hosts = host_.core()->hosts_of(m.source);
-    const auto admits = [&](const identity& node) {
-      return rules.decide({.signer = {m.source, node}, .arguments = m.body.view()});
-    };
-    if (std::ranges::any_of(hosts, [&](const identity& node) { return static_cast<bool>(admits(node)); })) return ok();
-    const auto decided = admits(m.source);
+    const auto decided =
+        internal::gate{host_.id(), access_}.decide_event(m.source, host_.core()->hosts_of(m.source), m.body.view());
     return decided ? ok() : expected<unit>{decided.why};
   }
 
@@ -556,12 +551,14 @@ private:
 } // namespace
 
 control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
-                                   control_request& program, engine_entry entry, std::unique_lock<task_mutex> name_lock,
+                                   control_request& program, engine_entry entry, std::uint64_t quota_bytes,
+                                   std::unique_lock<task_mutex> name_lock,
                                    const std::function<void()>& on_failed_start) {
   auto& host = *n.node;
   const auto& core = *host.core();
   const auto id = entry.id;
-  const engine_options options{.name = entry.name, .key = entry.key};
+  engine_options options{.name = entry.name, .key = entry.key};
+  if (quota_bytes != 0) options.store_quota_bytes = quota_bytes;
   HANSE_TRY(const auto engine, durable_engine::open(host.core(), options));
   program_turns turns{n, options, entry.access, engine, program};
   const auto actor = turns.spawn();

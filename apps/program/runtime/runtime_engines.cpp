@@ -148,11 +148,12 @@ control_result stop_engine(guarded_engines& engines, control_request& r) {
 
 control_result rekey(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
+  const auto is_forced = r.in.flag("force");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto before, h->records().find(name));
   const bool was_running = h->is_running(before.id);
-  HANSE_TRY(const auto e, rekey_engine(*h, before));
+  HANSE_TRY(const auto e, rekey_engine(*h, before, is_forced));
   if (was_running) HANSE_CHECK(h->run(e));
   return json{{"name", e.name}, {"identity", e.id}};
 }
@@ -237,19 +238,27 @@ control_result engine_objects(guarded_engines& engines, control_request& r) {
 control_result engine_set_states(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   std::vector<object_state> states;
-  r.in.each("states", [&states](object_reader& item) {
+  std::map<std::string, std::string> versions;
+  const auto only_checks = r.in.flag("check_only");
+  r.in.each("states", [&](object_reader& item) {
     auto key = item.text("key");
     auto state = from_hex(item.required_text("msgpack"));
     if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
+    if (item.has("version")) versions[key] = item.text("version");
     states.push_back({std::move(key), *std::move(state)});
   });
   HANSE_CHECK(r.check());
   auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   auto& host = h->node();
-  h.reset(); // a change waits for the end of the engine's open turn
-  const auto count = states.size();
-  HANSE_CHECK(write_object_states(host, e.id, std::move(states)));
+  h.reset();            // a change waits for the end of the engine's open turn
+  auto edited = states; // whatever an engine has stored is taken back
+  std::erase_if(edited, [&](const object_state& s) {
+    return versions.contains(s.key) && versions[s.key] == internal::version_of_state(e.id, s);
+  });
+  HANSE_CHECK(check_states(host, e.id, edited));
+  const auto count = only_checks ? 0 : states.size();
+  HANSE_CHECK(internal::replace_states(host, e.id, std::move(states), std::move(versions), only_checks));
   return json{{"written", count}};
 }
 

@@ -30,6 +30,7 @@ expected<std::vector<identity>> sharing_engines(const node_parts& n, const std::
 
 control_result describe_spread(node& host, const engine_entry& e) {
   HANSE_TRY(const auto p, progress_of_spread(host, e.id));
+  if (!p.has_begun) HANSE_CHECK(internal::check_rules_of_spread(host, e.id));
   auto answer = HANSE_MEMBERS(p, from, to, waits_for, open_questions);
   const auto* stage = p.to.empty() ? "none" : p.is_finished ? "finished" : p.has_begun ? "moving" : "waiting";
   answer.update({{"name", e.name}, {"identity", e.id}, {"stage", stage}, {"keys", json::array()}});

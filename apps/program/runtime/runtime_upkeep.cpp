@@ -182,6 +182,11 @@ void examine_durable_engines(const node_parts& n, json& findings) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
     if (e.has_given_up)
       findings.push_back(finding("messages", false, e.name + " has given up messages", advice, e.name));
+    if (e.quota_bytes != 0 && e.used_bytes >= e.quota_bytes - e.quota_bytes / 10)
+      findings.push_back(finding("quota", false,
+                                 e.name + " has filled " + std::to_string(e.used_bytes) + " of the " +
+                                     std::to_string(e.quota_bytes) + " bytes of its quota",
+                                 "Erase some of its data, or start it with a larger store_quota_bytes.", e.name));
     for (const auto& turn : e.failed)
       findings.push_back(
           finding("objects", false,

@@ -67,8 +67,14 @@ class Handlers:
         because only the node knows whether they are open to the caller."""
         if message.get("protocol", "").partition("/")[0] != _DESCRIPTION_NAME:
             return self.run(message)
+        if message.get("by_operator") and len(question := unpack(bytes.fromhex(message["msgpack"]))) == 3:
+            self.check_state(*question[1:])
+            return None
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
                         self.of_objects() if message.get("by_operator") else {})
+
+    def check_state(self, key: str, stored: bytes) -> None:
+        """Raises "schema_mismatch" unless a handler declares a type for this state."""
 
     def of_objects(self) -> dict[str, Signature]:
         """Returns the methods that declare an object, with those that only its timers and conversations reach."""

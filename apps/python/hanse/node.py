@@ -127,11 +127,13 @@ class Node:
 
     def durable_engine(self, *protocols: str, name: str, serves: Iterable[Domain | str] = (), callers: Any = None,
                        handler_callers: Any = None, secret: str | None = None,
-                       peers: Mapping[str, Any] | None = None) -> Callable[[Callable[[Context], Any]], Engine]:
+                       peers: Mapping[str, Any] | None = None,
+                       store_quota_bytes: int | None = None) -> Callable[[Callable[[Context], Any]], Engine]:
         """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
         together with its answer. If it raises, that is undone, and the class is constructed again. `peers` has
-        identities by name, for `Context.peers`."""
-        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret))
+        identities by name, for `Context.peers`. The engine may store `store_quota_bytes`, by default 1 GiB."""
+        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret),
+                           store_quota_bytes=store_quota_bytes)
         if peers and not isinstance(peers, Mapping):
             raise BadType("bad_type", f"peers is a dict of identities by name, not a {type(peers).__name__}")
         known = {peer: str(getattr(engine, "identity", engine)) for peer, engine in sorted((peers or {}).items())}

@@ -14,7 +14,7 @@ from .declared import ObjectKey, Signature, read_as
 from .errors import BadType, BadValue, Error, with_outcome
 from .handlers import Handlers, Unhandled, methods_of, why_of
 from .kinds import StoredMemo
-from .states import StoredState
+from .states import StoredState, misfit_of
 from .turns import Turn, milliseconds, text_of
 from .values import Identity, identity_bytes, pack, pack_results, unpack
 
@@ -180,6 +180,13 @@ class ObjectHandlers(Handlers):
 
     def of_objects(self) -> dict[str, Signature]:
         return {name: signature for name, (_, signature) in self._of_objects.items()}
+
+    def check_state(self, key: str, stored: bytes) -> None:
+        declared = [signature.arguments[0] for signature in self.of_objects().values()]
+        kinds = [first.state for first in declared if isinstance(first, ObjectKey)]
+        if kinds and all(misfit_of(kind, stored) for kind in kinds):
+            raise Unhandled("schema_mismatch", f'the state of "{key}" does not fit the engine\'s type: '
+                                               f"{misfit_of(kinds[0], stored)}; correct its line")
 
     def name_of(self, handler: Callable[..., Any], values: int) -> str:
         """Returns the name under which a timer or a conversation stores a method that gets so many values."""

@@ -80,6 +80,17 @@ class StoredState:
         return False
 
 
+def misfit_of(kind: Kind, stored: bytes) -> str | None:
+    """Says why a state does not have this type."""
+    memo = StateMemo(may_upgrade=True)
+    try:
+        read_as(kind, unpack(stored), memo)
+        _refuse_renamed_fields(memo)
+    except (TypeError, ValueError) as e:
+        return str(e)
+    return None
+
+
 def _parts_of(value: Any, path: Path) -> Iterator[tuple[Path | None, Any]]:
     """Yields the dataclasses that names and keys lead to."""
     if dataclasses.is_dataclass(value):

@@ -54,6 +54,7 @@ public:
   /// Whether the open turn has taken the engine beyond its quota, or further beyond it.
   bool has_outgrown_quota() const { return added_bytes_ > 0 && exceeds_quota(); }
   error beyond_quota(const std::string& what) const; ///< `table_full`
+  std::uint64_t quota_bytes() const noexcept { return quota_bytes_; }
   void set_quota(std::uint64_t bytes) noexcept { quota_bytes_ = bytes; }
 
   /// Other nodes share the part of the quota that the engine's own data leaves free, for the messages that it keeps

@@ -2,8 +2,10 @@
 // sender's node as well if the message is one that the engine had put aside.
 #pragma once
 
+#include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/given_up_message.hpp"
-#include "hanse/protocols/turn/internal/turn_rows.hpp"
+#include "hanse/protocols/turn/internal/engine_state.hpp"
+#include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::internal {
 
@@ -23,5 +25,43 @@ expected<given_up_row> decode_given_up_row(byte_view value); ///< errors: those 
 
 /// Returns at most `limit` messages whose numbers are above `after`, oldest first.
 expected<std::vector<given_up_message>> scan_given_up(const turn_rows& rows, std::uint64_t after, std::size_t limit);
+
+struct dead_letter {
+  post message;  ///< as a new one
+  identity node; ///< of its sender, if the engine had confirmed it
+  turn_rows::list rows;
+
+  bool is_for_object() const { return message.message.protocol == object_protocol(); }
+};
+
+/// The given-up messages of a running engine. Functions can fail with the errors of the disk. Not thread-safe.
+class dead_letters {
+public:
+  dead_letters(turn_rows& rows, engine_header& header, engine_state& state)
+      : rows_(rows), header_(header), state_(state) {}
+
+  /// Adds a message to the next commit, even beyond the quota. Returns its bytes.
+  std::size_t keep(envelope message, fault_body why, const identity& node, std::uint64_t now_us);
+
+  /// Adds a message to the list of the last ones that have failed, in the open turn. That is never its only copy.
+  void note_set_aside(const envelope& message, const error& why, time_ms now);
+
+  expected<dead_letter> read(std::uint64_t number) const; ///< error: `not_found`
+  expected<unit> erase(const dead_letter& kept);          ///< in the open turn
+  void erase_between_turns(const dead_letter& kept);      ///< precondition: it has no node
+  expected<unit> drop_all_of(const identity& node);
+
+  /// A call that a message of `node` has caused was given up.
+  void blame(const identity& node, const envelope& call);
+
+  /// Error: `table_full` if there is no room for further calls that `node` causes, should they be given up.
+  expected<unit> check_room_for_calls(const account& node) const;
+
+private:
+  turn_rows& rows_;
+  engine_header& header_;
+  engine_state& state_;
+  std::map<identity, std::size_t> caused_by_; ///< bytes for each node, since a dead letter was last erased
+};
 
 } // namespace hanse::internal

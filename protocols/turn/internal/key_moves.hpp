@@ -16,6 +16,8 @@
 // withdraw the questions, and nothing that the object sends later may overtake those.
 #pragma once
 
+#include "hanse/protocols/routing/engine_access.hpp"
+#include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
@@ -33,6 +35,7 @@ public:
     engine_state& state;
     turn_objects& objects;
     object_packer packer;
+    idempotency_rows& keys;
     const turn_outbox& outbox;
     const time_us& now_us;
     std::function<void(post)> send; ///< takes what the turn sends
@@ -44,6 +47,7 @@ public:
       : engine_(engine), node_(node), limits_(limits), m_(std::move(of_machine)) {}
 
   expected<unit> load();
+  void set_rules(const engine_access* access); ///< null: it has none
 
   // --- for operators ---
 
@@ -54,6 +58,9 @@ public:
 
   const std::optional<key_spread>& spread() const noexcept { return spread_; }
   const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
+
+  /// Error: `permission_denied` if an engine that shall have keys lacks a rule of one that has them. No key moves then.
+  expected<unit> check_rules() const;
 
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
@@ -130,7 +137,8 @@ private:
 
   expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
-  expected<unit> take_greeting(const identity& from, sibling_word word);
+  expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
+  void greet(const identity& sibling, sibling_word word);
   expected<unit> take_offer(const identity& from, std::string_view key);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
@@ -151,6 +159,7 @@ private:
   std::optional<key_spread> spread_;
   digest name_; ///< of `spread_`
   std::set<identity> unheard_;
+  std::map<identity, std::vector<std::string>> rules_; ///< the handlers that each engine closes; "": the whole engine
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on
   time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;

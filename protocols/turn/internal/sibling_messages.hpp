@@ -12,8 +12,8 @@ namespace hanse::internal {
 /// The numbers travel. Only the first two are not reliable.
 enum class sibling_word : std::uint8_t {
   hello = 0,       ///< the sender has the change, and asks whether the receiver has it
-  welcome = 1,     ///< it has
-  offer = 2,       ///< the sender has a key that belongs to the receiver
+  welcome = 1,     ///< it has; both name the sender's rules
+  offer = 2,       ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
   offered_all = 3, ///< it has offered each such key once
   claim = 4,       ///< the sender wants the key, and passes on no more of its messages
   object = 5,      ///< answers a claim with a packed_object, which is empty for a key that is new

@@ -4,6 +4,7 @@
 
 #include "hanse/protocols/topics/topic_cursor.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
+#include "hanse/protocols/turn/internal/turn_fates.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
 
@@ -55,6 +56,9 @@ struct turn_input {
 
   /// The message that the router has delivered.
   const inbound& delivered() const noexcept { return carrier ? *carrier : in; }
+
+  /// Precondition: its turn is open, so that `in` is the message for the handlers of `engine`.
+  input_kind kind(const identity& engine) const;
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();

@@ -8,18 +8,18 @@
 //
 // Messages, timers, events and notices are all a turn_input, and pass the same rules. An input that needs no handler
 // (a repetition, an answer, a notice about a question, or one that is set aside) gets a turn that the machine ends
-// itself.
+// itself. turn_fates.hpp says what becomes of an input whose turn fails.
 //
 // actors/turns/durable_engine.hpp runs the machine in a node, and describes the functions that have no comment here.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/protocols/routing/gate.hpp"
-#include "hanse/protocols/routing/idempotency_table.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/commit_queue.hpp"
 #include "hanse/protocols/turn/internal/engine_state.hpp"
 #include "hanse/protocols/turn/internal/given_answers.hpp"
+#include "hanse/protocols/turn/internal/given_up_rows.hpp"
 #include "hanse/protocols/turn/internal/key_moves.hpp"
 #include "hanse/protocols/turn/internal/sender_marks.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
@@ -117,6 +117,7 @@ public:
   void defer(turn_action action);
   void set_result(const stream_ref& message, errc result);
   void set_unreadable(const error& why);
+  void set_refused(const envelope& stored, const error& why); ///< its handler has returned an error
   void spoil(error why);
 
   /// Sets the outcome of the turn's request in case the turn is undone. None: the engine's program has not said.
@@ -136,6 +137,7 @@ public:
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
   expected<topic_place> place_in(const identity& topic) const { return inputs_.place_in(topic); }
+  std::uint64_t quota_bytes() const noexcept { return state_.quota_bytes(); }
   const turn_outbox& outbox() const noexcept { return *outbox_; }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
@@ -161,7 +163,7 @@ private:
     std::optional<std::string> key = {}; ///< of the object whose wait it has ended
     bool has_outcome = false;            ///< the host has set that of its input
     bool is_start = false;               ///< it constructs the engine
-    bool has_new_key = false;            ///< its request is the first with its idempotency key
+    bool holds_key = false;              ///< its idempotency key lets its request run
     bool lacks_room = false;             ///< in the outbox
     bool is_asker_full = false;          ///< the answer to its stored request alone has no room
     bool is_skipped = false;
@@ -172,14 +174,6 @@ private:
     std::uint64_t arrival = 0;
     identity topic;
     turn_action action;
-  };
-
-  struct stored_given_up {
-    post message;  ///< as a new one
-    identity node; ///< of its sender, if the engine had put it aside
-    turn_rows::list rows;
-
-    bool is_for_object() const { return message.message.protocol == object_protocol(); }
   };
 
   time_ms now() const noexcept { return now_us_ / 1000; }
@@ -217,11 +211,11 @@ private:
   void end_turn();
   void end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by);
   void undo_writes();
-  void fail(turn_input input, const error& why, bool may_retry);
-  void postpone(const turn_input& timer);
-  bool is_reliable_event(const turn_input& input) const;
-  bool may_wait_for_room(const turn_input& input, const error& why) const;
-  void wait_for_room(turn_input event);
+  input_kind kind_of_turn() const { return turn_->input->kind(config_.engine); }
+  turn_result result_of_turn(const error& why, bool may_retry) const;
+  expected<unit> check_room_for_dead_letter() const;
+  void meet(fate next, turn_input input, const error& why);
+  void wait_for_room(turn_input input);
   turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
   void set_aside(turn_input input, const error& why);
@@ -232,6 +226,7 @@ private:
   expected<unit> prepare(post& p) const;
   void send_first(post message, std::string_view key);
   bool is_relayed(const envelope& e) const;
+  void answer_repetitions(const post& answer, const turn_cause& caused_by);
   void send_after_commit(post&& p, const turn_cause& caused_by = {});
   void after_commit(commit_queue::item&& later);
   void release(commit_queue::item&& item);
@@ -239,16 +234,13 @@ private:
   void end_question(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
   void keep_given_up(envelope message, fault_body why, const identity& node = {});
-  expected<stored_given_up> read_given_up(std::uint64_t number) const;
-  expected<unit> check_repeatable(const stored_given_up& kept) const;
-  expected<unit> take_given_up(stored_given_up kept, bool sends_again);
+  expected<dead_letter> read_given_up(std::uint64_t number, bool sends_again) const;
   void forget(const post& p);
   void discard(std::vector<turn_effect> outputs);
   post refusal_for(const envelope& request, const error& why,
                    std::optional<request_outcome> = request_outcome::unhandled) const;
   void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
   void tell_of_work();
-  void sweep_keys();
   void submit();
   void audit();
 
@@ -268,6 +260,7 @@ private:
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));
       }};
+  idempotency_rows keys_{rows_, config_.engine, config_.quota_bytes};
   key_moves moves_{config_.engine,
                    config_.node,
                    config_.limits,
@@ -276,20 +269,20 @@ private:
                     state_,
                     objects_,
                     {rows_, header_, state_, timers_, objects_},
+                    keys_,
                     *outbox_,
                     now_us_,
                     [this](post p) { send(std::move(p)); },
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};
+  dead_letters dead_{rows_, header_, state_};
   given_answers given_{rows_, config_.quota_bytes};
   waiting_callers callers_{rows_, config_.limits.waiting_callers};
   sender_marks marks_{rows_, config_.limits.durable_senders};
-  idempotency_table keys_{config_.limits};
   commit_queue commits_{config_.limits.uncommitted_bytes};
   turn_ready ready_;
   std::deque<follower> followers_;
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
-  std::map<identity, std::size_t> given_up_for_; ///< bytes of the calls that each node has caused, since one was taken
 
   gate gate_;
   bool are_domains_loading_ = false, is_disk_behind_ = false;
@@ -307,7 +300,7 @@ private:
   bool may_have_news_ = false;         ///< for such a notice
 
   suspect suspect_ = suspect::none;
-  time_ms suspect_ms_ = 0, woken_ms_ = 0, keys_swept_ms_ = 0, notices_ms_ = UINT64_MAX;
+  time_ms suspect_ms_ = 0, woken_ms_ = 0, notices_ms_ = UINT64_MAX;
 };
 
 } // namespace hanse::internal

@@ -84,6 +84,7 @@ public:
 
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed || turn_.has_let_go; }
+  bool has_promised() const noexcept { return turn_.is_promised; }
   std::optional<std::string> key_of_turn() const;
 
   /// Returns the key that the open turn holds if it fails. A caller gets an error that was foreseen at once. But nobody

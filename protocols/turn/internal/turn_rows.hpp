@@ -24,7 +24,7 @@ enum class row_kind : char {
   tries = 'f',        ///< a message, timer or event -> how often its turn began without a commit
   share = 'g',        ///< node, or nothing for all nodes -> the bytes of their kept messages
   cause = 'h',        ///< number of an unsent call -> the other node whose message has caused it
-  idempotency = 'i',  ///< a record of idempotency_table
+  idempotency = 'i',  ///< see idempotency_rows.hpp
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row
   told = 'l',         ///< the engine has been told of the given-up messages up to this number
@@ -41,7 +41,7 @@ enum class row_kind : char {
   waiting_caller = 'w', ///< request, caller -> node, envelope
   set_aside = 'x',      ///< slot -> set_aside_message
   given_answer = 'y',   ///< see given_answers.hpp
-  index = 'z',          ///< finds a question (kept_messages.hpp) or a failed turn (failed_turns.hpp)
+  index = 'z',          ///< see kept_messages.hpp, failed_turns.hpp and idempotency_rows.hpp
 };
 
 /// Whether a key begins with a row_kind, or with a letter that any release accepts.

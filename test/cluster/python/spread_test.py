@@ -30,6 +30,15 @@ class Accounts:
         account.state += text
         return len(account.state)
 
+    def debit(self, caller, account: hanse.Object[str]) -> None:
+        if not account.state:
+            raise hanse.Error("constraint", "not enough money")
+        account.state = account.state[1:]
+
+    def close(self, caller, account: hanse.Object[str]) -> str:
+        account.done()
+        return account.state
+
     def read(self, caller, account: hanse.Object[str]) -> str:
         return account.state
 
@@ -50,8 +59,8 @@ class SpreadTest(NodeTest):
     async def open(self, name, **options):
         return (await self.node.durable_engine("accounts/1.0", name=name, **options)(Accounts)).identity
 
-    def remote(self, engine, caller=None):
-        return (caller or self.node).remote(engine, "accounts/1.0", reliable=True, timeout=60)
+    def remote(self, engine, caller=None, key=None):
+        return (caller or self.node).remote(engine, "accounts/1.0", reliable=True, timeout=60, idempotency_key=key)
 
     def key_that_moves(self):
         """Returns a key that goes from the engine one to the engine three."""
@@ -153,6 +162,81 @@ class SpreadTest(NodeTest):
         await self.remote(self.two).listen(topic.identity)
         self.assertIn("two: the engine subscribes to a topic", await self.shell(*GROW, fails=True))
         self.assertEqual((await self.report("spread", "two"))["engines"][0]["stage"], "none")
+
+    async def test_each_forwarded_message_that_fails_is_a_dead_letter_that_can_be_retried(self):
+        key = self.key_that_moves()
+        await self.shell(*GROW)
+        await self.finish()
+        for _ in range(70):
+            await asyncio.to_thread(self.request, command="send", destination=self.one, protocol="accounts/1.0", body=["debit", key], reliable=True)
+        await self.remote(self.one).append(key, "$" * 71)
+        numbers = [m["number"] for m in (await self.report("failed", "three"))["messages"] if "number" in m]
+        self.assertEqual(len(numbers), 70)
+        for number in numbers:
+            await asyncio.to_thread(self.request, command="engine_retry", engine="three", number=number)
+        self.assertEqual(await self.remote(self.three).read(key), "$")
+
+    async def test_idempotency_keys_follow_their_object_even_if_it_has_ended(self):
+        key = self.key_that_moves()
+        for engine in self.one, self.three, self.two:
+            self.assertEqual((await self.error_of(self.remote(engine, key=1).debit(key))).code, "constraint")
+            self.assertEqual(await self.remote(engine, key=2).append(key, "ab"), 2)
+            self.assertEqual(await self.remote(engine, key=3).close(key), "ab")
+            await self.shell(*GROW)
+            await self.finish()
+            await self.remote(engine).append(key, "c")
+        self.assertEqual(await self.remote(self.three).read(key), "ccc")
+
+    async def test_requests_with_one_idempotency_key_at_all_engines_take_effect_once_while_keys_move(self):
+        change = asyncio.ensure_future(self.shell(*GROW))
+        await self.wait_for_progress("three", lambda progress: progress["stage"] in ("moving", "finished"))
+        lengths = await asyncio.gather(*(self.remote(engine, key=i).append(str(i), "x") for i in range(1, 30) for engine in self.new))
+        self.assertEqual(set(lengths), {1})
+        await change
+
+    async def test_idempotency_keys_outlast_a_new_key_of_the_engine(self):
+        await self.remote(self.one, key=7).append("ann", "x")
+        await self.shell("engine", "stop", "one")
+        await self.shell("engine", "rekey", "one")
+        self.assertEqual(await self.remote(await self.open("one"), key=7).append("ann", "x"), 1)
+
+    async def test_an_engine_that_shares_keys_gets_a_new_key_only_by_force(self):
+        for key in map(str, range(90)):
+            await self.remote(hanse.engine_for(key, self.new)).append(key, "x")
+        await self.shell("engine", "stop", "one")
+        self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
+        await self.shell("engine", "rekey", "one", "--force")
+
+    async def test_no_key_moves_to_an_engine_that_lacks_a_rule(self):
+        rules = {"debit": {"identities": [self.one]}}
+        await self.open("one", handler_callers=rules)
+        await self.open("two", handler_callers=rules)
+        await self.remote(self.one).append(self.key_that_moves(), "$")
+        self.assertIn('the callers of "debit"', await self.shell(*GROW, fails=True))
+        self.assertEqual((await self.report("objects", "three"))["objects"], [])
+        await self.open("three", handler_callers=rules)
+        async with asyncio.timeout(60):
+            while not (await self.report("objects", "three"))["objects"]:
+                pass
+
+    async def test_an_import_of_states_refuses_a_changed_object_and_a_wrong_type(self):
+        for key in "ann", "bob":
+            await self.remote(self.one).append(key, "old " + key)
+        exported = await self.shell("engine", "states", "one")
+        command = "engine", "set-states", "one", "-"
+        self.assertIn("does not fit", await self.shell(*command, given=exported.replace('"old ann"', "[5]"), fails=True))
+        await self.remote(self.one).append("bob", "!")
+        repaired = exported.replace("old ann", "mended")
+        self.assertIn('"bob" has changed', await self.shell(*command, given=repaired, fails=True))
+        self.assertEqual(await self.remote(self.one).read("ann"), "old ann")
+        await self.shell(*command, given=repaired.splitlines()[0] + "\r" + json.dumps({"key": "cid", "state": "new"}))
+        self.assertEqual([await self.remote(self.one).read(key) for key in ("ann", "bob", "cid")], ["mended", "old bob!", "new"])
+
+    async def test_a_program_sets_its_quota_and_the_doctor_names_a_full_one(self):
+        small = self.remote(await self.open("small", store_quota_bytes=10_000))
+        await small.append("ann", "x" * 9500)
+        self.assertEqual((await self.error_of(small.append("bob", "x" * 1000))).code, "table_full")
+        self.assertIn("small has filled", await self.shell("node", "doctor"))
 
     async def test_states_are_set_only_at_the_engine_of_their_key(self):
         key = self.key_that_moves()

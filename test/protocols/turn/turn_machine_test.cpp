@@ -407,6 +407,66 @@ TEST_CASE("turns: a request that repeats the key of an open one waits for the sa
   CHECK(a.sent[0].message.in_reply_to + a.sent[1].message.in_reply_to == first.id + second.id);
 }
 
+TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and each is forgotten after an hour") {
+  rig a{1}, caller{2};
+  message_id last = 0;
+  const auto runs = [&](std::uint64_t key) {
+    auto request = plain_message(caller, a, message_kind::ask);
+    request.id = ++last;
+    request.set_idempotency_key(key);
+    a.machine->push({inbound{request}});
+    if (!a.machine->begin_next()) return false;
+    a.machine->send(reply_to(a.id, request, shared_bytes{bytes(1)}));
+    return a.end_turn();
+  };
+  for (std::uint64_t key = 1; key <= idempotent_per_caller_max + 1; ++key) REQUIRE(runs(key));
+  a.boot();
+  CHECK_FALSE(runs(1));
+  a.pass(idempotency_ms);
+  CHECK(runs(1));
+  CHECK(a.count(row_kind::idempotency) == 1);
+  CHECK(a.count(row_kind::index) == 1);
+}
+
+TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
+  const auto bring = [](rig& a, rig& from, input_kind kind) {
+    REQUIRE(a.machine->begin());
+    REQUIRE(a.machine->subscribe(from.id, 0));
+    if (kind == input_kind::timer) REQUIRE(a.machine->set_timer("t", 0, bytes(1)));
+    REQUIRE(a.end_turn());
+    if (kind == input_kind::unreliable) a.machine->push({inbound{plain_message(from, a)}});
+    if (kind == input_kind::reliable || kind == input_kind::skipped) a.receive(plain_message(from, a));
+    if (kind == input_kind::numbered) a.receive(one_message(from, a).message);
+    if (kind == input_kind::event) a.machine->push({from.id, from.id, shared_bytes{bytes(1)}, true, 1, 1, a.now_ms});
+    if (kind == input_kind::skipped)
+      REQUIRE((a.next() && a.machine->skip() && a.end_turn() && a.machine->begin() && a.end_turn()));
+    REQUIRE(a.next());
+  };
+  const auto seen_at = [](rig& a) {
+    a.perform();
+    if (a.next()) return fate::try_again;
+    if (a.count(row_kind::given_up) == 1) return fate::dead_letter;
+    a.pass(outbox_retry_max_ms);
+    const bool is_repeated = a.count(row_kind::set_aside) == 0 && a.results == std::vector{errc::table_full};
+    return is_repeated || a.next() ? fate::wait : fate::reject;
+  };
+  for (const auto kind : {input_kind::unreliable, input_kind::reliable, input_kind::numbered, input_kind::event,
+                          input_kind::timer, input_kind::skipped})
+    for (const auto result :
+         {turn_result::refused, turn_result::threw, turn_result::outbox_full, turn_result::quota_full}) {
+      INFO("kind ", static_cast<int>(kind), ", result ", static_cast<int>(result));
+      rig a{1}, from{2};
+      bring(a, from, kind);
+      if (result == turn_result::outbox_full) {
+        for (int i = 0; i < 150; ++i) a.send(from.id, 900'000);
+        REQUIRE_FALSE(a.end_turn());
+      }
+      a.machine->abort(result == turn_result::quota_full ? errc::table_full : errc::bad_value,
+                       result == turn_result::threw);
+      CHECK(seen_at(a) == fate_of(kind, result));
+    }
+}
+
 TEST_CASE("turns: the marks of a node's former senders make room for its new ones, and what they covered is in doubt") {
   rig a{1}, node{2};
   std::uint64_t senders = 0;

@@ -1,0 +1,77 @@
+// What becomes of the input of a turn. This table is the whole policy, for engines in all languages.
+#pragma once
+
+#include <cstdint>
+
+namespace hanse::internal {
+
+/// Says who has a copy of an input, and how it can come again.
+enum class input_kind : std::uint8_t {
+  unreliable, ///< it never comes again
+  reliable,   ///< a caller waits for its outcome
+  numbered,   ///< a durable sender keeps it
+  question,   ///< the same, and its asker can deal with an error
+  event,      ///< its topic has it
+  postponed,  ///< a request or an event that comes by a timer
+  // The engine has the only copy of these:
+  timer,     ///< also a continuation, and a postponed one-way message
+  skipped,   ///< a one-way message
+  forwarded, ///< a one-way message that a sibling has confirmed
+};
+
+enum class turn_result : std::uint8_t {
+  succeeded,
+  refused, ///< by an error that will come again: that of a handler, of the gate or of the last try
+  threw,
+  outbox_full,
+  quota_full,
+};
+
+enum class fate : std::uint8_t {
+  done,
+  wait,        ///< it comes again later, and this try does not count
+  try_again,   ///< at once
+  reject,      ///< whoever has the other copy gets the error
+  dead_letter, ///< the engine keeps it as a given-up message
+};
+
+/// The fates of one kind of input. The constructor makes the compiler ask for each result.
+struct fates {
+  constexpr fates(fate if_refused, fate if_threw, fate if_outbox_full, fate if_quota_full)
+      : refused(if_refused), threw(if_threw), outbox_full(if_outbox_full), quota_full(if_quota_full) {}
+  fate refused, threw, outbox_full, quota_full;
+};
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wswitch"
+// clang-format off
+constexpr fates fates_of(input_kind kind) {
+  using enum fate;
+  switch (kind) {                   // refused      threw      outbox_full  quota_full
+  case input_kind::unreliable: return {reject,      reject,    reject,      reject};
+  case input_kind::reliable:   return {reject,      try_again, reject,      reject};
+  case input_kind::numbered:   return {reject,      try_again, wait,        wait};
+  case input_kind::question:   return {reject,      try_again, wait,        reject};
+  case input_kind::event:      return {reject,      try_again, wait,        wait};
+  case input_kind::postponed:  return {reject,      try_again, wait,        reject};
+  case input_kind::timer:      return {dead_letter, try_again, wait,        dead_letter};
+  case input_kind::skipped:    return {dead_letter, try_again, dead_letter, dead_letter};
+  case input_kind::forwarded:  return {dead_letter, try_again, wait,        wait};
+  }
+  __builtin_unreachable();
+}
+
+constexpr fate fate_of(input_kind kind, turn_result result) {
+  switch (result) {
+  case turn_result::succeeded:   return fate::done;
+  case turn_result::refused:     return fates_of(kind).refused;
+  case turn_result::threw:       return fates_of(kind).threw;
+  case turn_result::outbox_full: return fates_of(kind).outbox_full;
+  case turn_result::quota_full:  return fates_of(kind).quota_full;
+  }
+  __builtin_unreachable();
+}
+// clang-format on
+#pragma GCC diagnostic pop
+
+} // namespace hanse::internal
