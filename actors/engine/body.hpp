@@ -5,6 +5,7 @@
 // as absent, and skips those that it does not know.
 #pragma once
 
+#include "hanse/actors/base/internal/unknown_fields.hpp"
 #include "hanse/actors/base/type_ids.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -52,12 +53,6 @@ expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::
                            bytes buffer = {});
 expected<unit> read_body(byte_view body, std::size_t arguments,
                          const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool = false);
-
-/// The structs of a stored value in which a later version has added fields.
-struct unknown_fields {
-  std::vector<std::vector<std::size_t>> paths; ///< the places of the fields that lead to each struct
-  bool can_be_kept = true; ///< false if a struct is in a list or a variant, where its place says nothing about it
-};
 
 /// Reads the 33 bytes of an identity, or its text, which people write in JSON.
 bool read_identity(msgpack_reader& in, identity& x);

@@ -191,6 +191,11 @@ caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const re
   if (is_closed_) return make(system_.node(), system_.next_actor_id(), k.address);
   if (!remote_shares_.take(peer)) return make(system_.node(), system_.next_actor_id(), {});
   auto& e = remotes_[k];
+  if (replaces_middleman_ && !k.address.ref) { // a program tells the late `down` of an earlier handle by its address
+    bool is_live = false;
+    for_each_live(e, [&is_live](const auto&) { is_live = true; });
+    if (!is_live) e.id = 0;
+  }
   if (e.id == 0) e.node = node_id_for(k.address);
   if (e.id == 0 && k.address.at == services_->self) // a message of this node to itself
     if (const auto own = references_.actor_of(k.address.ref)) e.id = own->id();

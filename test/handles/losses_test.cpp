@@ -133,7 +133,9 @@ TEST_CASE("in place of the middleman, a handle delivers nothing after its down, 
   REQUIRE(s.client.saw("down"));
   compat::anon_send(s.far, caf::put_atom_v, 2);
   s.w.heal();
-  CHECK(s.w.ask<void>(s.w["near"].remote<list_actor>(s.w.key("list").identity()), caf::put_atom_v, 3));
+  const auto next = s.w["near"].remote<list_actor>(s.w.key("list").identity());
+  CHECK((next != s.far));
+  CHECK(s.w.ask<void>(next, caf::put_atom_v, 3));
   CHECK((s.got == std::vector{3}));
 }
 
