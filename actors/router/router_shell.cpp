@@ -290,7 +290,7 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
   run([&] {
     take_queue(); // its last messages need its key
     if (!router_.known().options().replaces_middleman) return remove();
-    router_.after_streams([&id](const identity& source, const identity&) { return source == id; }, remove);
+    router_.after_streams([id](const identity& source, const identity&) { return source == id; }, remove);
   });
 }
 

@@ -68,8 +68,8 @@ void router::posted(std::vector<post> posts) {
     const auto& e = p.message;
     const bool has_policy =
         topic_policy_.order && e.source == scope_.self && p.count == 1 && e.protocol.name == topics_protocol_name;
-    const auto leads_there = [&](const identity&, const identity& to) {
-      return to == e.destination || directory_.host_of(to) == e.destination;
+    const auto leads_there = [this, node = e.destination](const identity&, const identity& to) {
+      return to == node || directory_.host_of(to) == node;
     };
     if (p.withdraws)
       give_up_calls_to(e.destination, "its node cannot be reached");

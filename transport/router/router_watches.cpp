@@ -120,6 +120,8 @@ void router::engine_restarted(const identity& engine) {
 }
 
 void router::after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then) {
+  if (!without_id_.empty()) // these messages are in no stream yet
+    then = [this, is_meant, later = std::move(then)] { after_streams(is_meant, later); };
   delayed_ends_.push_back({unicast_.last_under_way(is_meant), scope_.now() + end_report_delay_max_ms, std::move(then)});
 }
 
@@ -129,7 +131,7 @@ bool router::report_delayed_ends() {
   std::vector<std::function<void()>> due;
   for (auto& [earlier, until_ms, report] : delayed_ends_) {
     while (!earlier.empty() && !unicast_.is_under_way(*earlier.back())) earlier.pop_back();
-    if (earlier.empty() || scope_.now() >= until_ms) due.push_back(std::exchange(report, {}));
+    if ((earlier.empty() && without_id_.empty()) || scope_.now() >= until_ms) due.push_back(std::exchange(report, {}));
   }
   std::erase_if(delayed_ends_, [](const delayed_end& end) { return !end.report; });
   for (const auto& report : due) report();
