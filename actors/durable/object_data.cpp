@@ -189,6 +189,7 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
                                         std::map<std::string, std::string> versions, bool only_checks) {
   for (const auto& [key, state] : states) {
     msgpack_reader in{state, store_value_size_max};
+    in.allow_arguments();
     in.raw();
     if (const auto read = in.finish(); !read)
       return error{errc::bad_value,

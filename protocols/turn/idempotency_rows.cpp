@@ -121,6 +121,7 @@ expected<unit> idempotency_rows::load() {
   const auto count = [this](const std::string& row, bytes&) -> expected<unit> {
     const auto name = name_in_index(row);
     HANSE_TRY(const auto e, read(name));
+    if (e && !e->node) immobile_until_ms_ = std::max(immobile_until_ms_, e->record.forget_ms);
     if (e && row == expiry_row(e->record.forget_ms, name))
       charge(*e, +1);
     else

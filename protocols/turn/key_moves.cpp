@@ -81,6 +81,11 @@ expected<key_spread> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
   if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
+  const auto until_ms = m_.keys.immobile_until_ms();
+  if (now() < until_ms && next.at == spread_stage::greeting)
+    return error{errc::stale, "its idempotency keys from before the upgrade cannot follow their objects, so a request "
+                              "could take effect twice; try again in " +
+                                  std::to_string((until_ms - now()) / 60'000 + 1) + " minutes"};
   return next;
 }
 
@@ -413,6 +418,7 @@ expected<unit> key_moves::take_object(std::string_view key, byte_view wire, time
     HANSE_TRY(auto packed, decode_packed_object(wire));
     for (auto* messages : {&packed.promised, &packed.waiting})
       for (auto& m : *messages) HANSE_CHECK(settle_in(m.in, behind_ms));
+    for (const auto& m : packed.promised) m_.keys.reopen(m.in.message);
     HANSE_CHECK(m_.packer.unpack(key, packed));
   }
   HANSE_CHECK(erase_key_mark(m_.state, key));

@@ -854,6 +854,7 @@ void turn_machine::end_turn() {
   const bool is_only_copy = ended.input && fates_of(ended.input->kind(config_.engine)).refused == fate::dead_letter;
   assert_that(!is_only_copy || ended.result == errc::none || ended.given_up,
               "an only copy that fails is a dead letter");
+  for (const auto& request : objects_.answered_with_keys()) keys_.reopen(request); // only the object may know of it
   if (ended.holds_key) {
     const auto& in = ended.input->in;
     const bool will_come_again = is_kept && !objects_.has_promised();

@@ -345,6 +345,7 @@ expected<unit> turn_objects::answer(std::string_view key, std::uint64_t promise,
     return error{errc::too_long, "a promised answer has at most " + std::to_string(stored_answer_size_max) + " bytes"};
   HANSE_TRY(const auto request, read_kept_message(rows_, row, stored));
   HANSE_CHECK(erase_kept_message(state_, request));
+  if (request.in.message.idempotency_key()) turn_.answered_with_keys.push_back(request.in.message);
   send_(late_answer_to(request.in.message, outcome, types));
   return ok();
 }

@@ -4,9 +4,12 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
+
+#include <thread>
 
 namespace hanse::app {
 
@@ -67,6 +70,25 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
   for (auto& [number, item] : by_number) answer["messages"].push_back(std::move(item));
   if (by_number.size() == given_up_per_page) answer["continue_after"] = by_number.rbegin()->first;
   return answer;
+}
+
+expected<unit> check_retired(node& n, const identity& engine) {
+  using internal::row_kind;
+  HANSE_TRY(const auto disk, n.core()->durable->disk());
+  const auto has = [&](row_kind kind) { // damaged data must not keep an engine from being deleted
+    const auto first = internal::rows_of(disk, engine).scan(internal::row_key(kind), {}, 1);
+    return first && !first->empty();
+  };
+  if (!has(row_kind::spread)) return ok();
+  for (int polls = 0; polls < 100 && has(row_kind::unsent);
+       ++polls) // a delivered message leaves the disk a second later
+    std::this_thread::sleep_for(std::chrono::milliseconds{40});
+  if (has(row_kind::unsent))
+    return error{errc::permission_denied, "it has not delivered all that it has confirmed; run it and the engines "
+                                          "that have its keys now, or lose these messages with --force"};
+  if (has(row_kind::given_up))
+    return error{errc::permission_denied, "it has dead letters; see `hanse engine failed`, or lose them with --force"};
+  return ok();
 }
 
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {

@@ -160,11 +160,13 @@ control_result rekey(guarded_engines& engines, control_request& r) {
 
 control_result delete_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
+  const auto is_forced = r.in.flag("force");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
+  if (!is_forced && e.place == engine_place::here) HANSE_CHECK(check_retired(h->node(), e.id));
   internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
   HANSE_CHECK(delete_for_good(*h, e));
   return json{{"name", e.name}, {"identity", e.id}};

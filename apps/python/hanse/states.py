@@ -88,7 +88,7 @@ def misfit_of(kind: Kind, stored: bytes) -> str | None:
         _refuse_renamed_fields(memo)
     except (TypeError, ValueError) as e:
         return str(e)
-    return None
+    return "it has None or a number in place of another type" if memo.has_misfit else None
 
 
 def _parts_of(value: Any, path: Path) -> Iterator[tuple[Path | None, Any]]:

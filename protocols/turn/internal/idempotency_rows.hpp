@@ -42,6 +42,9 @@ public:
   expected<unit> sweep(time_ms now);
   expected<unit> drop(const identity& node); ///< its keys, unless their requests are open
 
+  /// Until then, there are keys of Hanse 0.6. These do not name their objects, and so cannot follow them.
+  time_ms immobile_until_ms() const noexcept { return immobile_until_ms_; }
+
   /// Returns the first object from `from` on that has keys here. It may have ended.
   expected<std::optional<std::string>> next_object(std::string_view from) const;
 
@@ -75,7 +78,7 @@ private:
   std::map<identity, std::uint64_t> bytes_by_node_;
   std::map<std::string, std::map<message_id, open_request>> open_; ///< by name
   std::map<std::pair<identity, message_id>, std::string> names_;   ///< of the open requests
-  time_ms sweep_ms_ = 0;
+  time_ms sweep_ms_ = 0, immobile_until_ms_ = 0;
 };
 
 } // namespace hanse::internal

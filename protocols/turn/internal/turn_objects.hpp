@@ -84,6 +84,7 @@ public:
 
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed || turn_.has_let_go; }
+  const std::vector<envelope>& answered_with_keys() const noexcept { return turn_.answered_with_keys; }
   bool has_promised() const noexcept { return turn_.is_promised; }
   std::optional<std::string> key_of_turn() const;
 
@@ -160,6 +161,7 @@ private:
     std::optional<kept_message> retried = {}; ///< the postponed message that this turn tries again
     std::string retried_key = {};
     std::uint64_t reserved_promise = 0;
+    std::vector<envelope> answered_with_keys = {}; ///< the promised requests that have idempotency keys
     bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
     bool is_withdrawn = false; ///< the handler has postponed a question for which nobody waits
     bool has_let_go = false, has_no_limits = false;

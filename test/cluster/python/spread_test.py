@@ -39,6 +39,12 @@ class Accounts:
         account.done()
         return account.state
 
+    def wait(self, caller, account: hanse.Object[list[hanse.Promise]]) -> None:
+        account.state.append(account.answer_later())
+
+    def wake(self, caller, account: hanse.Object[list[hanse.Promise]]) -> None:
+        account.state.pop().send("awake")
+
     def read(self, caller, account: hanse.Object[str]) -> str:
         return account.state
 
@@ -193,6 +199,26 @@ class SpreadTest(NodeTest):
         lengths = await asyncio.gather(*(self.remote(engine, key=i).append(str(i), "x") for i in range(1, 30) for engine in self.new))
         self.assertEqual(set(lengths), {1})
         await change
+
+    async def test_a_promise_that_has_moved_answers_the_repetitions_at_its_new_engine(self):
+        key = self.key_that_moves()
+        first = asyncio.ensure_future(self.remote(self.one, key=1).wait(key))
+        while not first.done() and not (await self.report("objects", "one"))["objects"]:
+            pass
+        await self.shell(*GROW)
+        await self.finish()
+        await self.open("three")
+        await self.remote(self.three).wake(key)
+        self.assertEqual([await first, await self.remote(self.three, key=1).wait(key)], ["awake"] * 2)
+
+    async def test_an_engine_is_deleted_only_by_force_while_it_has_a_message_to_pass_on(self):
+        await self.shell(*GROW)
+        await self.finish()
+        await self.shell("engine", "stop", "three")
+        await asyncio.to_thread(self.request, command="send", destination=self.one, protocol="accounts/1.0",
+                                body=["append", self.key_that_moves(), "$"], reliable=True)
+        self.assertIn("has not delivered", await self.shell("engine", "delete", "one", fails=True))
+        await self.shell("engine", "delete", "one", "--force")
 
     async def test_idempotency_keys_outlast_a_new_key_of_the_engine(self):
         await self.remote(self.one, key=7).append("ann", "x")

@@ -428,6 +428,16 @@ TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and e
   CHECK(a.count(row_kind::index) == 1);
 }
 
+TEST_CASE("turns: no key moves until the idempotency keys of 0.6 have expired") {
+  rig a{1}, b{2};
+  a.disk[row_key(row_kind::idempotency, as_text(b.id.wire()), as_text(a.id.wire()), sortable(7))] =
+      encode_idempotency_record({{}, a.now_ms + 1000, {message_kind::reply, {}}});
+  a.boot();
+  CHECK(a.machine->moves().plan({{a.id}, {b.id}}).code() == errc::stale);
+  a.pass(1000);
+  CHECK(a.machine->moves().plan({{a.id}, {b.id}}));
+}
+
 TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
   const auto bring = [](rig& a, rig& from, input_kind kind) {
     REQUIRE(a.machine->begin());
