@@ -5,8 +5,8 @@
 // as absent, and skips those that it does not know.
 #pragma once
 
-#include "hanse/actors/base/internal/unknown_fields.hpp"
 #include "hanse/actors/base/type_ids.hpp"
+#include "hanse/actors/base/unknown_fields.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
 #include <caf/byte_buffer.hpp>

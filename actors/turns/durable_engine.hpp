@@ -11,8 +11,8 @@
 // commit.
 #pragma once
 
-#include "hanse/actors/base/internal/unknown_fields.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/base/unknown_fields.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/protocols/turn/given_up_message.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"

@@ -69,9 +69,6 @@ TEST_CASE("a monitor fires when a plain engine has lost its state, however soon 
     s.w.restart("far");
     s.start();
   }
-  SUBCASE("by an exception") {
-    CHECK_FALSE(s.w.ask<void>(s.far, caf::close_atom_v));
-  }
   SUBCASE("while the connection breaks") {
     s.w.cut_off("far");
     REQUIRE(s.w["far"].release(s.w.key("list").identity(), false));
@@ -137,6 +134,15 @@ TEST_CASE("in place of the middleman, a handle delivers nothing after its down, 
   CHECK((next != s.far));
   CHECK(s.w.ask<void>(next, caf::put_atom_v, 3));
   CHECK((s.got == std::vector{3}));
+}
+
+TEST_CASE("a supervised restart fires a monitor only in place of the middleman") {
+  for (const bool replaces_middleman : {false, true}) {
+    watched_list s{replaces_middleman};
+    CHECK_FALSE(s.w.ask<void>(s.far, caf::close_atom_v));
+    s.w.run_for(10'000);
+    CHECK(s.client.saw("engine_down") == replaces_middleman);
+  }
 }
 
 TEST_CASE("a node that is not simulated refuses an actor system that does not run by itself") {

@@ -112,9 +112,10 @@ void router::hear_of_break(const identity& node) {
 
 // --- engines of this node ---
 
+/// Other programs rely on `supervise_engine` to hide a restart from monitors.
 void router::engine_restarted(const identity& engine) {
   const auto* entry = engines_.find(engine);
-  if (!entry || entry->is_durable) return;
+  if (!entry || entry->is_durable || !directory_.options().replaces_middleman) return;
   advertise(*entry, entry->advert_version);
   for (const auto& node : watches_.watchers_of(engine)) tell_monitor(node, {.engine = engine, .has_restarted = true});
 }

@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/engine_rekeying.hpp"
 
+#include "hanse/actors/base/services.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/object_data.hpp"

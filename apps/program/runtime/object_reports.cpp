@@ -1,6 +1,7 @@
 // See object_reports.hpp.
 #include "hanse/program/runtime/object_reports.hpp"
 
+#include "hanse/actors/base/node_core.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
