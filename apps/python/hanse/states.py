@@ -84,8 +84,7 @@ def misfit_of(kind: Kind, stored: bytes) -> str | None:
     """Says why a state does not have this type."""
     memo = StateMemo(may_upgrade=True)
     try:
-        read_as(kind, unpack(stored), memo)
-        _refuse_renamed_fields(memo)
+        _refuse_renamed_fields(read_as(kind, unpack(stored), memo), memo)
     except (TypeError, ValueError) as e:
         return str(e)
     return "it has None or a number in place of another type" if memo.has_misfit else None
@@ -114,18 +113,20 @@ def _read_whole(kind: Kind, stored: bytes, may_upgrade: bool) -> tuple[Any, Stat
             if isinstance(e, Loss) or kind.has_fields:
                 raise
             value = unpack(stored)
-    _refuse_renamed_fields(memo)
+    _refuse_renamed_fields(value, memo)
     return value, memo
 
 
-def _refuse_renamed_fields(memo: StateMemo) -> None:
-    """A handler would take the default of a renamed field for its value."""
+def _refuse_renamed_fields(value: Any, memo: StateMemo) -> None:
+    """A handler would take the default of a renamed field for its value, and could replace the item of a list that has the old one."""
+    outside_of_lists = {id(part) for _, part in _parts_of(value, ())} if memo.unknown else set()
     new_fields = {name: (kind, default) for name, kind, default in memo.new_fields}
     for made, unknown in memo.unknown.values():
         for (old, stored), (new, (kind, default)) in itertools.product(unknown.items(), new_fields.items()):
             has_parts = isinstance(stored, (list, dict)) or kind.has_fields or kind.fit([], {}) or kind.fit({}, {})
             is_lossless = stored == default or default is None and stored in ("", [], {})
-            if not is_lossless and (has_parts or kind.fit(stored, {}) or isinstance(stored, float) and kind.fit(0, {})):
+            fits = kind.fit(stored, {}) or isinstance(stored, float) and kind.fit(0, {})
+            if not is_lossless and (has_parts or fits or id(made) not in outside_of_lists):
                 raise Loss(f"{type(made).__name__} lacks the stored field {old}, which may have become {new}")
 
 

@@ -179,6 +179,10 @@ class States(NodeTest):
         for newer in record(emails=list[str]), record(contact=record(email=str)):
             self.assertIn("lacks the stored field email", (await self.error_of((await self.version(newer)).get("k"))).detail)
 
+    async def test_an_item_of_a_list_may_not_drop_a_field_and_add_one(self):
+        await (await self.version(list[record(zip=str)])).put("k", [{"zip": "555"}])
+        self.assertIn("lacks the stored field zip", (await self.error_of((await self.version(list[record(code=int)])).get("k"))).detail)
+
     async def test_a_field_that_has_moved_is_refused_or_upgraded(self):
         await (await self.version(record(inner=record(a=int, b=int)))).put("k", {"inner": {"a": 1, "b": 2}})
         moved = await self.version(record(inner=record(a=int), b=int))
