@@ -76,7 +76,7 @@ public:
 
   const std::byte* position() noexcept { return in().rest().data(); }
 
-  /// Skips the struct without fields that stands for a value whose `inspect` has read nothing since `at`.
+  /// An empty value travels as an empty struct. Skips that struct if `inspect` has read nothing since `at`.
   bool skip_if_empty(const std::byte* at) {
     if (position() == at) in().array_exactly(0);
     return in().good();

@@ -256,7 +256,7 @@ expected<std::optional<std::string>> idempotency_rows::next_object(std::string_v
   return std::optional{rest.substr(0, rest.find('\0'))};
 }
 
-/// The records stay here, too, for the callers that have the old list.
+/// This engine keeps a copy of the records, because callers may still repeat their requests here.
 expected<bytes> idempotency_rows::hand_over(std::string_view object) {
   bytes records;
   while (records.empty()) {

@@ -24,7 +24,7 @@ struct grown {
   }
 };
 
-/// It reads only a state in which the new field is stored.
+/// This type refuses a state that lacks the new field.
 struct with_limit {
   std::int64_t sum = 0;
   std::int64_t limit = 0;

@@ -101,7 +101,7 @@ public:
   void retire(); ///< advertises that all engines here end; they finish their work
   /// `reason`: none if it moves away. `exit_reason` is for its watchers; see engine_gone. Error: `not_found`.
   expected<engine_entry> remove_engine(const identity& engine, const error& reason, bytes exit_reason = {});
-  /// Tells the watchers of an engine that a new actor has taken its place, unless it is durable.
+  /// Tells the watchers of a plain engine that it has restarted. Does nothing without hanse::remoting.
   void engine_restarted(const identity& engine);
   /// Calls `then` within `finish`, when these streams have delivered what they have now, or after
   /// end_report_delay_max_ms.

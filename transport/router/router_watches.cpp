@@ -74,7 +74,7 @@ void router::notice_new_adverts() {
   for (const auto& engine : restarted) state_is_lost(engine, "the engine has started anew");
 }
 
-/// As with CAF's middleman, what was meant for an actor that is down does not reach its successor.
+/// As with CAF's middleman, messages to an actor that is down never reach its successor.
 void router::give_up_calls_to(const identity& engine, const char* why) {
   if (!directory_.options().replaces_middleman || is_durable(engine)) return;
   const bool is_node = directory_.adverts().node(engine) != nullptr; // its services get messages, too

@@ -65,7 +65,7 @@ public:
   }
   bool was_reached(const identity& engine) const { return lives_.contains(engine); }
 
-  /// Notes the version of a watched engine's advert when the link breaks, which may swallow the report of its end.
+  /// A broken link may lose the report of an engine's end. An advert above this version then reveals the restart.
   void note_version(const identity& engine, std::uint64_t version) { versions_.try_emplace(engine, version); }
   const std::map<identity, std::uint64_t>& versions() const { return versions_; }
 

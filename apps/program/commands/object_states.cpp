@@ -101,8 +101,8 @@ bool send_states(command_context& c, const std::string& engine, const std::vecto
   return true;
 }
 
-/// It checks all lines first, so that a mistake in one of them changes nothing. A node of 0.6 prints no versions, and
-/// cannot check.
+/// Reads the whole file first, so that a malformed line changes nothing. If the file has versions, the node also checks
+/// all states before it writes any. A node of 0.6 offers neither versions nor that check.
 void set_states(command_context& c, const set_states_options& o) {
   const auto states = read_states(o.file);
   if (!states) return c.fail("read " + o.file, states.error());
