@@ -218,6 +218,7 @@ void domain_lattice::tick(time_ms now, membership_effects& out) {
   perform(now, out);
   archive_step(now, out);
   keep_archive(now, out);
+  erase_again(now, out);
   settle_introducers(now, out);
 }
 

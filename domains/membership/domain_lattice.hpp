@@ -143,6 +143,7 @@ private:
   bool lacks_history(time_ms now) const;
   bool wants_archive() const;
   void drop_superseded(byte_view archive, time_ms now, membership_effects& out);
+  void erase_again(time_ms now, membership_effects& out);
   void keep_archive(time_ms now, membership_effects& out);
   void use_archive(block_index checkpoint, membership_effects& out);
   expected<unit> hear_stranger(const identity& from, byte_view body, time_ms now, membership_effects& out);
@@ -186,6 +187,8 @@ private:
   std::uint64_t offered_version_ = 0; ///< of the newest checkpoint that a peer has named and the owner has signed
   std::size_t covered_ = 0;
   std::optional<arrival> arrival_;
+  /// The Puts that the newest archive has with a payload although they are superseded here, with their keys.
+  std::vector<std::pair<block_index, std::string>> stale_puts_;
   std::uint64_t archives_taken_ = 0, archives_failed_ = 0;
 };
 

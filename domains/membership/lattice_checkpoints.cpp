@@ -185,12 +185,20 @@ void domain_lattice::archive_step(time_ms now, membership_effects& out) {
 /// them, so a node that has missed such a Remove learns of it only in this way.
 void domain_lattice::drop_superseded(byte_view archive, time_ms now, membership_effects& out) {
   const auto& g = lace_.graph();
+  const bool is_newest = arrival_->kept_for != no_block && arrival_->kept_for == archived_;
+  if (is_newest) stale_puts_.clear();
   std::vector<block_index> bare;
   msgpack_reader in{archive, archive_bytes_max};
   if (in.text(archive_context.size()) != archive_context) return;
   while (in.good() && in.peek()) {
-    const auto id = id_if_bare(in.blob(block_size_max));
-    if (const auto b = id ? g.find(*id) : no_block; b != no_block) bare.push_back(b);
+    const auto archived = decode_block(shared_bytes::copy_of(in.blob(block_size_max)));
+    const auto b = archived ? g.find(archived->id) : no_block;
+    if (b == no_block || archived->bare == g[b].bare) continue;
+    if (archived->bare) {
+      bare.push_back(b);
+    } else if (const auto op = decode_map_op(archived->payload); op && op->kind == map_op_kind::put && is_newest) {
+      stale_puts_.emplace_back(b, std::get<std::string>(op->key));
+    }
   }
   map_effects changes;
   strip(map_.supersede(g, bare, changes), out);
@@ -199,6 +207,18 @@ void domain_lattice::drop_superseded(byte_view archive, time_ms now, membership_
   note(std::move(changes), effects);
   follow_values(effects, false, now);
   std::ranges::move(effects, std::back_inserter(out));
+}
+
+/// A member of release 0.6 that had missed an erasure has kept the value in its checkpoint, so all who take that
+/// archive have it. A new operation on the key supersedes it at all of them.
+void domain_lattice::erase_again(time_ms now, membership_effects& out) {
+  if (stale_puts_.empty() || !lace_.may_write() || lacks_history(now)) return;
+  if (!map_.may(lace_.self(), domain_action::record)) return;
+  for (const auto& [put, key] : std::exchange(stale_puts_, {})) {
+    if (map_.is_superseded(key, put)) continue;
+    const auto value = map_.value_of(key);
+    if (!write(value ? put_op(key, *value, now) : remove_op(key, now), now, out)) stale_puts_.emplace_back(put, key);
+  }
 }
 
 void domain_lattice::end_archive(bool taken, time_ms now, membership_effects& out) {

@@ -184,6 +184,9 @@ public:
   /// Returns these, so that the caller drops their payloads.
   std::vector<block_index> supersede(const lace_graph& lace, std::span<const block_index> blocks, map_effects& out);
 
+  /// Whether an operation on this register that has its payload comes after block `b`.
+  bool is_superseded(const std::string& key, block_index b) const;
+
   /// Whether a member whose last block is `last` has used up its share.
   bool is_share_used(const lace_graph& lace, block_index last) const;
 

@@ -288,6 +288,13 @@ std::vector<block_index> membership_map::supersede(const lace_graph& lace, std::
   return superseded;
 }
 
+bool membership_map::is_superseded(const std::string& key, block_index b) const {
+  const auto k = find_key(key);
+  return k != no_key && std::ranges::any_of(keys_[k].ops, [&](block_index op) {
+           return records_[op].applied && !(*lace_)[op].bare && lace_->in_past(b, op);
+         });
+}
+
 bool membership_map::was_member(const identity& who) const noexcept {
   const auto k = find_key(who);
   if (k == no_key || keys_[k].shown.level != level_none) return false;

@@ -41,15 +41,6 @@ bytes strip_payload(const block& b) {
   return internal::encode_array(b.header_bytes, b.signature, b.size - b.header_bytes.size());
 }
 
-std::optional<block_id> id_if_bare(byte_view wire) {
-  msgpack_reader in{wire, block_size_max};
-  in.array_exactly(3);
-  const auto header = in.blob(block_header_max);
-  in.blob_exactly(sizeof(signature_bytes));
-  if (!in.good() || in.peek() == token_kind::blob) return std::nullopt;
-  return id_of(header);
-}
-
 expected<block> decode_block(shared_bytes wire) {
   msgpack_reader in{wire.view(), block_size_max};
   block b;

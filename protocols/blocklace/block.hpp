@@ -59,9 +59,6 @@ block make_block(const key_pair& creator, block_header header, byte_view payload
 /// The bytes of the block without its payload.
 bytes strip_payload(const block& b);
 
-/// Returns the id of a block if it lacks its payload. This is much cheaper than decoding it, and checks nothing else.
-std::optional<block_id> id_if_bare(byte_view wire);
-
 /// Decodes a block, and checks its sizes and the hash of its payload, but not its signature. Errors: those of
 /// msgpack_reader and decode_block_header, `bad_checksum` (not the payload of this header).
 expected<block> decode_block(shared_bytes wire);

@@ -195,6 +195,40 @@ TEST_CASE("archive: a member that was away learns from the archive which values 
   CHECK(again.map().state_hash() == state);
 }
 
+TEST_CASE("archive: a value that the latest checkpoint has kept by mistake is erased again") {
+  world w{6, 3};
+  w.run(20'000);
+  auto disk = w.fresh.disk;
+  REQUIRE(w.old.write(remove_op(std::string{"k0"}, 1)));
+  REQUIRE(w.checkpoint());
+  w.run(20'000);
+  disk.insert(w.fresh.disk.begin(), w.fresh.disk.end()); // as release 0.6 has left it
+  domain_lattice stale{domain_id(), key(3), judge_fake, w.fresh.random, small_archives()};
+  restart(stale, disk);
+  REQUIRE(stale.value_of("k0"));
+  auto p = *stale.propose_checkpoint();
+  p.request.archive = capability_of(p.archive);
+  membership_effects out;
+  REQUIRE(stale.checkpoint(p.request, by_owner(p.request), w.now, out));
+  stale.persisted(UINT64_MAX, w.now, out);
+  w.old.lattice.take_archives(true);
+  for (const auto end = w.now + 20'000; w.now < end; w.now += 100) {
+    stale.tick(w.now, out);
+    w.old.lattice.tick(w.now, w.old.out);
+    for (const auto& e : std::exchange(out, {}))
+      if (const auto* m = std::get_if<peer_message>(&e)) CHECK(w.old.lattice.receive(id(3), m->body, w.now, w.old.out));
+    w.old.settle();
+    for (const auto& e : std::exchange(w.old.seen, {})) {
+      if (const auto* m = std::get_if<peer_message>(&e)) CHECK(stale.receive(id(1), m->body, w.now, out));
+      if (std::holds_alternative<archive_wanted>(e))
+        w.old.lattice.archive_came(shared_bytes::copy_of(p.archive), w.now, w.old.out);
+    }
+  }
+  CHECK_FALSE(stale.value_of("k0"));
+  CHECK(stale.map().state_hash() == w.old.lattice.map().state_hash());
+  CHECK(stale.lace().accepted().size() == 12); // with one more Remove
+}
+
 TEST_CASE("archive: a newcomer gets what a checkpoint covers from the archive, and the rest from a member") {
   world w{60, 3};
   REQUIRE(w.checkpoint());
