@@ -27,6 +27,9 @@ struct subscribe_options {
   std::function<void(const topic_gap&)> on_lost = {};
   /// Called in the subscriber after each event and gap, with the cursor to store. Durable engines need none.
   std::function<void(const topic_cursor&)> on_cursor = {};
+  /// How long this subscriber waits for an absent keeper that may have missing events. They then become a gap for it
+  /// alone. 0: it waits until that keeper returns.
+  time_ms keeper_timeout_ms = 0;
 };
 
 namespace internal {

@@ -78,6 +78,8 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   HANSE_TRY(memory.kept, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_kept_table}));
   HANSE_TRY(memory.keepings,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_keeping_table}));
+  HANSE_TRY(memory.replicas,
+            ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_replica_table}));
   HANSE_TRY(memory.archives,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
   HANSE_TRY(memory.unlogged,

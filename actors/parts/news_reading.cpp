@@ -14,6 +14,7 @@ namespace {
 constexpr const char* earlier_advice =
     "; read earlier files and then this one again, or let its writer answer a new file of this node";
 constexpr std::size_t compared_topics_max = 1024;
+constexpr std::size_t replica_records_max = 16'384;
 
 class news_import {
 public:
@@ -28,6 +29,7 @@ public:
     }
     finish_content();
     if (!file_.writer()) return error{errc::bad_type, "it is damaged or cut short, and no part of it is sound"};
+    if (!replica_records_.empty() && file_.writer() != core_.services->self && check_writer()) take_replica_records();
     result_.domain = file_.domain();
     result_.writer = file_.writer();
     if (file_.damaged_parts() > 0)
@@ -94,16 +96,28 @@ private:
     if (part.kind == news_kind::held_state) HANSE_CHECK(parts_.node->domain(to_string(file_.domain())));
     if (part.kind == news_kind::held_events && !part.items.empty() && held_.size() < compared_topics_max)
       if (auto cursor = parse_topic_cursor(as_text(part.items.front()))) held_.push_back(*std::move(cursor));
+    if (part.kind == news_kind::held_statements)
+      for (const auto& item : part.items)
+        if (item.size() > digest::size_bytes && replica_records_.size() < replica_records_max)
+          replica_records_.push_back(item);
     if (part.kind == news_kind::state)
       return offer(parts_.domains->handle(), file_.domain(), part.items, result_.changes,
                    std::string{"changes of members and values need earlier ones"} + earlier_advice);
     if (part.kind < news_kind::state || file_.writer() == core_.services->self) return ok();
     HANSE_CHECK(check_writer());
+    take_replica_records();
     if (part.kind == news_kind::statements)
       return ask<unit>(parts_.topics->handle(), learn_atom_v, file_.writer(), part.items);
     if (part.kind == news_kind::events) return take_events(part);
     if (const auto kept = take_content(part); !kept) note("content was not stored: " + to_string(kept.error()));
     return ok();
+  }
+
+  void take_replica_records() {
+    if (replica_records_.empty()) return;
+    const auto taken =
+        ask<unit>(parts_.topics->handle(), learn_atom_v, file_.writer(), std::exchange(replica_records_, {}));
+    if (!taken) note("the records about topics' logs were not taken: " + to_string(taken.error()));
   }
 
   expected<unit> take_events(const internal::news_part& part) {
@@ -165,7 +179,8 @@ private:
   caf::scoped_actor self_; ///< a put ends with the actor that has begun it
   news_read result_;
   std::map<std::string, std::uint64_t> left_;
-  std::vector<topic_cursor> held_; ///< by the writer
+  std::vector<topic_cursor> held_;     ///< by the writer
+  std::vector<bytes> replica_records_; ///< they wait until the file's blocks have admitted their members
   time_ms ahead_ms_ = 0;
   bool knows_writer_ = false;
   digest root_;

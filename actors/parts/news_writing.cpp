@@ -94,6 +94,9 @@ private:
       HANSE_TRY(const auto more, ask(parts_.topics->handle(), domain));
       statements.insert(statements.end(), more.begin(), more.end());
     }
+    // Release 0.6 would refuse the records of log replicas among the statements. Among the hashes, it ignores them.
+    std::copy_if(statements.begin(), statements.end(), std::back_inserter(hashes), has_replica_records);
+    std::erase_if(statements, has_replica_records);
     std::transform(statements.begin(), statements.end(), std::back_inserter(hashes), hash_of_statement);
     HANSE_CHECK(file_.add({news_kind::held_statements, {}, hashes}));
     HANSE_TRY(const auto topics, parts_.topics->reports());
@@ -122,13 +125,18 @@ private:
   }
 
   expected<unit> add_events(const identity& topic, const site_holdings& theirs) {
+    const auto known = theirs.cursors.find(to_bytes(topic.wire()));
+    if (known == theirs.cursors.end()) return add_events(topic, to_string(topic_cursor{topic}), {});
+    std::vector<std::string> cursors; // its end, and where its holes begin and end
+    for (const auto& item : known->second) cursors.emplace_back(as_text(item));
+    if (cursors.size() >= 3) HANSE_CHECK(add_events(topic, cursors[1], ' ' + cursors[2]));
+    return cursors.empty() ? ok() : add_events(topic, cursors[0], {});
+  }
+
+  expected<unit> add_events(const identity& topic, std::string cursor, const std::string& until) {
     const auto subject = to_bytes(topic.wire());
-    const auto known = theirs.cursors.find(subject);
-    if (known != theirs.cursors.end() && known->second.empty()) return ok();
-    auto cursor = to_string(topic_cursor{topic});
-    if (known != theirs.cursors.end()) cursor = as_text(known->second.front());
     for (;;) {
-      HANSE_TRY(auto items, ask(parts_.topics->handle(), topic, cursor));
+      HANSE_TRY(auto items, ask(parts_.topics->handle(), topic, cursor + until));
       cursor = as_text(items.back());
       items.pop_back();
       if (items.empty()) return ok();

@@ -201,7 +201,10 @@ template <class Mode>
 auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscriber,
                                           std::span<const handler_types> handlers, subscribe_options options) const
     -> result<subscription> {
-  subscribe_request request{.topic = id(), .history = options.history, .cursor = options.cursor};
+  subscribe_request request{.topic = id(),
+                            .history = options.history,
+                            .cursor = options.cursor,
+                            .keeper_timeout_ms = options.keeper_timeout_ms};
   if (options.on_gap) // at most one call waits in the mailbox of a slow subscriber
     request.on_gap = [subscriber, on_gap = options.on_gap,
                       untold = std::make_shared<std::atomic<std::uint64_t>>(0)](std::uint64_t missed) {

@@ -91,7 +91,8 @@ void topic_shell::archives::restore(const std::vector<record>& records) {
 void topic_shell::archives::import(const identity& topic) {
   const auto a = own_.find(topic);
   if (a == own_.end()) return;
-  shell_.logs_->touch(topic)->set_importing(true);
+  shell_.logs_->touch(topic)->set_import_stage(a->second.is_second_pass ? internal::import_stage::remote
+                                                                        : internal::import_stage::local);
   if (!std::exchange(a->second.is_importing, true)) await_blocks(topic);
 }
 
@@ -110,11 +111,11 @@ void topic_shell::archives::await_blocks(const identity& topic) {
           [](const caf::error&) {}); // the node stops
 }
 
-/// Calls `then` with the content, or with no bytes if it is gone. The topic waits meanwhile. So if the content of a
-/// source has not come within `wait_ms`, only this node's blocks are searched for more of that source.
+/// Calls `then` with the content, or with no bytes if it is missing. The topic waits for the first pass, so that one
+/// searches only this node's blocks. So does the second, once the content of a source has not come within `wait_ms`.
 void topic_shell::archives::load(const identity& topic, wanted_content wanted) {
   const auto domain = shell_.logs_->find(topic)->log().label().domain;
-  if (own_.at(topic).silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
+  if (const auto& a = own_.at(topic); !a.is_second_pass || a.silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
   shell_.ask_for_secret(domain);
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v,
                   get_request{.domain = domain, .content = wanted.content, .size_max = wanted.size_max})
@@ -142,8 +143,10 @@ void topic_shell::archives::end_load(const identity& topic, const wanted_content
   }
   if (const auto archive = own_.find(topic); archive != own_.end() && shell_.logs_->find(topic)) {
     if (why.code != errc::none) {
-      shell_.core_->services->log(log_level::warning, "archive_content_lost",
-                                  {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+      archive->second.lacks_content = true;
+      if (archive->second.is_second_pass)
+        shell_.core_->services->log(log_level::warning, "archive_content_lost",
+                                    {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
       if (wanted.wait_ms != 0) archive->second.silent_sources.insert(wanted.source);
       wanted.data->clear();
     }
@@ -177,7 +180,7 @@ void topic_shell::archives::read_segment(const identity& topic, own_archive& arc
     }
 }
 
-/// A large event whose body is gone becomes a gap.
+/// A large event whose body is missing becomes a hole.
 void topic_shell::archives::import_run(const identity& topic, const imported_run& run, shared_bytes body) {
   auto& log = *shell_.logs_->touch(topic);
   const auto& [chain, first, last] = run.range;
@@ -197,20 +200,28 @@ void topic_shell::archives::import_more(const identity& topic) {
   auto* log = shell_.logs_->touch(topic);
   a.is_importing = log != nullptr;
   if (!log) return;
-  for (; !a.runs.empty() && !a.runs.front().body; a.runs.pop_front()) import_run(topic, a.runs.front(), {});
+  for (; !a.runs.empty(); a.runs.pop_front()) {
+    const auto& run = a.runs.front();
+    if (!log->log().lacks_some_of(run.range, shell_.now())) continue;
+    if (run.body) break;
+    import_run(topic, run, {});
+  }
   const bool is_read = a.runs.empty() && a.next == a.segments.entries.size();
-  if (is_read && !a.silent_sources.contains(topic)) // otherwise other keepers fill the chains from their beginnings
+  if (is_read)
     for (const auto& [chain, seq] : std::exchange(a.loss.last, {}))
       log->import(internal::gap_entry({chain, 1, seq}, gap_reason::lost, shell_.now()), shell_.now());
-  if (is_read ? !log->log().is_committed() : log->log().uncommitted_bytes() > uncommitted_import_bytes) {
+  if (!is_read && log->log().uncommitted_bytes() > uncommitted_import_bytes) {
     shell_.self_->run_delayed(import_pause, [this, topic] { import_more(topic); });
   } else if (is_read) {
-    log->set_importing(false);
+    const bool goes_on = a.lacks_content && !std::exchange(a.is_second_pass, true);
+    log->set_import_stage(goes_on ? internal::import_stage::remote : internal::import_stage::none);
     for (const auto token : log->subscribers()) shell_.readable_.insert(token);
+    a.next = 0;
+    if (goes_on) return import_more(topic);
     shell_.core_->services->log(
         log_level::info, "archive_imported",
         {{"topic", to_short_string(topic)}, {"events", std::to_string(log->log().totals().events)}});
-    forget(topic);
+    shell_.logs_->after_commit(topic, [this, topic] { forget(topic); });
   } else if (!a.runs.empty()) {
     const auto& run = a.runs.front();
     const auto& publisher = run.range.chain.publisher;

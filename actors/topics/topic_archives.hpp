@@ -55,6 +55,8 @@ private:
     std::deque<imported_run> runs = {};
     std::set<identity> silent_sources = {};
     bool is_importing = false;
+    bool lacks_content = false; ///< this node's blocks do, so a second pass waits for other members
+    bool is_second_pass = false;
   };
   struct wanted_content {
     eris_capability content;

@@ -27,11 +27,27 @@ expected<unit> topic_shell::take_statements(const identity& author, const std::v
   return ok();
 }
 
+/// Without a cursor, it returns the cursor at the log's end, and then those before and after its holes, if it has any.
+/// A second cursor, after a space, says where the events end.
 expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, const std::string& cursor) {
   HANSE_TRY(const auto* log, log_of_keeper(topic));
-  if (cursor.empty()) return std::vector<bytes>{to_bytes(to_string(log->log().tops()))};
-  HANSE_TRY(auto at, parse_topic_cursor(cursor));
-  HANSE_TRY(auto items, log->news_after(at));
+  if (cursor.empty()) {
+    std::vector<bytes> held{to_bytes(to_string(log->log().tops()))};
+    topic_cursor before{topic}, after{topic};
+    for (const auto& hole : log->log().holes(now())) {
+      before.marks.try_emplace(hole.range.chain, hole.range.first - 1);
+      after.pass(hole.range.chain, hole.range.last);
+    }
+    if (!after.marks.empty()) held.insert(held.end(), {to_bytes(to_string(before)), to_bytes(to_string(after))});
+    return held;
+  }
+  const auto space = cursor.find(' ');
+  HANSE_TRY(auto at, parse_topic_cursor(cursor.substr(0, space)));
+  std::optional<topic_cursor> until;
+  if (space != std::string::npos) {
+    HANSE_TRY(until, parse_topic_cursor(cursor.substr(space + 1)));
+  }
+  HANSE_TRY(auto items, log->news_after(at, until));
   items.push_back(to_bytes(to_string(at)));
   return items;
 }
@@ -39,9 +55,7 @@ expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, co
 caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
                                                          const std::vector<bytes>& items) {
   if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
-  for (const auto& k : machine().keepings(topic))
-    if (k.by == core_->services->self && k.keeps && !k.gets_files)
-      if (const auto told = logs_->keep(topic, true, {}, true); !told) return to_caf(told.error());
+  logs_->note_sync_file(topic);
   const auto log = log_of_keeper(topic);
   const auto count = log ? (*log)->take_news(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());

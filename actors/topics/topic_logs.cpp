@@ -78,8 +78,7 @@ void topic_shell::logs::sweep(std::uint64_t number) {
 
 // --- keeping ---
 
-expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention,
-                                       bool gets_files) {
+expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention) {
   if (wanted) HANSE_CHECK(shell_.available(topic));
   const auto is_valid = [](std::uint64_t bound) { return bound != 0 && bound <= topic_retention::unlimited; };
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
@@ -102,8 +101,8 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
   topics_effects out;
-  HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, gets_files, *shell_.core_->key,
-                                    shell_.now(), out));
+  HANSE_CHECK(
+      shell_.machine().keep(topic, after, shell_.memory_.outlives_node, false, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
   return review(topic);
 }
@@ -120,6 +119,54 @@ void topic_shell::logs::fulfil_wish(const identity& topic) {
     return shell_.core_->services->log(log_level::error, "topic_not_kept",
                                        {{"topic", to_short_string(topic)}, {"reason", to_string(done.error())}});
   shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
+}
+
+// --- this node's record ---
+
+void topic_shell::logs::update_record(const identity& topic, const std::function<void(replica_record&)>& change) {
+  topics_effects out;
+  if (const auto done = shell_.machine().update_replica_record(topic, change, *shell_.core_->key, shell_.now(), out);
+      !done)
+    shell_.refuse("topic_not_recorded", topic, done.error());
+  if (!out.empty()) shell_.perform(std::move(out));
+}
+
+void topic_shell::logs::note_sync_file(const identity& topic) {
+  const auto company = company_of(topic);
+  if (!company.retention) return;
+  update_record(topic, [&company](replica_record& r) {
+    std::ranges::copy_if(company.near, std::back_inserter(r.linked.emplace()),
+                         [&company](const identity& node) { return company.keepers.contains(node); });
+    std::ranges::sort(*r.linked);
+  });
+}
+
+void topic_shell::logs::record_links(const identity& topic) {
+  const auto company = company_of(topic);
+  update_record(topic, [&company](replica_record& r) {
+    const auto own = company.facts.find({});
+    r.linked = own == company.facts.end() ? std::nullopt : own->second.linked;
+    if (!r.linked) return;
+    std::erase_if(*r.linked, [&company](const identity& node) { return !company.keepers.contains(node); });
+    for (const auto& node : company.near)
+      if (company.keepers.contains(node) && std::ranges::count(*r.linked, node) == 0) r.linked->push_back(node);
+    std::ranges::sort(*r.linked);
+  });
+}
+
+/// A hole leaves the record at once, but enters it only after the logs within reach have been searched.
+void topic_shell::logs::record_holes(const identity& topic, open_log& log) {
+  if (!log.is_kept || !log.machine->is_current()) return;
+  std::vector<chain_range> holes;
+  for (const auto& hole : log.machine->holes()) holes.push_back(hole.range);
+  std::pair state{log.machine->is_healing(), std::move(holes)};
+  if (log.recorded == state) return;
+  log.recorded = state;
+  update_record(topic, [&state](replica_record& r) {
+    std::erase_if(r.holes,
+                  [&state](const chain_range& hole) { return !std::ranges::binary_search(state.second, hole); });
+    if (!state.first) r.holes = state.second;
+  });
 }
 
 // --- which logs are open ---
@@ -142,20 +189,35 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
     if (!open_.contains(topic) && !shell_.machine().keepings(topic).empty()) review_later(topic);
 }
 
+/// The keeping of release 0.6 says only that it gets files.
+internal::log_company topic_shell::logs::company_of(const identity& topic) const {
+  const auto& machine = shell_.machine_->node;
+  const auto records = machine.replica_records(topic);
+  internal::log_company company{.near = machine.company_of(topic).near, .erased_ms = machine.erased_ms(topic)};
+  for (const auto& k : machine.keepings(topic)) {
+    if (!k.keeps) continue;
+    const bool is_own = k.by == shell_.core_->services->self;
+    if (is_own) company.retention = k.retention;
+    if (!is_own) company.keepers[k.by] = k.has_disk;
+    auto& facts = company.facts[is_own ? identity{} : k.by];
+    facts.retention = k.retention;
+    if (const auto r = records.find(k.by); r != records.end()) facts = {k.retention, r->second.holes, r->second.linked};
+    if (k.gets_files && !facts.linked) facts.linked.emplace();
+  }
+  return company;
+}
+
 expected<unit> topic_shell::logs::review(const identity& topic) {
   auto& machine = shell_.machine();
   const auto* advert = machine.find(topic);
   const auto domain = advert ? advert->value.domain : identity{};
   if (shell_.in_.contains(domain)) fulfil_wish(topic);
+  record_links(topic);
   unreviewed_.erase(topic);
-  internal::log_company company;
+  auto company = company_of(topic);
   std::map<identity, time_ms> statements;
-  for (const auto& k : machine.keepings(topic)) {
+  for (const auto& k : machine.keepings(topic))
     if (k.keeps) statements[k.by] = k.at_ms;
-    if (k.keeps && k.by == shell_.core_->services->self) company.retention = k.retention;
-    if (k.keeps && k.by != shell_.core_->services->self) company.keepers[k.by] = k.has_disk;
-    company.gets_files = company.gets_files || k.gets_files;
-  }
   auto users = machine.company_of(topic);
   std::erase(users.subscribers, topic_log_token);
   const bool is_kept = (company.retention || !company.keepers.empty()) && !machine.is_removed(topic);
@@ -166,12 +228,11 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
     erase_if_ended(topic);
     const bool is_due = (closed_.contains(topic) && !is_offered) || shell_.unlogged_.contains(topic);
     if (!is_kept || (!is_used && !is_due)) return ok();
-    HANSE_CHECK(open(topic, domain));
+    HANSE_CHECK(open(topic, domain, company.erased_ms));
     company.near = machine.company_of(topic).near;
-  } else {
-    company.near = std::move(users.near);
   }
   auto& log = open_.at(topic);
+  log.recorded.reset(); // a restored node gets its last record back from others
   touched_.insert(topic);
   log.is_kept = is_kept && log.machine->log().label().domain == domain;
   log.is_used = is_used;
@@ -191,7 +252,7 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   return ok();
 }
 
-expected<unit> topic_shell::logs::open(const identity& topic, const identity& domain) {
+expected<unit> topic_shell::logs::open(const identity& topic, const identity& domain, time_ms erased_ms) {
   auto& machine = shell_.machine();
   auto& services = *shell_.core_->services;
   const auto earlier = machine.stored_events(topic);
@@ -214,6 +275,7 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
   open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now()), shell_.now()});
+  open_.at(topic).machine->erase_until(erased_ms); // the multicast may still hold erased events
   shell_.archives_->import(topic);
   for (const auto& d : earlier) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
   shell_.perform(std::move(out));
@@ -242,9 +304,9 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
       if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
     }
     if (stream.has_start)
-      log.machine->subscribe(token, stream.cursor);
+      log.machine->subscribe(token, stream.cursor, s.request.keeper_timeout_ms);
     else
-      log.machine->subscribe(token, s.request.history, s.began_ms, shell_.now());
+      log.machine->subscribe(token, s.request.history, s.began_ms, shell_.now(), s.request.keeper_timeout_ms);
   }
 }
 
@@ -285,7 +347,7 @@ void topic_shell::logs::return_to_multicast(const identity& topic, const interna
   }
 }
 
-/// Erases the log of a topic that was removed, or whose keepers have all ended. Events that no keeper has got stay for
+/// Erases the log of a topic that was removed, or whose last keeper has ended. Events that no keeper has got stay for
 /// a week, because the statement of a new keeper may be on its way.
 void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto* advert = shell_.machine().find(topic);
@@ -298,9 +360,8 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto labels = closed_.find(topic);
   if (labels == closed_.end()) return;
   if (!is_removed && labels->second.front().domain == advert->value.domain) {
-    const auto keepings = shell_.machine().keepings(topic);
-    if (keepings.empty() || std::ranges::any_of(keepings, &topic_keeping::keeps)) return;
-    const auto ended_ms = std::ranges::max_element(keepings, {}, &topic_keeping::at_ms)->at_ms;
+    const auto ended_ms = shell_.machine().ended_ms(topic);
+    if (ended_ms == 0) return;
     internal::topic_log log{disk(), labels->second.front()};
     if (shell_.now() < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
   }
@@ -329,12 +390,15 @@ expected<kept_topic*> topic_shell::logs::touch_reviewed(const identity& topic) {
   return touch(topic);
 }
 
+bool topic_shell::logs::has_nodes_without_logs(const identity& topic) const {
+  const auto info = shell_.machine().info(topic);
+  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(topic, node); };
+  return info && std::ranges::any_of(info->nodes, lacks_logs);
+}
+
 /// An older node may pass on an event from before its publisher's upgrade, which is in no log.
 bool topic_shell::logs::may_predate_logs(const topic_event& event) const {
-  if (event.published_ms >= open_.at(event.topic).opened_ms) return false;
-  const auto info = shell_.machine().info(event.topic);
-  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(event.topic, node); };
-  return info && std::ranges::any_of(info->nodes, lacks_logs);
+  return event.published_ms < open_.at(event.topic).opened_ms && has_nodes_without_logs(event.topic);
 }
 
 live_origin topic_shell::logs::origin_of(const topic_deliver& d) const {
@@ -376,11 +440,10 @@ void topic_shell::logs::pass(topic_pass join) {
 
 void topic_shell::logs::end_run(const identity& topic, open_log& log, internal::large_body large) {
   const auto run = std::exchange(log.run, std::nullopt);
-  if (!run || run->range.last <= log.machine->log().tops().mark_of(run->range.chain)) return;
+  if (!run || !log.machine->log().lacks_some_of(run->range, shell_.now())) return;
   const auto entry = internal::open_entry(topic, run->range, run->parcel, std::move(large));
   const auto checked = entry ? internal::verify_large_body(**entry) : entry.error();
   if (!checked) return shell_.refuse("event_refused", run->range.chain.publisher, checked.error());
-  if (removed_.contains(topic) && (*entry)->events.back().published_ms <= removed_.at(topic)) return;
   log.machine->offer(*entry, run->origin, shell_.now());
 }
 
@@ -403,6 +466,7 @@ void topic_shell::logs::flush() {
     if (found == open_.end()) continue;
     auto& log = found->second;
     perform(topic, log);
+    record_holes(topic, log);
     if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
     const auto& rows = log.machine->log();
     const bool awaits_keeper = rows.unsafe_own_events() != 0 || log.machine->is_offering();
@@ -422,12 +486,16 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
   log.due_ms = log.machine->next_timer();
   if (log.due_ms != UINT64_MAX) timers_.emplace(log.due_ms, topic);
   if (effects.commit)
-    write(*std::move(effects.commit), [this, topic, ended = effects.ended_log] {
-      touch(topic)->committed(shell_.now());
-      if (ended) sweep(ended->number);
-    });
+    write(*std::move(effects.commit),
+          [this, topic, ended = effects.ended_log, then = std::exchange(log.after_next_commit, {})] {
+            touch(topic)->committed(shell_.now());
+            if (ended) sweep(ended->number);
+            for (const auto& f : then) f();
+          });
+  else if (log.machine->log().is_committed())
+    for (const auto& f : std::exchange(log.after_next_commit, {})) f();
   topics_effects out;
-  for (const auto& [entry, is_own] : effects.stored) {
+  for (const auto& [entry, is_own, fills_hole] : effects.stored) {
     const bool is_live = is_own || (!entry->gap && entry->events.back().published_ms + internal::tail_age_ms > now);
     machine.follow_log(topic, {entry->range, is_live ? entry->parcel : nullptr, entry->places, is_own}, now, out);
   }
@@ -492,10 +560,12 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
   const auto* kept = find(topic);
   if (!kept) return;
   const auto& log = kept->log();
+  std::uint64_t lost = 0;
+  for (const auto& hole : kept->holes()) lost += hole.range.last - hole.range.first + 1;
   if (report.kept)
     report.archive = {log.totals().events - std::min(log.totals().events, log.uncommitted_events()),
                       log.totals().size_bytes, static_cast<std::size_t>(log.totals().entries),
-                      static_cast<std::size_t>(log.uncommitted_events()), log.totals().lost};
+                      static_cast<std::size_t>(log.uncommitted_events()), lost};
   report.unconfirmed_events = log.unsafe_own_events();
   report.awaited_keepers = kept->awaited_keepers();
   if (kept->failure().code != errc::none) report.why = kept->failure();

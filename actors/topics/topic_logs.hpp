@@ -15,10 +15,10 @@ public:
   void restore(const std::vector<record>& wishes);
 
   /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
-  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention,
-                      bool gets_files = false);
+  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
 
-  void note_removal(const identity& topic, time_ms at_ms) { removed_[topic] = at_ms; }
+  /// Records that this keeper reads sync files, so that the keepers that it has no link with may stay absent for good.
+  void note_sync_file(const identity& topic);
 
   /// Lets the next `flush` look whether a topic needs a log, and who reads it.
   void review_later(const identity& topic);
@@ -33,6 +33,8 @@ public:
   /// The same, but first opens the log if that is due.
   expected<internal::kept_topic*> touch_reviewed(const identity& topic);
 
+  bool has_nodes_without_logs(const identity& topic) const; ///< of release 0.5
+
   /// Whether the body of a large event comes from its publisher's log, and not from the blocks.
   bool fetches_body(const topic_deliver& d) const;
 
@@ -40,6 +42,11 @@ public:
   void offer(const topic_deliver& d);
   void pass(topic_pass join);
   void receive(const topic_log_body& body);
+
+  /// Calls `then` when all that an open log has now is on the disk.
+  void after_commit(const identity& topic, std::function<void()> then) {
+    open_.at(topic).after_next_commit.push_back(std::move(then));
+  }
 
   void flush();
   time_ms next_timer() const { return timers_.empty() ? UINT64_MAX : timers_.begin()->first; }
@@ -62,6 +69,8 @@ private:
     std::unique_ptr<internal::kept_topic> machine;
     time_ms opened_ms = 0;
     std::optional<live_run> run = {};
+    std::vector<std::function<void()>> after_next_commit = {};
+    std::optional<std::pair<bool, std::vector<chain_range>>> recorded = {}; ///< whether it was healing, and its holes
     time_ms due_ms = UINT64_MAX;
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
     bool has_told_heads = false;         ///< to the multicast
@@ -71,8 +80,12 @@ private:
   internal::log_disk disk() const;
   void write(internal::log_writes writes, std::function<void()> then);
   void fulfil_wish(const identity& topic);
+  void update_record(const identity& topic, const std::function<void(replica_record&)>& change);
+  void record_links(const identity& topic);
+  void record_holes(const identity& topic, open_log& log);
+  internal::log_company company_of(const identity& topic) const;
   expected<unit> review(const identity& topic);
-  expected<unit> open(const identity& topic, const identity& domain);
+  expected<unit> open(const identity& topic, const identity& domain, time_ms erased_ms);
   void seat_readers(const identity& topic, open_log& log, const std::vector<subscriber_token>& tokens, bool was_live);
   void close(const identity& topic);
   void return_to_multicast(const identity& topic, const internal::topic_log& log);
@@ -90,7 +103,6 @@ private:
   std::map<identity, std::vector<internal::log_label>> closed_;
   std::map<identity, topic_retention> wishes_; ///< to keep topics whose domain is not known yet
   std::set<identity> unreviewed_, touched_;
-  std::map<identity, time_ms> removed_; ///< when; the multicast may still hold older events, which no new log takes
   /// The keepers to which each log was offered since the start, with the times of their statements.
   std::map<identity, std::map<identity, time_ms>> offered_to_;
   std::set<std::pair<time_ms, identity>> timers_;

@@ -9,6 +9,14 @@
 
 namespace hanse {
 
+namespace {
+
+bool needs_capability(const shared_bytes& body) {
+  return body.size() > event_body_max && body.size() <= event_content_max;
+}
+
+} // namespace
+
 /// Publishes a plain message to a topic. An ask gets an empty reply when the event is on its way, or else the error. A
 /// durable engine forgets its event at that reply, so a reliable ask waits until the event would outlive a crash.
 void topic_shell::publishing::take_message(inbound& in) {
@@ -78,13 +86,12 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
     waiting->second.push_back(std::move(p));
     return;
   }
-  if (shell_.blocks_ && p.body.size() > event_body_max && p.body.size() <= event_content_max)
-    return put_body(key, domain, std::move(p));
   const auto known = publishers_.find(key);
   if (known == publishers_.end() && key.second != self) return find_key(key, std::move(p));
   if (known == publishers_.end())
     if (auto ready = add_publisher(key, signer_with(*shell_.core_->key)); !ready) return finish(p, ready);
   if (p.mode != event_mode::unreliable && publish_in_log(key, domain, p)) return;
+  if (shell_.blocks_ && needs_capability(p.body)) return put_body(key, domain, std::move(p));
   auto done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   if (!done && done.code() == errc::queue_full) {
     shell_.flush();
@@ -99,12 +106,23 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
   receipts_[key].awaited.push_back({std::move(p.done), shell_.now()});
 }
 
-/// Returns false if the topic is not kept.
+/// Returns false if the topic is not kept, or if a large body must be stored as content first. Otherwise such a body is
+/// only in the logs, so it ends with its event.
 bool topic_shell::publishing::publish_in_log(const publisher_key& key, const identity& domain, publication& p) {
   const auto& [topic, publisher] = key;
   const auto log = shell_.logs_->touch_reviewed(topic);
   if (log && !*log) return false;
   internal::log_publication logged{p.body, {p.content, shell_.settings_[domain].secret}, p.source, p.position, p.done};
+  if (log && needs_capability(p.body)) {
+    if (!shell_.settings_[domain].has_secret) {
+      await_secret(key, domain, std::move(p));
+      return true;
+    }
+    if (shell_.blocks_ && shell_.logs_->has_nodes_without_logs(topic)) return false;
+    logged.large.content = p.body;
+    if (const auto capability = internal::capability_of(logged.large, eris_block_size::large))
+      logged.body = shared_bytes{encode_event_content(*capability)};
+  }
   const bool may_publish =
       shell_.machine().may_publish(topic, publisher) && !shell_.notes_[topic].forked.contains(publisher);
   const auto queued = !log           ? log.error()
@@ -193,6 +211,13 @@ void topic_shell::publishing::find_key(const publisher_key& key, publication fir
             publish_held(key, e.key ? add_publisher(key, signer_with(*e.key)) : expected<unit>{errc::not_found});
           },
           [this, key](const caf::error& why) { publish_held(key, to_hanse(why)); });
+}
+
+/// The capability of a large body depends on the domain's secret.
+void topic_shell::publishing::await_secret(const publisher_key& key, const identity& domain, publication first) {
+  ++held_count_;
+  held_[key].push_back(std::move(first));
+  shell_.ask_for_secret(domain, [this, key](const expected<unit>& known) { publish_held(key, known); });
 }
 
 /// Stores a large body as content. The publisher's later events in this topic wait until it is stored.

@@ -110,6 +110,18 @@ topic_actor::behavior_type topic_shell::make_behavior() {
   };
 }
 
+namespace {
+
+template <class Statement>
+bytes statement_key(const Statement& s) {
+  auto key = to_bytes(s.domain.wire());
+  append(key, s.topic.wire());
+  append(key, s.by.wire());
+  return key;
+}
+
+} // namespace
+
 void topic_shell::start() {
   topics_effects out;
   for (const auto& wire : memory_.adverts)
@@ -118,6 +130,11 @@ void topic_shell::start() {
     if (auto done = machine().restore_ruling(r.value); !done) refuse("topic_not_restored", {}, done.error());
   for (const auto& r : std::exchange(memory_.keepings, {}))
     if (auto done = machine().restore_keeping(r.value); !done) refuse("topic_not_restored", {}, done.error());
+  for (auto& r : std::exchange(memory_.replicas, {}))
+    if (auto done = machine().restore_replica_record(r.value, now()); !done) {
+      refuse("topic_not_restored", {}, done.error());
+      if (done.code() == errc::clock_skew) write(topic_replica_table, std::move(r.key), {});
+    }
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
   unlogged_.restore(std::exchange(memory_.unlogged, {}));
@@ -168,6 +185,7 @@ void topic_shell::perform(topics_effects effects) {
     } else if (const auto* a = std::get_if<topic_archive_body>(&effect)) {
       archives_->receive(*a);
     } else if (const auto* v = std::get_if<topic_review>(&effect)) {
+      if (v->record) write(topic_replica_table, statement_key(v->record->value), v->record->wire);
       logs_->review_later(v->topic);
     } else if (const auto* e = std::get_if<topic_kept>(&effect)) {
       take_keeping(e->keeping);
@@ -338,15 +356,20 @@ caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
 }
 
 /// The answer comes before that to a later request to the blocks, which ask the same question.
-void topic_shell::ask_for_secret(const identity& domain) {
+void topic_shell::ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then) {
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, carrier_of(domain))
       .then(
-          [this, domain](const std::vector<bytes>& secret) {
+          [this, domain, then](const std::vector<bytes>& secret) {
             const auto s = settings_.find(domain);
+            if (s != settings_.end()) s->second.has_secret = true;
             if (s != settings_.end() && secret.size() == 1 && secret.front().size() == s->second.secret.size())
               std::ranges::copy(secret.front(), s->second.secret.begin());
+            if (then)
+              then(s != settings_.end() ? ok() : error{errc::not_found, "this node has left the topic's domain"});
           },
-          [](const caf::error&) {}); // that request fails, too
+          [then](const caf::error& why) { // that request fails, too
+            if (then) then(to_hanse(why));
+          });
 }
 
 /// Claims a topic, so that messages to it from this node are published.
@@ -386,17 +409,13 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   core_->changes->raise();
   logs_->review_later(r.topic);
   if (r.verdict != topic_verdict::removed) return;
-  logs_->note_removal(r.topic, std::min(r.at_ms, now()));
   core_->services->log(log_level::warning, "topic_removed",
                        {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
 }
 
 void topic_shell::take_keeping(const signed_topic_keeping& keeping) {
   const auto& k = keeping.value;
-  auto key = to_bytes(k.domain.wire());
-  append(key, k.topic.wire());
-  append(key, k.by.wire());
-  write(topic_keeping_table, std::move(key), keeping.wire);
+  write(topic_keeping_table, statement_key(k), keeping.wire);
   core_->changes->raise();
   logs_->review_later(k.topic);
 }

@@ -21,6 +21,7 @@ inline constexpr std::string_view topic_advert_table = "topic-advert";
 inline constexpr std::string_view topic_ruling_table = "topic-ruling";     ///< by domain and topic
 inline constexpr std::string_view topic_kept_table = "topic-kept";         ///< until the keeping can be signed
 inline constexpr std::string_view topic_keeping_table = "topic-keeping";   ///< by domain, topic and member
+inline constexpr std::string_view topic_replica_table = "topic-replica";   ///< likewise
 inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< of release 0.5, until it is imported
 inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< the last start: its first epoch and its time
@@ -67,7 +68,7 @@ struct topic_memory {
   std::uint64_t life = 1;
   std::vector<bytes> adverts;
   std::vector<record> rulings;
-  std::vector<record> kept, keepings, unlogged;
+  std::vector<record> kept, keepings, replicas, unlogged;
   std::vector<record> archives;
   bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
@@ -163,6 +164,7 @@ private:
     void await_domains(const identity& topic, publication p);
     bool publish_in_log(const publisher_key& key, const identity& domain, publication& p);
     void find_key(const publisher_key& key, publication first);
+    void await_secret(const publisher_key& key, const identity& domain, publication first);
     void put_body(const publisher_key& key, const identity& domain, publication p);
     void publish_held(const publisher_key& key, const expected<unit>& ready);
     expected<unit> add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer);
@@ -250,6 +252,7 @@ private:
     std::string dissemination;
     error refusal;        ///< set if the machine has refused these settings
     eris_key secret = {}; ///< of its content, as of the last large event
+    bool has_secret = false;
   };
 
   topics& machine() { return machine_->node; }
@@ -278,7 +281,7 @@ private:
   caf::result<void> once_stored(const expected<unit>& done);
   void write(std::string_view table, bytes key, bytes value);
   std::uint64_t next_epoch() { return memory_.life + epochs_++; }
-  void ask_for_secret(const identity& domain);
+  void ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then = {});
   void stop();
   void hand_over(time_ms until);
   void known(const signed_topic_advert& advert);

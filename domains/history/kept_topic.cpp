@@ -18,7 +18,7 @@ kept_topic::kept_topic(log_host host, const std::vector<log_label>& labels, time
   const auto& h = context_.host;
   context_.last_ticket = h.random.below(wire_number_max / 2); // an answer to the last life must not fit
   for (const auto& label : labels) {
-    auto& log = label.kind == log_kind::growing ? growing_ : log_;
+    auto& log = label.kind == log_kind::growing ? second_log_ : log_;
     log = std::make_unique<topic_log>(h.disk, label);
     survives(log->load());
   }
@@ -27,7 +27,6 @@ kept_topic::kept_topic(log_host host, const std::vector<log_label>& labels, time
     log_->set_kind(log_kind::tail);
   }
   readers_.use(*log_);
-  if (growing_) readers_.open(log_readers::growth, growing_->tops());
 }
 
 bool kept_topic::survives(const expected<unit>& done) {
@@ -43,7 +42,7 @@ bool kept_topic::survives(const expected<unit>& done) {
 
 std::vector<log_label> kept_topic::labels() const {
   std::vector<log_label> all{log_->label()};
-  if (growing_) all.push_back(growing_->label());
+  if (second_log_) all.push_back(second_log_->label());
   return all;
 }
 
@@ -58,12 +57,13 @@ expected<unit> kept_topic::publish(const std::shared_ptr<event_signer>& signer, 
   return publishing_.add(signer, p, *log_);
 }
 
-void kept_topic::subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now) {
-  survives(readers_.open(token, history, began_ms, now));
+void kept_topic::subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now,
+                           time_ms timeout_ms) {
+  survives(readers_.open(token, history, began_ms, timeout_ms, now));
 }
 
 log_batch kept_topic::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
-  if (is_importing_ || failure_.code != errc::none) return {};
+  if (is_paused() || failure_.code != errc::none) return {};
   auto batch = readers_.read(token, bytes_max, now);
   if (!batch) survives(batch.error());
   return batch ? *std::move(batch) : log_batch{};
@@ -85,6 +85,11 @@ bool kept_topic::has_caught_up(time_ms now) const {
          !fetch_.is_busy(now);
 }
 
+void kept_topic::import(const entry_ptr& entry, time_ms now) {
+  survives(log_->append(entry, now));
+  if (import_ == import_stage::remote) news_ = {identity{}, {entry->range.chain, entry->range.last}};
+}
+
 void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
   if (!publishing_.is_open(gap->range.chain)) survives(log_->append(gap, now));
 }
@@ -93,7 +98,7 @@ void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
 /// past becomes a gap, as far as the multicast has passed it.
 bool kept_topic::place(const early_entry& e, time_ms now) {
   const auto& entry = *e.entry;
-  if (entry.range.last <= log_->tops().mark_of(entry.range.chain)) return true;
+  if (!log_->lacks_some_of(entry.range, now)) return true;
   if (e.origin == live_origin::earlier ? is_paused() : !has_room() || is_full()) return false;
   if (!log_->fits(entry)) {
     const bool has_waited = readers_.is_current() && now >= e.came_ms + unlogged_patience_ms && !fetch_.is_busy(now);
@@ -130,55 +135,45 @@ void kept_topic::place_early(time_ms now) {
   early_ms_ = early_.empty() ? UINT64_MAX : now + early_retry_ms;
 }
 
-// --- becoming a keeper ---
+// --- keeping ---
 
-/// A tail cannot take in what it has skipped, because its order is fixed. So a new keeper reads the topic into a second
-/// log, as a subscriber would.
 void kept_topic::follow_role() {
-  const bool keeps = context_.company.retention.has_value();
-  const auto kind = log_->label().kind;
-  if (!keeps && kind == log_kind::whole) log_->set_kind(log_kind::tail);
-  if (!keeps && growing_ && !is_committing_) {
-    context_.out.ended_log = std::exchange(growing_, nullptr)->label();
-    readers_.close(log_readers::growth);
-    is_swapping_ = false;
-  }
-  if (!keeps || kind == log_kind::whole || growing_) return;
-  if (!log_->has_gaps()) return log_->set_kind(log_kind::whole);
-  const auto& h = context_.host;
-  growing_ = std::make_unique<topic_log>(h.disk, log_label{h.next_number(), h.topic, h.domain});
-  growing_->set_kind(log_kind::growing);
-  readers_.open(log_readers::growth, growing_->tops());
+  const auto& retention = context_.company.retention;
+  if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) log_->set_kind(kind);
+  log_->set_retention(retention.value_or(topic_retention{tail_age_ms, context_.host.limits.kept_event_bytes.size()}));
+  log_->erase_until(context_.company.erased_ms);
 }
 
-void kept_topic::grow(time_ms now) {
-  if (!growing_ || is_committing_ || !context_.company.retention) return;
-  for (const auto& entry : read(log_readers::growth, log_page_bytes_max, now).entries)
-    survives(growing_->append(entry, now));
-  const bool is_at_end = readers_.is_at_end(log_readers::growth);
-  is_swapping_ = (is_swapping_ || is_at_end) && !readers_.asks_others(log_readers::growth);
-  if (!is_at_end || !log_->is_committed() || !growing_->is_committed()) return;
-  for (const auto& [engine, number] : log_->senders()) growing_->note_sender(engine, number);
-  growing_->set_kind(log_kind::whole);
-  context_.out.ended_log = log_->label();
-  log_ = std::move(growing_);
-  readers_.close(log_readers::growth);
-  readers_.use(*log_);
-  is_swapping_ = false;
+/// Copies a page of the second log, and ends that log when all of it is committed here.
+void kept_topic::take_second_log(time_ms now) {
+  while (second_log_ && !is_committing_ && log_->is_committed()) {
+    auto page = second_log_->read(second_log_at_, log_page_bytes_max, any_date_ms);
+    if (!page) return static_cast<void>(survives(page.error()));
+    if (page->entries.empty() && page->obstacles.empty())
+      context_.out.ended_log = std::exchange(second_log_, nullptr)->label();
+    for (const auto& o : page->obstacles)
+      if (o.gap) second_log_at_.pass(o.range.chain, o.range.last);
+    for (auto& packed : page->entries) {
+      second_log_at_.pass(packed.range.chain, packed.range.last);
+      if (const auto entry = open_entry(context_.host.topic, std::move(packed))) import(*entry, now);
+    }
+  }
+}
+
+void kept_topic::heal(time_ms now) {
+  if (log_->take_change_of_holes()) healing_.review(log_->holes(now), now);
+  healing_.ask(*log_, now);
+  const bool is_healing = healing_.is_busy() || log_->is_filling() || second_log_ || import_ != import_stage::none;
+  if (std::exchange(context_.is_healing, is_healing) && !is_healing) readers_.wake({}, now);
 }
 
 // --- commits ---
 
 void kept_topic::submit(time_ms now) {
   if (is_committing_) return;
-  const topic_retention of_tail{tail_age_ms, context_.host.limits.kept_event_bytes.size()};
   log_writes writes;
-  for (auto* log : {log_.get(), growing_.get()}) {
-    if (!log) continue;
-    const auto& retention = context_.company.retention;
-    survives(log->trim(log->label().kind != log_kind::tail && retention ? *retention : of_tail, now));
-    log->take_writes(writes);
-  }
+  survives(log_->trim(now));
+  log_->take_writes(writes);
   if (auto& ended = context_.out.ended_log) {
     ended->kind = log_kind::ended;
     writes.push_back(write_of(*ended));
@@ -189,10 +184,9 @@ void kept_topic::submit(time_ms now) {
 
 void kept_topic::committed(time_ms now) {
   is_committing_ = false;
-  if (growing_) growing_->committed();
   const auto stored = log_->committed();
   readers_.stored(stored);
-  context_.out.stored.insert(context_.out.stored.end(), stored.begin(), stored.end());
+  std::ranges::copy_if(stored, std::back_inserter(context_.out.stored), std::not_fn(&topic_log::appended::fills_hole));
   if (!stored.empty()) poll_soon(busy_pause_ms(), now);
   if (!early_.empty() && !stored.empty()) early_ms_ = now;
   for (const auto& [node, ask] : std::exchange(deferred_, {})) answer(node, ask, now);
@@ -200,15 +194,16 @@ void kept_topic::committed(time_ms now) {
 
 log_effects kept_topic::take_effects(time_ms now) {
   if (failure_.code == errc::none) {
-    follow_role();
-    if (!is_importing_) {
+    if (!is_paused()) {
+      take_second_log(now);
       reconcile(now);
-      survives(readers_.ask(now));
-      grow(now);
-      survives(readers_.ask(now));
     }
     place_early(now);
-    if (!is_paused()) publishing_.seal(*log_, now);
+    if (!is_paused()) {
+      heal(now);
+      survives(readers_.ask(now));
+      publishing_.seal(*log_, now);
+    }
     publishing_.confirm(*log_, now);
     submit(now);
     log_->audit();
@@ -217,9 +212,10 @@ log_effects kept_topic::take_effects(time_ms now) {
 }
 
 time_ms kept_topic::next_timer() const {
-  if (failure_.code != errc::none || is_importing_) return UINT64_MAX;
+  if (failure_.code != errc::none || is_paused()) return UINT64_MAX;
   auto next = std::min({early_ms_, publishing_.next_timer(), readers_.next_timer(), poll_ms_, ahead_ms_});
   if (has_room()) next = std::min(next, fetch_.next_timer());
+  if (!log_->is_filling()) next = std::min(next, healing_.next_timer());
   if (publishing_.awaits_receipts(*log_)) next = std::min(next, receipt_ms_);
   if (is_committing_) return next;
   if (news_) next = std::min(next, news_ms_);

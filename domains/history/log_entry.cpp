@@ -66,13 +66,17 @@ expected<unit> verify_signature(const log_entry& entry, event_verifier& verifier
   return !verified && has_signature_of_0_1(*entry.parcel) ? ok() : verified;
 }
 
+expected<eris_capability> capability_of(const large_body& large, eris_block_size block_size) {
+  eris_encoder encoder{block_size, large.secret, [](const digest&, byte_view) { return ok(); }};
+  HANSE_CHECK(encoder.update(large.content.view()));
+  return encoder.finish();
+}
+
 expected<unit> verify_large_body(const log_entry& entry) {
   if (entry.large.content.empty()) return ok();
   HANSE_TRY(const auto event, event_at(*entry.parcel, entry.places.back()));
   HANSE_TRY(const auto named, decode_event_content(event.body.view()));
-  eris_encoder encoder{named.block_size, entry.large.secret, [](const digest&, byte_view) { return ok(); }};
-  HANSE_CHECK(encoder.update(entry.large.content.view()));
-  HANSE_TRY(const auto capability, encoder.finish());
+  HANSE_TRY(const auto capability, capability_of(entry.large, named.block_size));
   if (capability != named) return error{errc::bad_checksum, "a large body is not the one that its event names"};
   return ok();
 }

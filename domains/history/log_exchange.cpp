@@ -35,10 +35,15 @@ void kept_topic::set_company(log_company company, time_ms now) {
     if (is_new && (c.retention || (met.size() < first_partners_max && (is_keeper(node) || !has_near_keeper))))
       met.push_back(node);
   }
-  for (const auto& node : met) fetch_.wake(node, now);
+  for (const auto& node : met) {
+    fetch_.wake(node, now);
+    healing_.search_again(node, now);
+  }
   if (!met.empty()) may_skip_ = true;
-  if (!met.empty() || c.keepers != before.keepers || c.gets_files != before.gets_files) readers_.wake(met, now);
-  if (c.retention != before.retention) log_->trim_soon();
+  if (!met.empty() || c.keepers != before.keepers || c.facts != before.facts || c.erased_ms != before.erased_ms ||
+      c.near != before.near)
+    readers_.wake(met, now);
+  follow_role();
   if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
   if (c.is_unused && !before.is_unused && is_offering()) look(now);
 }
@@ -94,6 +99,7 @@ void kept_topic::reconcile(time_ms now) {
     const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty()) ||
                               (company.is_unused && is_offering());
     if (company.has_joined && needs_keeper) fetch_.add(context_.any_keeper(), now);
+    healing_.review(log_->holes(now), now);
     may_skip_ = true;
     poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
     poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
@@ -129,8 +135,7 @@ void kept_topic::reconcile(time_ms now) {
 }
 
 std::vector<identity> kept_topic::awaited_keepers() const {
-  const auto silent = fetch_.silent_keepers();
-  std::set<identity> keepers{silent.begin(), silent.end()};
+  std::set<identity> keepers;
   readers_.add_silent_keepers(keepers);
   return {keepers.begin(), keepers.end()};
 }
@@ -139,7 +144,7 @@ std::vector<identity> kept_topic::awaited_keepers() const {
 
 expected<unit> kept_topic::receive(const identity& from, byte_view body, time_ms now) {
   HANSE_TRY(auto message, decode_log_message(body));
-  if (failure_.code == errc::none && !is_importing_)
+  if (failure_.code == errc::none && !is_paused())
     std::visit([&](auto& m) { this->take(from, std::move(m), now); }, message);
   return ok();
 }
@@ -170,6 +175,11 @@ void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ran
 }
 
 void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
+  if (answer.ticket.reader == log_healing::reader) {
+    for (const auto& entry : healing_.take(from, std::move(answer), *log_, now))
+      if (survives(log_->append(entry, now))) news_ = {from, {entry->range.chain, entry->range.last}};
+    return;
+  }
   if (answer.ticket.reader != 0) return readers_.take(from, std::move(answer), now);
   if (!fetch_.expects(from, answer.ticket)) return;
   const bool is_keeper = counts_as_keeper(from, answer.medium);
@@ -181,12 +191,16 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   }
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);
-  if (is_paused()) return fetch_.wake(from, now);
   for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
     if (!survives(log_->append(entry, now))) return fetch_.forget(from);
     if (is_keeper) log_->note_safe(entry->range.chain, entry->range.last);
     news_ = {from, {entry->range.chain, entry->range.last}};
   }
+}
+
+void kept_topic::take(const identity& from, const log_news& news, time_ms now) {
+  note_ahead(from, news.mark, now);
+  healing_.note_news(from, now);
 }
 
 // --- questions ---
@@ -217,15 +231,23 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
   a.medium = log_->label().kind == log_kind::whole ? log_medium::keeper
              : context_.host.has_disk              ? log_medium::disk
                                                    : log_medium::memory;
-  for (const auto& chain : ask.receipts) a.receipts.push_back({chain, log_->stored_top(chain)});
+  if (log_->take_change_of_holes()) healing_.review(log_->holes(now), now);
+  for (const auto& chain : ask.receipts) {
+    const chain_mark top{chain, log_->stored_top(chain)};
+    if (ask.ticket.reader != 0)
+      a.receipts.push_back(top);
+    else if (!log_->is_filling())
+      a.receipts.push_back({chain, healing_.receipt(to, top, now)});
+  }
   const auto few = std::min(join_history_max, context_.host.limits.kept_events.size());
   if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
   a.is_skip = ask.page_bytes == 0 || !a.page.obstacles.empty();
   if (!a.is_skip) {
     auto page = log_->read(ask.from, ask.page_bytes, ask.free_until_ms);
     if (!page) return static_cast<void>(survives(page.error()));
-    const bool may_get_more = context_.company.retention && !readers_.is_current();
-    if (page->entries.empty() && ask.ticket.reader != 0 && may_get_more) return; // the reader asks again
+    const bool is_catching_up = context_.company.retention && !readers_.is_current() && ask.ticket.reader != 0;
+    const bool may_fill = context_.is_healing && !page->obstacles.empty() && ask.ticket.reader != log_healing::reader;
+    if (page->entries.empty() && (is_catching_up || may_fill)) return; // the reader asks again
     a.page = *std::move(page);
   }
   a.page.obstacles.resize(std::min(a.page.obstacles.size(), log_obstacles_max));
@@ -242,7 +264,9 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
 }
 
 void kept_topic::take(const identity& from, const log_start_ask& ask, time_ms now) {
-  if (!allowance_of(from, now)) return;
+  auto* allowance = allowance_of(from, now);
+  if (!allowance) return;
+  allowance->size_bytes += 128 * std::min(ask.history, log_->totals().entries); // it may read the key of each entry
   const auto at_ms = std::min(ask.began_ms, now - std::min(now, ask.waited_ms));
   auto start = readers_.is_current() ? readers_.start_of(ask.history, at_ms, now) : std::optional<topic_cursor>{};
   if (!start) return static_cast<void>(survives(start.error()));

@@ -72,17 +72,25 @@ void log_fetch::clear() {
   sources_.clear();
   busy_.reset();
   stuck_ms_.reset();
+  has_timed_out_ = false;
   free_until_ms_ = no_date_ms;
   doubted_.clear();
   verdict_ms_ = UINT64_MAX;
   body_ = {};
 }
 
+/// A keeper that gets sync files speaks for its site. Nobody who hears it waits for the keepers beyond those files.
 bool log_fetch::is_awaited(const identity& node) const {
-  const auto keeper = context_.company.keepers.find(node);
-  const auto& near = context_.company.near;
-  if (context_.company.gets_files && std::ranges::find(near, node) == near.end()) return false;
-  return is_stuck() && keeper != context_.company.keepers.end() && keeper->second;
+  const auto& company = context_.company;
+  const auto keeper = company.keepers.find(node);
+  if (reader_ == 0 || !is_stuck() || has_timed_out_ || keeper == company.keepers.end() || !keeper->second) return false;
+  const auto has_only_files_of_it = [&](const auto& other) {
+    const auto& [id, facts] = other;
+    const auto s = sources_.find(id);
+    const bool is_heard = !id || (s != sources_.end() && s->second.obstacles);
+    return is_heard && id != node && facts.linked && std::ranges::count(*facts.linked, node) == 0;
+  };
+  return std::ranges::count(company.near, node) != 0 || std::ranges::none_of(company.facts, has_only_files_of_it);
 }
 
 std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
@@ -133,8 +141,9 @@ std::vector<identity> log_fetch::silent_keepers() const {
 }
 
 time_ms log_fetch::next_timer() const {
-  if (busy_) return std::min(verdict_ms_, busy_->second);
   auto next = verdict_ms_;
+  if (stuck_ms_ && timeout_ms_ != 0 && !has_timed_out_) next = std::min(next, *stuck_ms_ + timeout_ms_);
+  if (busy_) return std::min(next, busy_->second);
   for (const auto& [node, s] : sources_) next = std::min(next, s.ask_ms);
   return next;
 }
@@ -237,9 +246,16 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
   return entries;
 }
 
+std::optional<std::vector<log_obstacle>> log_fetch::take_obstacles(const identity& node) {
+  const auto s = sources_.find(node);
+  auto obstacles = s == sources_.end() ? std::nullopt : std::move(s->second.obstacles);
+  if (obstacles) forget(node);
+  return obstacles;
+}
+
 // --- gaps ---
 
-/// Whether all answers that matter are there, and fit the cursor. Asks for those that are not.
+/// Whether all nodes that can be reached have given an answer that fits the cursor. Asks those that have not.
 bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
   const auto is_stale = [&at](const log_obstacle& o) {
     const auto mark = at.mark_of(o.range.chain);
@@ -265,10 +281,21 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
     if (s.obstacles && now < s.ask_ms) continue;
     const auto patience_ms = *stuck_ms_ + others_patience_ms;
     if (!is_awaited(node) && (now >= patience_ms || s.tries > 1)) continue;
+    if (s.tries > 1 && std::ranges::count(context_.company.near, node) == 0) continue; // see `absentees`
     if (!is_awaited(node)) verdict_ms_ = patience_ms;
     are_complete = false;
   }
   return are_complete;
+}
+
+absent_keepers log_fetch::absentees(const std::vector<log_obstacle>& here, time_ms now) const {
+  absent_keepers absent{context_.company, now};
+  if (context_.company.retention) absent.note_answer({}, here);
+  for (const auto& [node, s] : sources_) {
+    if (s.obstacles && context_.company.keepers.contains(node)) absent.note_answer(node, *s.obstacles);
+    if (!s.obstacles && is_awaited(node)) absent.note_absence(node);
+  }
+  return absent;
 }
 
 /// Returns the entries that are in the way because their publisher has had no permission for a while.
@@ -373,7 +400,7 @@ std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, 
   }
   if (!doubted_.empty())
     for (auto& [node, s] : sources_)
-      if (context_.company.keepers.contains(node)) s = {now, s.rank};
+      if (s.obstacles && context_.company.keepers.contains(node)) s = {now, s.rank};
   return found;
 }
 
@@ -382,21 +409,24 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
   const auto is_blocked = [](const auto& s) { return s.second.obstacles && has_gap(*s.second.obstacles); };
   if (!has_gap(here) && std::ranges::none_of(sources_, is_blocked)) {
     stuck_ms_.reset();
+    has_timed_out_ = false;
     std::erase_if(sources_, [](const auto& s) { return s.second.obstacles.has_value(); });
     return {};
   }
-  if (!are_answers_complete(at, now)) return {};
-  auto found = refusals(now);
+  has_timed_out_ = stuck_ms_ && timeout_ms_ != 0 && now >= *stuck_ms_ + timeout_ms_;
+  if (!are_answers_complete(at, now) || (reader_ != 0 && context_.is_healing)) return {};
+  const auto absent = absentees(here, now);
+  auto found = absent.empty() ? refusals(now) : std::vector<entry_ptr>{};
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
   if (found.empty()) {
     auto common = common_gaps(here, true);
     if (common.empty()) common = common_gaps(here, false);
-    if (common.empty() && free_until_ms() != any_date_ms) {
+    if (common.empty() && free_until_ms() != any_date_ms && absent.lack_all_that_others_lack()) {
       free_until_ms_ = next_held_date(here);
       verdict_ms_ = now;
       ask_the_blocked_again(now);
     }
-    found = confirmed(common, at, now);
+    found = confirmed(absent.lacked_parts(common), at, now);
   }
   if (!found.empty()) {
     free_until_ms_ = no_date_ms;

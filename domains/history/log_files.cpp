@@ -37,11 +37,14 @@ expected<carried_entry> decode_carried(byte_view wire) {
 
 } // namespace
 
-expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor) const {
+expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor,
+                                                    const std::optional<topic_cursor>& until) const {
+  for (const auto& [chain, top] : log_->tops().marks)
+    if (until && cursor.mark_of(chain) >= until->mark_of(chain)) cursor.pass(chain, wire_number_max);
   HANSE_TRY(const auto page, log_->read(cursor, log_page_bytes_max, no_date_ms));
   std::vector<bytes> items;
   const auto add = [&](const carried_entry& entry) {
-    items.push_back(encode_carried(entry));
+    if (!until || entry.range.first <= until->mark_of(entry.range.chain)) items.push_back(encode_carried(entry));
     cursor.pass(entry.range.chain, entry.range.last);
   };
   for (const auto& packed : page.entries) {
@@ -59,15 +62,14 @@ expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor) const 
 expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const identity& author,
                                                                         std::span<const bytes> items, time_ms now) {
   if (failure_.code != errc::none) return failure_;
-  if (is_paused()) return error{errc::queue_full, "the log of the topic is being rebuilt"};
+  if (is_paused()) return error{errc::queue_full, "the topic's archive of an earlier release is being imported"};
   context_.out.wakes = true;
   std::uint64_t taken = 0, left = 0;
   for (const auto& item : items) {
     HANSE_TRY(const auto carried, decode_carried(item));
     const auto& range = carried.range;
     const auto top = log_->tops().mark_of(range.chain);
-    if (range.last <= top) continue;
-    const auto count = range.last - std::max(top, range.first - 1);
+    if (!log_->lacks_some_of(range, now)) continue;
     if (carried.gap) {
       if (range.first <= top + 1 && context_.company.keepers.contains(author))
         append_gap(gap_entry(range, *carried.gap, now), now);
@@ -76,13 +78,14 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
     HANSE_TRY(const auto entry, open_entry(context_.host.topic, carried));
     if (!log_->fits(*entry) ||
         (!context_.host.may_publish(range.chain.publisher) && !context_.host.may_vouch(author))) {
-      left += count;
+      left += range.last - (range.last > top ? std::max(top, range.first - 1) : range.first - 1);
       continue;
     }
     HANSE_CHECK(verify_signature(*entry, context_.host.verifier));
     HANSE_CHECK(verify_large_body(*entry));
+    const auto before = log_->totals().events;
     HANSE_CHECK(log_->append(entry, now));
-    taken += count;
+    taken += log_->totals().events - before;
     news_ = {author, {range.chain, range.last}};
   }
   return std::pair{taken, left};

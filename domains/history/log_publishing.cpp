@@ -70,7 +70,7 @@ void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads
                     c.top.chain,
                     c.top.seq + wires.size() + 1,
                     event_mode::causal,
-                    now,
+                    std::max(now, log.erased_ms() + 1), // this clock may be behind the one that has erased
                     ids.empty() ? c.tip : ids.back(),
                     {},
                     {},

@@ -12,11 +12,6 @@ constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
 
 } // namespace
 
-void log_readers::use(topic_log& log) {
-  log_ = &log;
-  for (auto& [token, r] : readers_) r.recent.reset();
-}
-
 void log_readers::set_current() {
   is_current_ = true;
   for (const auto token : asking_) readers_.at(token).has_news = true;
@@ -24,14 +19,15 @@ void log_readers::set_current() {
 
 // --- where a subscription begins ---
 
-void log_readers::open(std::uint64_t token, topic_cursor from) {
+void log_readers::open(std::uint64_t token, topic_cursor from, time_ms timeout_ms) {
   from.topic = context_.host.topic;
-  readers_.try_emplace(token, reader{{context_, token}, std::move(from)});
+  readers_.try_emplace(token, reader{{context_, token, timeout_ms}, std::move(from)});
   context_.out.wakes = true;
 }
 
-expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now) {
-  auto& r = readers_.try_emplace(token, reader{{context_, token}}).first->second;
+expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms timeout_ms,
+                                 time_ms now) {
+  auto& r = readers_.try_emplace(token, reader{{context_, token, timeout_ms}}).first->second;
   std::optional<topic_cursor> start;
   if (history >= topic_history_max) {
     start = topic_cursor{context_.host.topic};
@@ -60,6 +56,7 @@ void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
 }
 
 expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms, time_ms now) const {
+  if (history != 0 && context_.is_healing) return std::optional<topic_cursor>{};
   HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now));
   if (!start && (log_->label().kind == log_kind::whole || !log_->has_gaps())) start = topic_cursor{context_.host.topic};
   return start;
@@ -75,6 +72,8 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
   }
   if (is_current_ && s.pause_ms != 0 && !r.fetch.is_busy(now)) {
     HANSE_TRY(auto start, start_of(s.history, s.began_ms, now));
+    if (const auto timeout_ms = r.fetch.timeout_ms(); !start && timeout_ms != 0 && now >= s.began_ms + timeout_ms)
+      start = topic_cursor{context_.host.topic, s.history == 0 ? s.began_ms : 0};
     if (start) {
       begin(token, r, *std::move(start));
       return ok();
@@ -126,8 +125,7 @@ void log_readers::close(std::uint64_t token) {
 
 std::vector<std::uint64_t> log_readers::tokens() const {
   std::vector<std::uint64_t> all;
-  for (const auto& [token, r] : readers_)
-    if (token != growth) all.push_back(token);
+  for (const auto& [token, r] : readers_) all.push_back(token);
   return all;
 }
 
@@ -135,7 +133,7 @@ std::vector<std::uint64_t> log_readers::tokens() const {
 
 /// Returns false if the log lacks the entry. A subscriber must not have it then, because what its node publishes
 /// would not depend on it.
-bool log_readers::add(reader& r, entry_ptr entry) {
+bool log_readers::add(reader& r, const entry_ptr& entry) {
   const auto& [chain, first, last] = entry->range;
   const auto top = log_->tops().mark_of(chain);
   if (last > top && entry->gap && first <= top)
@@ -143,7 +141,7 @@ bool log_readers::add(reader& r, entry_ptr entry) {
   if (last > top) return false;
   if (last <= r.at.mark_of(chain)) return true;
   r.at.pass(chain, last);
-  r.ready.push_back(std::move(entry));
+  r.ready.push_back(log_->unless_erased(entry));
   return true;
 }
 
@@ -164,8 +162,8 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
   r.recent.reset();
   HANSE_TRY(auto page, log_->read(r.at, bytes_max, r.fetch.free_until_ms()));
   for (auto& packed : page.entries) {
-    HANSE_TRY(auto entry, open_entry(context_.host.topic, std::move(packed)));
-    add(r, std::move(entry));
+    HANSE_TRY(const auto entry, open_entry(context_.host.topic, std::move(packed)));
+    add(r, entry);
   }
   if (!page.entries.empty()) return ok();
   if (page.obstacles.empty()) {
@@ -177,8 +175,8 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
   if (asking_.insert(token).second)
     for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
   if (!is_current_ && log_->label().kind == log_kind::whole) return ok();
-  for (auto& gap : r.fetch.gaps(r.at, page.obstacles, now))
-    if (!add(r, std::move(gap))) r.rests_until = now + reader_rest_ms;
+  for (const auto& gap : r.fetch.gaps(r.at, page.obstacles, now))
+    if (!add(r, gap)) r.rests_until = now + reader_rest_ms;
   return ok();
 }
 
@@ -195,11 +193,6 @@ expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max
   return batch;
 }
 
-bool log_readers::is_at_end(std::uint64_t token) const {
-  const auto& r = readers_.at(token);
-  return r.ready.empty() && r.recent == first_recent_ + recent_.size();
-}
-
 void log_readers::stored(const std::vector<topic_log::appended>& entries) {
   if (entries.empty()) return;
   auto first_needed = first_recent_ + recent_.size();
@@ -214,7 +207,8 @@ void log_readers::stored(const std::vector<topic_log::appended>& entries) {
     recent_.pop_front();
   }
   if (readers_.empty()) return;
-  for (const auto& [entry, is_own] : entries) {
+  for (const auto& [entry, is_own, fills_hole] : entries) {
+    if (fills_hole) continue; // the readers at the end have passed it
     recent_bytes_ += entry->size();
     recent_.push_back(entry);
   }
@@ -229,7 +223,7 @@ void log_readers::take(const identity& from, log_answer answer, time_ms now) {
   auto& [token, r] = *found;
   r.has_news = true;
   if (answer.is_skip) return r.fetch.forget(from);
-  for (const auto& entry : r.fetch.take(from, std::move(answer), r.at, token == growth, now)) {
+  for (const auto& entry : r.fetch.take(from, std::move(answer), r.at, false, now)) {
     if (!add(r, entry)) {
       leaders_.insert(from);
       r.rests_until = now + reader_rest_ms;

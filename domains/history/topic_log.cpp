@@ -70,6 +70,7 @@ bytes topic_log::key_of(char kind, const chain_key& key) const {
 bytes topic_log::key_of(const chain_key& key, const entry_key& entry) const {
   auto row = key_of(entry_row, key);
   for (const auto number : {entry.last, entry.position, entry.stored_ms, entry.size}) append_number(row, number);
+  if (entry.published_ms != 0) append_number(row, entry.published_ms);
   return row;
 }
 
@@ -82,6 +83,23 @@ expected<unit> topic_log::load() {
     from.emplace_back();
   }
   committed_end_ = end_;
+  for (auto& [key, c] : chains_) HANSE_CHECK(load_holes(key, c));
+  return ok();
+}
+
+/// The totals of a chain say how many events its holes have, so a chain without holes needs no reading.
+expected<unit> topic_log::load_holes(const chain_key& key, chain& c) const {
+  auto missing = c.top.last - c.floor - c.totals.events;
+  for (auto seq = c.floor; missing > 0 && seq < c.top.last;) {
+    HANSE_TRY(const auto rows, keys_from(key, seq + 1, log_rows_at_once));
+    for (const auto& row : rows) {
+      const auto first = std::exchange(seq, row.last) + 1;
+      if (row.size != 0) continue;
+      HANSE_TRY(const auto stored, read_entry(key, row));
+      c.holes[row.last] = {first, stored.gap.value_or(gap_reason::lost), row};
+      missing -= std::min(missing, row.last - first + 1);
+    }
+  }
   return ok();
 }
 
@@ -99,6 +117,7 @@ expected<unit> topic_log::load_row(const key_value_write& row) {
   auto& c = chains_[key];
   transfer(in, c, log_chain_fields);
   tops_.marks[key] = c.stored = c.top.last;
+  c.stored_floor = c.floor;
   if (c.head != 0) heads_.insert(key);
   if (c.safe < c.top.last) unsafe_.insert(key);
   end_ = std::max(end_, c.top.position);
@@ -116,6 +135,7 @@ void topic_log::set_kind(log_kind kind) {
       changed_.insert(key);
     }
   writes_.push_back(write_of(label_));
+  have_holes_changed_ = true;
   trim_soon();
 }
 
@@ -132,10 +152,15 @@ void topic_log::take_writes(log_writes& writes) {
 }
 
 std::vector<topic_log::appended> topic_log::committed() {
-  for (const auto& [entry, is_own] : committing_) {
+  for (const auto& [entry, is_own, fills_hole] : committing_) {
     uncommitted_bytes_ -= entry->size();
-    if (const auto c = chains_.find(entry->range.chain); c != chains_.end())
+    if (const auto c = chains_.find(entry->range.chain); c != chains_.end() && !fills_hole)
       c->second.stored = std::max(c->second.stored, entry->range.last);
+    if (fills_hole && --uncommitted_fills_ == 0)
+      for (auto& [key, c] : chains_) {
+        c.stored_floor = c.floor;
+        c.first.reset();
+      }
     trim_soon();
   }
   committed_end_ = committing_end_;
@@ -154,9 +179,12 @@ bool topic_log::fits(const log_entry& entry) const {
   return is_here({entry.range.chain, entry.range.first - 1}) && std::ranges::all_of(entry.needs, is_here);
 }
 
-expected<unit> topic_log::append(const entry_ptr& entry, time_ms now, bool is_own) {
+expected<unit> topic_log::append(const entry_ptr& offered, time_ms now, bool is_own) {
+  const auto entry = unless_erased(offered);
   const auto& [key, first, last] = entry->range;
   const auto top = tops_.mark_of(key);
+  if (!entry->gap && first <= top && lacks_some_of({key, first, std::min(last, top)}, now))
+    fill(key, chains_.at(key), entry, now);
   if (last <= top) return ok();
   if (top == 0 && chains_.size() >= log_chains_max)
     return error{errc::table_full, "the topic has had " + std::to_string(log_chains_max) + " publishers"};
@@ -179,22 +207,62 @@ expected<unit> topic_log::append(const entry_ptr& entry, time_ms now, bool is_ow
 void topic_log::put(const chain_key& key, chain& c, const log_entry& entry, time_ms now) {
   const auto first = c.top.last + 1, events = entry.range.last - c.top.last;
   if (!entry.gap) end_ += events;
-  if (entry.gap) totals_.lost += events;
+  have_holes_changed_ |= entry.gap.has_value();
   const auto stored_ms = std::max(c.top.stored_ms, entry.gap ? std::min(entry.gap_ms, now) : now);
   const bool is_empty = c.floor == c.top.last;
   c.top = {entry.range.last, end_, stored_ms, entry.size()};
-  if (entry.gap && is_empty) {
-    c.stored = c.floor = c.top.last;
-    c.floor_reason = *entry.gap;
-    c.floor_ms = stored_ms;
-    return;
-  }
+  if (!entry.gap) return put_row(key, c, first, c.top, entry);
+  if (!is_empty) return put_hole(key, c, {first, *entry.gap, c.top});
+  c.stored = c.stored_floor = c.floor = c.top.last;
+  c.floor_reason = *entry.gap;
+  c.floor_ms = stored_ms;
+}
+
+/// Stores the events of an entry from `first` to `row.last`.
+void topic_log::put_row(const chain_key& key, chain& c, std::uint64_t first, entry_key row, const log_entry& entry) {
+  assert_that(c.floor < first && first <= row.last && row.last <= c.top.last, "a row lies within its chain");
   const auto parcel = entry.parcel ? entry.parcel->wire.view() : byte_view{};
-  auto row = msgpack_writer::with_capacity(entry.size() + 128 + 64 * entry.needs.size());
-  write_array(row, entry.gap, first, list_of(entry.needs, SIZE_MAX, chain_mark_fields), parcel,
-              entry.large.content.empty() ? std::nullopt : std::optional{entry.large.secret}, entry.large.content);
-  writes_.push_back({key_of(key, c.top), std::move(row).take()});
-  count(key, c, entry.gap ? 0 : events, entry.size(), 1);
+  const auto body = row.last == entry.range.last ? entry.large.content.view() : byte_view{};
+  row.size = parcel.size() + body.size();
+  auto value = msgpack_writer::with_capacity(row.size + 128 + 64 * entry.needs.size());
+  write_array(value, entry.gap, first, list_of(entry.needs, SIZE_MAX, chain_mark_fields), parcel,
+              body.empty() ? std::nullopt : std::optional{entry.large.secret}, body);
+  writes_.push_back({key_of(key, row), std::move(value).take()});
+  count(key, c, entry.gap ? 0 : row.last - first + 1, row.size, 1);
+}
+
+void topic_log::put_hole(const chain_key& key, chain& c, const hole& h) {
+  put_row(key, c, h.first, h.row, {.range = {key, h.first, h.row.last}, .gap = h.reason});
+  c.holes[h.row.last] = h;
+}
+
+/// Splits each hole into what lies before the entry, the entry's events, and what lies after them.
+void topic_log::fill(const chain_key& key, chain& c, const entry_ptr& entry, time_ms now) {
+  const auto& range = entry->range;
+  if (range.first <= c.floor && retains_floor(c, now)) {
+    const entry_key row{std::exchange(c.floor, range.first - 1), 0, c.floor_ms};
+    put_hole(key, c, {range.first, c.floor_reason, row});
+  }
+  std::vector<hole> met;
+  for (auto h = c.holes.lower_bound(range.first); h != c.holes.end() && h->second.first <= range.last; ++h)
+    if (retains(h->second.row.stored_ms, h->second.reason, now)) met.push_back(h->second);
+  assert_that(!met.empty(), "an entry fills only what the log lacks");
+  for (const auto& h : met) {
+    const auto first = std::max(h.first, range.first), last = std::min(h.row.last, range.last);
+    c.holes.erase(h.row.last);
+    writes_.push_back({key_of(key, h.row), {}});
+    count(key, c, 0, 0, -1);
+    if (h.first < first) put_hole(key, c, {h.first, h.reason, {first - 1, h.row.position, h.row.stored_ms}});
+    const auto published_ms = std::max<time_ms>(entry->events.front().published_ms, 1);
+    put_row(key, c, first, {last, h.row.position, h.row.stored_ms, 0, published_ms}, *entry);
+    if (last < h.row.last) put_hole(key, c, {last + 1, h.reason, h.row});
+  }
+  if (range.last <= c.top.last) note_seen(*entry);
+  changed_.insert(key);
+  have_holes_changed_ = true;
+  ++uncommitted_fills_;
+  uncommitted_bytes_ += entry->size();
+  next_.push_back({entry, false, true});
 }
 
 void topic_log::count(const chain_key& key, chain& c, std::uint64_t events, std::uint64_t size, std::int64_t sign) {
@@ -230,6 +298,41 @@ std::vector<chain_mark> topic_log::heads() const {
 void topic_log::note_sender(const identity& engine, std::uint64_t number) {
   senders_[engine] = number;
   writes_.push_back({key_of(sender_row, engine.wire()), encode_array(number)});
+}
+
+// --- holes ---
+
+bool topic_log::retains(time_ms stored_ms, gap_reason reason, time_ms now) const {
+  return label_.kind == log_kind::whole && reason != gap_reason::forgotten && stored_ms > erased_ms_ &&
+         stored_ms + retention_.age_ms > now;
+}
+
+/// A log that is nearly full would drop again what it has dropped.
+bool topic_log::retains_floor(const chain& c, time_ms now) const {
+  const bool is_nearly_full = totals_.size_bytes > retention_.size_bytes - retention_.size_bytes / 8;
+  return c.floor != 0 && retains(c.floor_ms, c.floor_reason, now) && !c.is_crowded_out &&
+         !(c.floor_reason == gap_reason::expired && is_nearly_full);
+}
+
+std::vector<log_obstacle> topic_log::holes(time_ms now) const {
+  std::vector<log_obstacle> found;
+  if (label_.kind != log_kind::whole) return found;
+  for (const auto& [key, c] : chains_) {
+    if (retains_floor(c, now)) found.push_back({{key, 1, c.floor}, c.floor_reason, c.floor_ms});
+    for (const auto& [last, h] : c.holes)
+      if (retains(h.row.stored_ms, h.reason, now)) found.push_back({{key, h.first, last}, h.reason, h.row.stored_ms});
+  }
+  return found;
+}
+
+bool topic_log::lacks_some_of(const chain_range& range, time_ms now) const {
+  if (range.last > tops_.mark_of(range.chain)) return true;
+  const auto found = chains_.find(range.chain);
+  if (found == chains_.end()) return false; // it is forgotten
+  const auto& c = found->second;
+  for (auto h = c.holes.lower_bound(range.first); h != c.holes.end() && h->second.first <= range.last; ++h)
+    if (retains(h->second.row.stored_ms, h->second.reason, now)) return true;
+  return range.first <= c.floor && retains_floor(c, now);
 }
 
 // --- what keepers have ---
@@ -284,6 +387,58 @@ std::vector<log_obstacle> topic_log::skippable(const topic_cursor& from, std::ui
 
 // --- retention ---
 
+void topic_log::set_retention(const topic_retention& retention) {
+  if (std::exchange(retention_, retention) == retention) return;
+  for (auto& [key, c] : chains_) c.is_crowded_out = false;
+  have_holes_changed_ = true;
+  trim_soon();
+}
+
+void topic_log::erase_until(time_ms date_ms) {
+  if (std::exchange(erased_ms_, date_ms) == date_ms) return;
+  for (const auto& [key, c] : chains_) unerased_.insert(key);
+  have_holes_changed_ = true;
+  trim_soon();
+}
+
+entry_ptr topic_log::unless_erased(const entry_ptr& entry) const {
+  if (entry->gap || erased_ms_ == 0 || entry->events.back().published_ms > erased_ms_) return entry;
+  return gap_entry(entry->range, gap_reason::not_kept, entry->events.back().published_ms);
+}
+
+/// Drops the first entry of a chain if its first events are erased. Returns false if no chain is ready for that.
+expected<bool> topic_log::erase_an_entry() {
+  for (auto key = unerased_.begin(); key != unerased_.end();) {
+    const auto found = chains_.find(*key);
+    if (found != chains_.end() && found->second.stored < found->second.top.last) {
+      ++key; // its commit comes first
+      continue;
+    }
+    auto seq = found == chains_.end() ? 0 : found->second.floor + 1;
+    if (seq != 0)
+      for (const auto& [last, h] : found->second.holes)
+        if (h.first == seq) seq = last + 1;
+    bool is_erased = false;
+    if (seq != 0 && seq <= found->second.stored) {
+      HANSE_TRY(const auto rows, keys_from(*key, seq, 1));
+      HANSE_TRY(auto stored, read_entry(*key, rows.front()));
+      const auto entry = stored.gap ? errc::bad_checksum : open_entry(label_.topic, std::move(stored.packed));
+      is_erased = entry ? unless_erased(*entry)->gap.has_value() : rows.front().stored_ms <= erased_ms_;
+    }
+    if (!is_erased) {
+      key = unerased_.erase(key);
+      continue;
+    }
+    auto& c = found->second;
+    HANSE_CHECK(first_of(*key, c));
+    drop_first(*key, c);
+    c.floor_reason = gap_reason::not_kept;
+    c.floor_ms = std::min(c.floor_ms, erased_ms_);
+    return true;
+  }
+  return false;
+}
+
 expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
   if (c.floor >= c.stored) return false;
   HANSE_TRY(const auto first, first_of(key, c));
@@ -295,7 +450,8 @@ void topic_log::drop_first(const chain_key& key, chain& c) {
   const auto first = *std::exchange(c.first, std::nullopt);
   writes_.push_back({key_of(key, first), {}});
   count(key, c, first.size == 0 ? 0 : first.last - c.floor, first.size, -1);
-  c.floor = first.last;
+  c.holes.erase(first.last);
+  c.stored_floor = c.floor = first.last;
   c.floor_reason = label_.kind == log_kind::tail ? gap_reason::lost : gap_reason::expired;
   c.floor_ms = first.stored_ms;
   changed_.insert(key);
@@ -324,30 +480,35 @@ expected<bool> topic_log::forget_a_chain() {
   return true;
 }
 
-expected<unit> topic_log::trim(const topic_retention& retention, time_ms now) {
-  for (std::size_t drops = 0; trim_ms_ <= now && drops < drops_per_commit_max; ++drops) {
+expected<unit> topic_log::trim(time_ms now) {
+  for (std::size_t drops = 0; trim_ms_ <= now && drops < drops_per_commit_max && !is_filling(); ++drops) {
+    HANSE_TRY(const auto has_erased, erase_an_entry());
+    if (has_erased) continue;
     if (chains_.size() > cursor_chains_max) {
       HANSE_TRY(const auto goes_on, forget_a_chain());
       if (goes_on) continue;
     }
-    const bool is_full = totals_.size_bytes > retention.size_bytes;
+    const bool is_full = totals_.size_bytes > retention_.size_bytes;
     const auto by_bytes = [](const auto& publisher) { return publisher.second; };
     const auto largest = is_full ? std::ranges::max_element(publisher_bytes_, {}, by_bytes)->first : identity{};
     auto oldest = chains_.end(), oldest_of_largest = chains_.end();
     for (auto c = chains_.begin(); c != chains_.end(); ++c) {
       HANSE_TRY(const auto may, may_drop(c->first, c->second));
       const auto precedes = [&](const auto& other) {
-        return other == chains_.end() || c->second.first->position < other->second.first->position;
+        const auto age_of = [](const entry_key& e) { return std::tuple{e.stored_ms, e.position, e.published_ms}; };
+        return other == chains_.end() || age_of(*c->second.first) < age_of(*other->second.first);
       };
       if (may && precedes(oldest)) oldest = c;
       if (may && c->first.publisher == largest && precedes(oldest_of_largest)) oldest_of_largest = c;
     }
-    const auto due_ms = oldest == chains_.end() ? UINT64_MAX : oldest->second.first->stored_ms + retention.age_ms;
+    const auto due_ms = oldest == chains_.end() ? UINT64_MAX : oldest->second.first->stored_ms + retention_.age_ms;
     const auto victim = due_ms > now && oldest_of_largest != chains_.end() ? oldest_of_largest : oldest;
-    if (victim != chains_.end() && (due_ms <= now || is_full))
+    if (victim != chains_.end() && (due_ms <= now || is_full)) {
+      victim->second.is_crowded_out = due_ms > now && label_.kind == log_kind::whole;
       drop_first(victim->first, victim->second);
-    else
+    } else {
       trim_ms_ = due_ms;
+    }
   }
   return ok();
 }
@@ -366,7 +527,16 @@ void topic_log::audit() const {
   std::uint64_t size_bytes = 0;
   for (const auto& [key, c] : chains_) {
     size_bytes += c.totals.size_bytes;
-    assert_that(c.floor <= c.stored && c.stored <= c.top.last && c.safe <= c.top.last && c.head <= c.top.last,
+    assert_that(c.floor <= c.stored_floor && (c.floor == c.stored_floor || is_filling()),
+                "only a filled hole lowers a floor");
+    std::uint64_t missing = 0, end = c.floor;
+    for (const auto& [last, h] : c.holes) {
+      assert_that(end < h.first && h.first <= last && last == h.row.last, "the holes of a chain do not overlap");
+      missing += last - h.first + 1;
+      end = last;
+    }
+    assert_that(c.floor + missing + c.totals.events == c.top.last, "a logged chain has each event or a hole for it");
+    assert_that(c.stored_floor <= c.stored && c.stored <= c.top.last && c.safe <= c.top.last && c.head <= c.top.last,
                 "the marks of a logged chain are in order");
     assert_that(tops_.mark_of(key) == c.top.last && heads_.contains(key) == (c.head != 0) &&
                     unsafe_.contains(key) == (c.safe < c.top.last),
@@ -374,6 +544,9 @@ void topic_log::audit() const {
     assert_that((c.totals.entries == 0) == (c.floor == c.top.last), "a logged chain has entries above its floor");
   }
   assert_that(size_bytes == totals_.size_bytes, "a log counts the bytes of its chains");
+  const auto fills_in = [](const auto& entries) { return std::ranges::count_if(entries, &appended::fills_hole); };
+  assert_that(std::cmp_equal(uncommitted_fills_, fills_in(next_) + fills_in(committing_)),
+              "a log counts the holes that it is filling");
 }
 
 } // namespace hanse::internal

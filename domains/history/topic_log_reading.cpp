@@ -10,6 +10,7 @@ namespace hanse::internal {
 namespace {
 
 constexpr std::size_t keys_ahead_max = 64;
+constexpr std::uint64_t events_back_max = 256;   ///< whose keys a step back reads at once
 constexpr std::size_t entry_overhead_bytes = 80; ///< in a page, beside its parcel
 constexpr std::size_t entry_row_size_max = event_content_max + 8 * parcel_size_max;
 
@@ -25,14 +26,15 @@ expected<std::vector<topic_log::entry_key>> topic_log::keys_from(const chain_key
   if (rows.empty()) return error{errc::bad_checksum, "a topic's log lacks a row; run `hanse node check`"};
   std::vector<entry_key> keys;
   for (const auto& [row, value] : rows)
-    keys.push_back({number_at(row, at), number_at(row, at + 8), number_at(row, at + 16), number_at(row, at + 24)});
+    keys.push_back({number_at(row, at), number_at(row, at + 8), number_at(row, at + 16), number_at(row, at + 24),
+                    number_at(row, at + 32)});
   return keys;
 }
 
 /// Precondition: the chain has a committed entry.
 expected<topic_log::entry_key> topic_log::first_of(const chain_key& key, const chain& c) const {
   if (c.first) return *c.first;
-  HANSE_TRY(const auto keys, keys_from(key, c.floor + 1, 1));
+  HANSE_TRY(const auto keys, keys_from(key, c.stored_floor + 1, 1));
   return c.first.emplace(keys.front());
 }
 
@@ -67,37 +69,52 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     bool skips_old; ///< the cursor has no mark in it, so its date applies
     std::deque<entry_key> keys = {};
   };
-  std::multimap<std::uint64_t, lane> lanes; // by the position of their next entry
+  std::multimap<std::pair<std::uint64_t, time_ms>, lane> lanes; // by the position and the date of their next entry
   std::map<chain_key, log_obstacle> obstacles;
   const auto go_on = [&](lane l, std::size_t keys_ahead) -> expected<unit> {
     if (l.mark >= l.of.stored) return ok();
-    if (l.mark == l.of.floor) {
+    if (l.mark == l.of.stored_floor) {
       HANSE_TRY(l.keys.emplace_back(), first_of(l.key, l.of));
     } else if (l.keys.empty()) {
       HANSE_TRY(const auto keys, keys_from(l.key, l.mark + 1, keys_ahead));
       l.keys.assign(keys.begin(), keys.end());
     }
-    const auto position = l.keys.front().position;
-    lanes.emplace(position, std::move(l));
+    const std::pair place{l.keys.front().position, l.keys.front().published_ms};
+    lanes.emplace(place, std::move(l));
     return ok();
   };
   for (const auto& [key, c] : chains_) {
     const auto mark = from.mark_of(key);
     if (mark == 0 && c.top.stored_ms < from.since_ms) continue;
-    if (mark < c.floor && (mark != 0 || c.floor_ms >= from.since_ms))
-      obstacles[key] = {{key, mark + 1, c.floor}, c.floor_reason, c.floor_ms};
+    if (mark < c.stored_floor && (mark != 0 || c.floor_ms >= from.since_ms))
+      obstacles[key] = {{key, mark + 1, c.stored_floor}, c.floor_reason, c.floor_ms};
     else
-      HANSE_CHECK(go_on({key, c, std::max(mark, c.floor), mark == 0}, 1));
+      HANSE_CHECK(go_on({key, c, std::max(mark, c.stored_floor), mark == 0}, 1));
   }
   const auto is_behind_obstacle = [&obstacles](const chain_mark& need) {
     const auto obstacle = obstacles.find(need.chain);
     return obstacle != obstacles.end() && need.seq >= obstacle->second.range.first;
   };
+  // The position of a hole says what comes after its events, but not what comes before them. So an entry that fills a
+  // hole waits while the lanes that it depends on go first.
+  std::vector<std::pair<lane, std::vector<chain_mark>>> waiting;
+  const auto lane_of = [&lanes](const std::vector<chain_mark>& needs) {
+    return std::ranges::find_if(lanes, [&needs](const auto& other) {
+      const auto is_unread = [&l = other.second](const auto& need) { return need.chain == l.key && need.seq > l.mark; };
+      return std::ranges::any_of(needs, is_unread);
+    });
+  };
+  const auto take_lane = [&] {
+    if (const auto next = waiting.empty() ? lanes.begin() : lane_of(waiting.back().second); next != lanes.end())
+      return std::move(lanes.extract(next).mapped());
+    auto resumed = std::move(waiting.back().first);
+    waiting.pop_back();
+    return resumed;
+  };
   log_page page;
-  for (std::size_t size = 0; !lanes.empty();) {
-    auto l = std::move(lanes.extract(lanes.begin()).mapped());
+  for (std::size_t size = 0; !lanes.empty() || !waiting.empty();) {
+    auto l = take_lane();
     const auto next = l.keys.front();
-    l.keys.pop_front();
     l.skips_old &= next.stored_ms < from.since_ms;
     if (!l.skips_old && free_until_ms == no_date_ms && !obstacles.empty() && next.size != 0) {
       obstacles[l.key] = {{l.key, l.mark + 1, next.last}};
@@ -107,6 +124,10 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
       HANSE_TRY(auto stored, read_entry(l.key, next));
+      if ((next.published_ms != 0 || !waiting.empty()) && lane_of(stored.needs) != lanes.end()) {
+        waiting.emplace_back(std::move(l), std::move(stored.needs));
+        continue;
+      }
       time_ms date_ms = stored.gap ? next.stored_ms : 0;
       if (!stored.gap && !obstacles.empty() && free_until_ms != any_date_ms) {
         HANSE_TRY(const auto entry, open_entry(label_.topic, stored.packed));
@@ -121,6 +142,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       if (is_large) return page;
     }
     l.mark = next.last;
+    l.keys.pop_front();
     HANSE_CHECK(go_on(std::move(l), keys_ahead_max));
   }
   if (page.entries.empty())
@@ -134,7 +156,7 @@ expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(c
                                                                                const key_test& test) const {
   entry_key found;
   if (!test(c.top)) return std::pair{c.stored, found};
-  auto before = c.floor;
+  auto before = c.stored_floor;
   for (auto last = c.stored; before < last;) {
     const auto middle = before + (last - before + 1) / 2;
     HANSE_TRY(const auto keys, keys_from(key, middle, 1));
@@ -153,7 +175,7 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
   for (const auto& [key, c] : chains_) {
     if (c.top.stored_ms < since_ms) continue;
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
-    if (later.first > c.floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
+    if (later.first > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
   }
   return cursor;
 }
@@ -169,26 +191,58 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
     HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms));
     return std::optional{std::move(cursor)};
   }
+  if (totals_.events < history) return std::optional<topic_cursor>{};
   topic_cursor cursor{label_.topic};
-  auto earlier = committed_end_; // events before `at_ms`
-  std::uint64_t old = 0;         // those of them after the cursor, with the events of gaps
+  auto earlier = committed_end_; // the position of the last event before `at_ms`
   for (const auto& [key, c] : chains_) {
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
     const auto& [before, entry] = later;
-    old += before;
+    cursor.pass(key, before);
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
   }
-  if (totals_.events < history + (end_ - earlier)) return std::optional<topic_cursor>{};
-  const auto first = earlier - history + 1;
-  for (const auto& [key, c] : chains_) {
-    HANSE_TRY(const auto wanted, find_first(key, c, [first](const entry_key& e) { return e.position >= first; }));
-    const auto& [before, entry] = wanted;
-    const auto count = entry.size == 0 ? entry.last - before : entry.position - first + 1; // of its events, at most
-    cursor.pass(key, entry.last == 0 || count >= entry.last - before ? before : entry.last - count);
-    old -= std::min(old, cursor.mark_of(key));
+  return step_back(std::move(cursor), history, earlier);
+}
+
+/// Moves a cursor back by the latest `events` before it. A tail must have them at `position` and the positions before
+/// it. Otherwise it has skipped or dropped some.
+expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std::uint64_t events,
+                                                           std::uint64_t position) const {
+  struct lane {
+    const chain_key& key;
+    const chain& of;
+    std::uint64_t low = 0; ///< `keys` has the entries from here to the cursor
+    std::vector<entry_key> keys = {};
+  };
+  std::multimap<std::pair<time_ms, std::uint64_t>, lane, std::greater<>> lanes; // no earlier than their last entry
+  for (const auto& [key, c] : chains_) lanes.emplace(std::pair{c.top.stored_ms, c.top.position}, lane{key, c});
+  const bool may_lack_some = label_.kind == log_kind::tail && has_gaps();
+  while (events > 0 && !lanes.empty()) {
+    auto node = lanes.extract(lanes.begin());
+    auto& l = node.mapped();
+    auto& mark = at.marks[l.key];
+    if (mark <= l.of.stored_floor) continue;
+    if (l.keys.empty()) {
+      l.low = mark - std::min({events, events_back_max, mark - l.of.stored_floor});
+      HANSE_TRY(l.keys, keys_from(l.key, l.low + 1, mark - l.low));
+      while (l.keys.size() > 1 && l.keys[l.keys.size() - 2].last >= mark) l.keys.pop_back();
+    } else if (const auto entry = l.keys.back(); entry.size != 0) {
+      if (may_lack_some && entry.position - (entry.last - mark) != position) return std::optional<topic_cursor>{};
+      l.keys.pop_back();
+      const auto count = std::min(events, mark - (l.keys.empty() ? l.low : l.keys.back().last));
+      for (auto* number : {&mark, &events, &position}) *number -= count;
+    } else {
+      if (may_lack_some) return std::optional<topic_cursor>{};
+      const auto h = l.of.holes.lower_bound(mark);
+      mark = (h != l.of.holes.end() ? std::min(mark, h->second.first) : mark) - 1;
+      l.keys.clear();
+    }
+    if (!l.keys.empty()) {
+      const auto& entry = l.keys.back();
+      node.key() = {entry.published_ms != 0 ? entry.published_ms : entry.stored_ms, entry.position};
+    }
+    lanes.insert(std::move(node));
   }
-  if (is_tail && old != history) return std::optional<topic_cursor>{}; // it has skipped or dropped some of them
-  return std::optional{std::move(cursor)};
+  return events == 0 ? std::optional{std::move(at)} : std::nullopt;
 }
 
 } // namespace hanse::internal

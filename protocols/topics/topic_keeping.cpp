@@ -23,6 +23,30 @@ constexpr internal::advert_codec keeping_codec{"topic-keeping", 1, &topic_keepin
 constexpr internal::advert_codec keeping_with_files_codec{"topic-keeping", 2, &topic_keeping::by, keeping_fields,
                                                           check_keeping};
 
+expected<unit> check_replica_record(const replica_record& r) {
+  if (!r.by || !r.domain || !r.topic) return error{errc::bad_value, "a record needs a member, a domain and a topic"};
+  if (std::max(r.erased_ms, r.removed_ms) > r.at_ms) return error{errc::bad_value, "a record erases the future"};
+  return ok();
+}
+
+constexpr auto hole_fields = [](auto& r, const auto& f) { f(r.chain.publisher, r.chain.epoch, r.first, r.last); };
+
+void transfer_links(msgpack_writer& out, const std::optional<std::vector<identity>>& linked) {
+  linked ? internal::transfer(out, *linked) : out.nil();
+}
+
+void transfer_links(msgpack_reader& in, std::optional<std::vector<identity>>& linked) {
+  if (!in.nil()) internal::transfer_list(in, linked.emplace(), replica_links_max);
+}
+
+constexpr auto replica_record_fields = [](auto& r, const auto& f) {
+  f(r.by, r.at_ms, r.domain, r.topic, r.erased_ms, r.removed_ms,
+    internal::list_of(r.holes, replica_holes_max, hole_fields),
+    [&linked = r.linked](auto& codec) { transfer_links(codec, linked); });
+};
+constexpr internal::advert_codec replica_record_codec{"topic-replica", 1, &replica_record::by, replica_record_fields,
+                                                      check_replica_record};
+
 } // namespace
 
 signed_topic_keeping sign(const topic_keeping& keeping, const key_pair& key) {
@@ -37,6 +61,18 @@ expected<signed_topic_keeping> decode_topic_keeping(byte_view wire) {
 expected<topic_keeping> read_unverified_keeping(byte_view wire) {
   auto with_files = keeping_with_files_codec.read_unverified(wire);
   return with_files ? with_files : keeping_codec.read_unverified(wire);
+}
+
+signed_replica_record sign(const replica_record& record, const key_pair& key) {
+  return replica_record_codec.sign(record, key);
+}
+
+expected<signed_replica_record> decode_replica_record(byte_view wire) {
+  return replica_record_codec.decode(wire);
+}
+
+expected<replica_record> read_unverified_replica_record(byte_view wire) {
+  return replica_record_codec.read_unverified(wire);
 }
 
 } // namespace hanse

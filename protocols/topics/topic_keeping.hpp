@@ -1,4 +1,5 @@
-// What a member says about its keeping of a topic. All members learn it, so they know of a keeper that is away.
+// What a member says about its keeping of a topic, and about its log. All members learn it, so they know of a keeper
+// that is away.
 // Layout: docs/reference/topics.md.
 #pragma once
 
@@ -14,7 +15,7 @@ struct topic_keeping {
   bool keeps = false;    ///< false: it has ended its keeping
   bool has_disk = false; ///< otherwise it loses its log when it stops, so nobody waits for it
   topic_retention retention = {};
-  bool gets_files = false; ///< of news, so other keepers may stay absent for good, and readers do not wait for them
+  bool gets_files = false; ///< set by release 0.6; see replica_record::linked
 };
 using signed_topic_keeping = signed_advert<topic_keeping>;
 
@@ -26,5 +27,28 @@ expected<signed_topic_keeping> decode_topic_keeping(byte_view wire);
 
 /// Reads a statement without verifying it, to find out cheaply whether it is news. Errors: those of msgpack_reader.
 expected<topic_keeping> read_unverified_keeping(byte_view wire);
+
+inline constexpr std::size_t replica_holes_max = 40, replica_links_max = 32; ///< so that a record fits into an advert
+
+/// What a member says about the events of a topic. A member that has nothing to say has no record.
+struct replica_record {
+  identity by;       ///< the node that signs
+  time_ms at_ms = 0; ///< the latest record of a member counts
+  identity domain, topic;
+  time_ms erased_ms =
+      0; ///< the last keeper has ended then, so this member keeps no event that was published until then
+  time_ms removed_ms = 0;              ///< the topic was removed then, and this member has created it again
+  std::vector<chain_range> holes = {}; ///< that its retention covers, and that no log within its reach could fill
+  /// Set if it reads sync files. It has had a link with these keepers since the last file, and the others may stay
+  /// absent for good.
+  std::optional<std::vector<identity>> linked = {};
+  friend bool operator==(const replica_record&, const replica_record&) = default;
+};
+using signed_replica_record = signed_advert<replica_record>;
+
+/// These are like the functions for a keeping.
+signed_replica_record sign(const replica_record& record, const key_pair& key);
+expected<signed_replica_record> decode_replica_record(byte_view wire);
+expected<replica_record> read_unverified_replica_record(byte_view wire);
 
 } // namespace hanse

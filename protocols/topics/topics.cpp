@@ -231,12 +231,11 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
   std::erase_if(d.members, [&](const auto& m) { return !std::ranges::binary_search(view.members, m.first); });
   for (const auto& id : view.members) // those that are there already know our roster
     if (const auto [m, is_new] = d.members.try_emplace(id); is_new) impl_->tell_roster(d, m->second, now);
-  const auto rulings_before = impl_->rulings_mark(domain);
+  const auto rulings_before = impl_->digest_of(internal::statement_kind::rulings, domain);
   d.view = std::move(view);
-  d.rulings.reset(); // they count by the levels of their members
-  d.keepings.reset();
+  for (const auto kind : internal::statement_kinds) impl_->note_change(kind, domain); // they count by levels
   if (d.version == 0) d.began_ms = now;
-  if (impl_->rulings_mark(domain) != rulings_before) impl_->tell_rulings(d, false, now);
+  if (impl_->digest_of(internal::statement_kind::rulings, domain) != rulings_before) impl_->tell_digests(d, false, now);
   if (d.version == 0) impl_->roster_changed(domain, now, out);
   impl_->follow_overlay(d, now);
   for (auto& [topic, i] : impl_->instances_) {
@@ -479,7 +478,7 @@ void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
     const auto m = d.members.find(peer);
     if (m == d.members.end()) continue;
     m->second.down_ms.reset();
-    if (impl_->keepings_mark(domain)) m->second.acked = 0; // it may lack a statement
+    if (impl_->digest_of(internal::statement_kind::keepings, domain)) m->second.acked = 0; // it may lack a statement
     if (m->second.acked != d.version && !m->second.is_distant) impl_->tell_roster(d, m->second, now);
   }
   for (auto& [topic, i] : impl_->instances_) {

@@ -26,6 +26,9 @@ inline constexpr std::string_view topics_protocol_name = "hanse.topics";
 /// have signed. Reads only its header.
 bool is_dissemination(byte_view body) noexcept;
 
+/// Whether a body of that protocol has records of log replicas, which release 0.6 refuses. Reads only its header.
+bool has_replica_records(byte_view body) noexcept;
+
 inline constexpr std::size_t topic_archive_body_max = 700 * 1024; ///< bytes; fits into body_size_max with its frame
 
 /// Limits and timers.
@@ -96,6 +99,7 @@ struct topic_kept {
 /// The company of a topic that has or had keepers may have changed.
 struct topic_review {
   identity topic;
+  std::optional<signed_replica_record> record = {}; ///< a new one; store its bytes for `restore_replica_record`
 };
 
 /// Everything that is published in `topic` from now on is delivered to the subscribers here.
@@ -253,7 +257,8 @@ public:
 
   // --- keepers and logs ---
 
-  /// Tells all members that this node keeps a topic. Without a retention, it ends that. `gets_files` holds until then.
+  /// Tells all members that this node keeps a topic. Without a retention, it ends that. If it is the last keeper,
+  /// that erases the events. `gets_files` holds until then.
   /// Errors: `not_found`, `table_full`.
   expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
                       bool gets_files, const key_pair& key, time_ms now, topics_effects& out);
@@ -263,6 +268,23 @@ public:
 
   /// Returns the statements that count, also of members that have ended their keeping.
   std::vector<topic_keeping> keepings(const identity& topic) const;
+
+  /// Signs this node's record about a topic anew if `change` changes it. It also withdraws an erasure that another
+  /// keeper contradicts. Error: `table_full`.
+  expected<unit> update_replica_record(const identity& topic, const std::function<void(replica_record&)>& change,
+                                       const key_pair& key, time_ms now, topics_effects& out);
+
+  /// Restores what a `topic_review` had. Errors: those of decode_replica_record, `table_full`, `clock_skew` (it would
+  /// erase events that are still to come, so drop it).
+  expected<unit> restore_replica_record(byte_view wire, time_ms now);
+
+  std::map<identity, replica_record> replica_records(const identity& topic) const; ///< by member
+
+  /// Returns when the last keeper has ended its keeping. Returns 0 if one keeps the topic, or if the last one has gone.
+  time_ms ended_ms(const identity& topic) const;
+
+  /// Returns the date until which the events of a topic are erased, or 0.
+  time_ms erased_ms(const identity& topic) const;
 
   /// False while the members that can be reached may still tell this node of keepers.
   bool knows_keepers(const identity& domain, time_ms now) const;
@@ -289,7 +311,7 @@ public:
   /// Sends `body` to the topic's log at `to`.
   void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;
 
-  /// Returns a body for `receive` for each advert, ruling and keeping of a domain, the adverts first.
+  /// Returns a body for `receive` for each advert and each statement of a domain, the adverts first.
   std::vector<bytes> statements_of(const identity& domain) const;
 
   // --- network ---
@@ -313,6 +335,8 @@ public:
   std::optional<time_ms> next_timer() const;
 
 private:
+  time_ms erased_by_ending(const identity& topic, bool needs_records) const;
+
   class impl;
   std::unique_ptr<impl> impl_;
 };

@@ -5,7 +5,7 @@
 //   adverts 2         [[advert, …]]
 //   catalogue want 3  [domain]
 //   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1), archives (2) or logs (3)
-// The other kinds, and the marks of a roster that belong to them, are in topics_rulings.cpp and topics_keepings.cpp.
+// The other kinds, and the marks of a roster that belong to them, are in topics_statements.cpp.
 // Among its topics, a roster has a `host_mark` for each engine that publishes from the sender in its own name.
 // A catalogue is a hash of all adverts of a domain that the sender knows. Different hashes show that adverts differ.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
@@ -185,8 +185,9 @@ void topics::impl::send_roster(const identity& domain, domain_state& d, const id
   m.sent_ms = now;
   const auto known = m.version.value_or(0);
   auto listed = own_topics(domain);
-  for (const auto& mark : {rulings_mark(domain), keepings_mark(domain)})
-    if (mark && listed.size() < roster_topics_max) listed.insert(std::ranges::lower_bound(listed, mark), mark);
+  for (const auto kind : internal::statement_kinds)
+    if (const auto& mark = digest_of(kind, domain); mark && listed.size() < roster_topics_max)
+      listed.insert(std::ranges::lower_bound(listed, mark), mark);
   out.emplace_back(peer_message{to, internal::encode_array(topics_kind::roster, internal::topics_version, domain,
                                                            d.version, catalogue_of(domain), known, listed)});
 }
@@ -195,8 +196,6 @@ void topics::impl::send_rosters(time_ms now, topics_effects& out) {
   for (auto& [domain, d] : domains_) {
     if (d.due > now) continue;
     want_catalogue(domain, d, now, out);
-    want_rulings(domain, d, now, out);
-    want_keepings(domain, d, now, out);
     std::vector<identity> silent;
     for (auto& [id, m] : d.members) {
       if (!m.is_away && d.view.overlay.contains(id)) m.heard_ms = now;
@@ -206,10 +205,10 @@ void topics::impl::send_rosters(time_ms now, topics_effects& out) {
       m.send_at = m.is_distant ? UINT64_MAX : now + m.retry_ms;
       m.retry_ms = std::min(std::max(2 * m.retry_ms, config_.roster_retry_ms), config_.roster_retry_max_ms);
     }
-    d.due = d.has_other_keepings ? d.keepings_at : UINT64_MAX;
+    d.due = UINT64_MAX;
+    for (const auto kind : internal::statement_kinds) want_statements(kind, domain, d, now, out);
     for (const auto& [id, m] : d.members)
-      d.due = std::min(
-          {d.due, m.send_at, m.catalogue ? d.catalogue_at : UINT64_MAX, m.rulings ? d.rulings_at : UINT64_MAX});
+      d.due = std::min({d.due, m.send_at, m.catalogue ? d.catalogue_at : UINT64_MAX});
     for (const auto& id : silent) d.members[id].topics.clear();
     if (silent.empty()) continue;
     for (auto& [topic, i] : instances_)
@@ -233,12 +232,10 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   out.emplace_back(peer_message{from, internal::encode_array(topics_kind::roster_ack, internal::topics_version, domain,
                                                              version, catalogue_of(domain))});
   compare_catalogue(domain, *d, from, catalogue, now, out);
-  if (const auto mark = std::ranges::find_if(listed, internal::is_rulings_mark); mark != listed.end())
-    compare_rulings(domain, *d, from, listed.extract(mark).value(), now, out);
-  if (const auto mark = std::ranges::find_if(listed, internal::is_keepings_mark); mark != listed.end())
-    compare_keepings(domain, *d, from, listed.extract(mark).value(), now, out);
+  compare_statements(domain, *d, from, listed, now, out);
   m.has_sent_roster = true;
-  if (known != d->version || (is_first && keepings_mark(domain))) { // it needs our roster, or its marks
+  if (known != d->version ||
+      (is_first && digest_of(internal::statement_kind::keepings, domain))) { // it needs our roster, or its marks
     m.acked = 0;
     tell_roster(*d, m, is_first ? now : std::max(now, m.sent_ms + roster_again_ms));
   }
@@ -397,7 +394,7 @@ expected<unit> topics::receive(const identity& from, byte_view body, time_ms now
   const auto fields = in.array(7);
   const auto kind = in.unsigned_integer();
   if (in.unsigned_integer() != internal::topics_version) in.fail(errc::bad_version);
-  constexpr std::array<std::size_t, 8> field_counts{7, 5, 3, 3, 5, 3, 5, 5};
+  constexpr std::array<std::size_t, 9> field_counts{7, 5, 3, 3, 5, 3, 5, 5, 5};
   if (kind >= field_counts.size()) {
     in.fail(errc::bad_type);
   } else if (fields != field_counts[kind]) {
@@ -416,11 +413,10 @@ expected<unit> topics::receive(const identity& from, byte_view body, time_ms now
   case topics_kind::inner:
     return impl_->receive_inner(from, in, now, out);
   case topics_kind::rulings_want:
-    return impl_->receive_rulings_want(from, in, now, out);
   case topics_kind::rulings:
-    return impl_->receive_rulings(from, in, now, out);
   case topics_kind::keepings:
-    return impl_->receive_keepings(from, in, now, out);
+  case topics_kind::replicas:
+    return impl_->receive_statements(static_cast<topics_kind>(kind), from, in, now, out);
   }
   return errc::bad_type;
 }

@@ -1,9 +1,4 @@
 // The topics of a node: which of them a member has vouched for or removed. A node keeps the best ruling for each topic.
-//
-// A roster has a mark that stands for all valid rulings of its sender. A node that has other rulings asks for them:
-//   rulings want 5  [domain]
-//   rulings 6       [domain, mark, [ruling, …]]
-// Hanse 0.4 ignores the mark and sends none, so it never gets these messages.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -14,12 +9,6 @@
 namespace hanse {
 
 namespace {
-
-constexpr std::size_t rulings_in_message_max = 512;
-constexpr std::uint32_t rulings_pause_ms =
-    100; ///< between two requests, and half of it between two answers to a member
-constexpr std::uint32_t rulings_tries_max = 10; ///< each after twice the time; the next roster begins them again
-constexpr std::string_view rulings_mark_head = "hanse-rulings-v1";
 
 std::uint8_t level_in(const topic_domain& view, const identity& node) {
   return view.level_of ? view.level_of(node) : topic_level_lowest;
@@ -114,7 +103,7 @@ void topics::impl::keep_ruling(signed_topic_ruling ruling, time_ms now, topics_e
   const auto seen_ms = before != nullptr && !is_removed(advert) ? before->seen_ms : now;
   out.emplace_back(topic_ruled{ruling.value, internal::encode_array(seen_ms, ruling.wire)});
   rulings_[{advert.domain, advert.topic}] = {std::move(ruling), seen_ms};
-  if (const auto d = domains_.find(advert.domain); d != domains_.end()) d->second.rulings.reset();
+  note_change(internal::statement_kind::rulings, advert.domain);
   follow_tags(advert, now, out);
   if (is_removed(advert)) close_if_unused(advert.topic, now, out);
 }
@@ -128,7 +117,7 @@ void topics::impl::rule(const topic_advert& advert, topic_verdict verdict, const
       before != nullptr && d != domains_.end() && may_remove_in(d->second.view, before->ruling.value.by);
   const auto at_ms = must_be_later ? std::max(now, before->ruling.value.at_ms + 1) : now;
   keep_ruling(sign(topic_ruling{self_, at_ms, advert.domain, advert.topic, verdict}, key), now, out);
-  if (d != domains_.end()) tell_rulings(d->second, false, now);
+  if (d != domains_.end()) tell_digests(d->second, false, now);
 }
 
 // A ruling keeps its time when its topic is renamed, so an old topic would win the name of every later one.
@@ -158,6 +147,8 @@ expected<unit> topics::create(byte_view wire, const key_pair& key, time_ms now, 
       if (view == nullptr || !may_remove_in(*view, impl_->self_))
         return error{errc::permission_denied,
                      "the topic was removed; only a member with the permission \"expel\" can create it again"};
+      const auto note_removal = [at_ms = std::min(known.at_ms, now)](replica_record& r) { r.removed_ms = at_ms; };
+      HANSE_CHECK(update_replica_record(topic, note_removal, key, now, out)); // the new ruling replaces the removal
     } else if (view == nullptr || level_in(*view, impl_->self_) >= level_in(*view, known.by)) {
       return ok();
     }
@@ -200,7 +191,7 @@ expected<unit> topics::restore_ruling(byte_view stored) {
   HANSE_TRY(auto ruling, decode_topic_ruling(wire));
   const std::pair key{ruling.value.domain, ruling.value.topic};
   impl_->rulings_[key] = {std::move(ruling), seen_ms};
-  if (const auto d = impl_->domains_.find(key.first); d != impl_->domains_.end()) d->second.rulings.reset();
+  impl_->note_change(internal::statement_kind::rulings, key.first);
   return ok();
 }
 
@@ -214,111 +205,21 @@ std::vector<byte_view> topics::impl::valid_rulings(const identity& domain) const
   return wires;
 }
 
-identity internal::mark_of_all(std::string_view head, const std::vector<byte_view>& wires) {
-  if (wires.empty()) return {};
-  bytes all;
-  for (const auto wire : wires) append(all, wire);
-  auto mark = blake2b_256(all).bytes;
-  std::ranges::copy(as_byte_view(head), mark.begin());
-  return identity::trusted(identity_kind::composite, mark);
-}
-
-const identity& topics::impl::rulings_mark(const identity& domain) {
-  auto& known = domains_.at(domain).rulings;
-  return known ? *known : known.emplace(internal::mark_of_all(rulings_mark_head, valid_rulings(domain)));
-}
-
-bool internal::is_rulings_mark(const identity& listed) {
-  return listed.kind() == identity_kind::composite && as_text(listed.wire()).substr(1).starts_with(rulings_mark_head);
-}
-
-// Sends the roster again, for its new mark.
-void topics::impl::tell_rulings(domain_state& d, bool only_in_overlay, time_ms now) {
-  for (auto& [id, m] : d.members) {
-    if (m.is_distant || (only_in_overlay && !d.view.overlay.contains(id))) continue;
-    m.acked = 0;
-    tell_roster(d, m, std::min(m.send_at, std::max(now, m.sent_ms + rulings_pause_ms)));
-  }
-}
-
-void topics::impl::compare_rulings(const identity& domain, domain_state& d, const identity& from,
-                                   const identity& theirs, time_ms now, topics_effects& out) {
-  auto& m = d.members.at(from);
-  if (m.rulings == theirs) return;
-  m.rulings = theirs;
-  m.rulings_tries = 0;
-  d.rulings_at = std::min(d.rulings_at, now + rulings_pause_ms);
-  want_rulings(domain, d, now, out);
-  if (m.rulings) d.due = std::min(d.due, d.rulings_at);
-}
-
-// Asks the members in turn, because one of them may have left, or lie.
-void topics::impl::want_rulings(const identity& domain, domain_state& d, time_ms now, topics_effects& out) {
-  const auto differs = [](const auto& m) { return !m.second.rulings.is_none(); };
-  if (d.rulings_at > now || std::ranges::none_of(d.members, differs)) return;
-  const auto ours = rulings_mark(domain);
-  for (auto& [id, m] : d.members)
-    if (m.rulings == ours || m.rulings_tries == rulings_tries_max) m.rulings = {};
-  auto next = std::find_if(d.members.upper_bound(d.rulings_asked), d.members.end(), differs);
-  if (next == d.members.end()) next = std::ranges::find_if(d.members, differs);
-  if (next == d.members.end()) return;
-  d.rulings_asked = next->first;
-  d.rulings_at = now + (std::uint64_t{rulings_pause_ms} << next->second.rulings_tries++);
-  out.emplace_back(peer_message{
-      next->first, internal::encode_array(internal::topics_kind::rulings_want, internal::topics_version, domain)});
-}
-
-expected<unit> topics::impl::receive_rulings_want(const identity& from, msgpack_reader& in, time_ms now,
-                                                  topics_effects& out) {
-  const auto domain = internal::read_identity(in);
-  HANSE_CHECK(in.finish());
-  auto* d = domain_with(domain, from);
-  if (d == nullptr) return error{errc::permission_denied, "not a member of the domain"};
-  auto& next_ms = d->members.at(from).rulings_answer_at;
-  if (now < next_ms) return ok();
-  const auto wires = valid_rulings(domain);
-  next_ms = now + rulings_pause_ms / 2 + wires.size() / 4; // a long answer is given more rarely
-  for (std::size_t at = 0; at < wires.size(); at += rulings_in_message_max) {
-    const auto some = std::span{wires}.subspan(at, std::min(rulings_in_message_max, wires.size() - at));
-    out.emplace_back(peer_message{from, internal::encode_array(internal::topics_kind::rulings, internal::topics_version,
-                                                               domain, rulings_mark(domain), some)});
-  }
-  return ok();
-}
-
-// A ruling whose topic or member is not known here yet is asked for again, because the marks still differ.
-bool topics::impl::is_news(const topic_ruling& r, time_ms now) const {
-  const auto known = adverts_.find(r.topic);
-  if (known == adverts_.end() || known->second.value.domain != r.domain) return false;
-  const auto& view = domains_.at(r.domain).view;
-  if (r.at_ms > now + clock_skew_max_ms || !is_valid_in(view, r)) return false;
+expected<internal::statement_fate> topics::impl::take_ruling(const identity& domain, byte_view wire, time_ms now,
+                                                             topics_effects& out) {
+  using enum internal::statement_fate;
+  HANSE_TRY(const auto claim, read_unverified_ruling(wire));
+  if (claim.domain != domain) return ignored;
+  const auto known = adverts_.find(claim.topic);
+  if (known == adverts_.end() || known->second.value.domain != domain) return too_early;
+  const auto& view = domains_.at(domain).view;
+  if (claim.at_ms > now + clock_skew_max_ms || !is_valid_in(view, claim)) return too_early;
   const auto* kept = ruling_of(known->second.value);
-  if (kept != nullptr && !prevails_in(view, r, kept->ruling.value)) return false;
-  return r.verdict != topic_verdict::created_by_name || is_named_topic(known->second.value);
-}
-
-expected<unit> topics::impl::receive_rulings(const identity& from, msgpack_reader& in, time_ms now,
-                                             topics_effects& out) {
-  const auto domain = internal::read_identity(in);
-  const auto theirs = internal::read_identity(in);
-  std::vector<byte_view> wires(in.array(rulings_in_message_max));
-  for (auto& w : wires) w = in.blob(advert_size_max);
-  HANSE_CHECK(in.finish());
-  auto* d = domain_with(domain, from);
-  if (d == nullptr) return error{errc::permission_denied, "not a member of the domain"};
-  if (auto& wanted = d->members.at(from).rulings) wanted = theirs;
-  for (const auto w : wires) {
-    const auto claim = read_unverified_ruling(w);
-    if (claim && (claim->domain != domain || !is_news(*claim, now))) continue;
-    auto ruling = decode_topic_ruling(w);
-    if (!ruling) {
-      out.emplace_back(peer_faulted{from, ruling.error()});
-      return ruling.error();
-    }
-    keep_ruling(*std::move(ruling), now, out);
-    if (!d->view.overlay.empty()) tell_rulings(*d, true, now);
-  }
-  return ok();
+  if (kept != nullptr && !prevails_in(view, claim, kept->ruling.value)) return ignored;
+  if (claim.verdict == topic_verdict::created_by_name && !is_named_topic(known->second.value)) return too_early;
+  HANSE_TRY(auto ruling, decode_topic_ruling(wire));
+  keep_ruling(std::move(ruling), now, out);
+  return taken;
 }
 
 } // namespace hanse

@@ -1,5 +1,5 @@
 # Generated lives of kept topics: in the simulator, and with real processes.
-add_executable(lives fleet.cpp judge.cpp main.cpp)
+add_executable(lives endings.cpp fleet.cpp judge.cpp main.cpp)
 target_include_directories(lives PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(lives PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(lives)

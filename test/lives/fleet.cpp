@@ -4,6 +4,7 @@
 
 #include "lives/programs.hpp"
 
+#include <hanse/actors/domain_news.hpp>
 #include <hanse/actors/engine_copies.hpp>
 #include <hanse/transport/router/router.hpp>
 
@@ -44,6 +45,14 @@ numbers labels_in(const disk_tables& tables, const std::string& kind, bool of_en
     }
   }
   return found;
+}
+
+hanse::content_source source_of(const hanse::bytes& file) {
+  return [&file, at = std::size_t{0}](std::span<std::byte> buffer) mutable -> hanse::expected<std::size_t> {
+    const auto count = std::min(buffer.size(), file.size() - at);
+    std::copy_n(file.begin() + static_cast<std::ptrdiff_t>(std::exchange(at, at + count)), count, buffer.begin());
+    return count;
+  };
 }
 
 numbers log_in(const disk_tables& tables) {
@@ -197,6 +206,7 @@ void fleet::spawn_clerk(site& at) {
 void fleet::keep(site& at, const hanse::topic_retention& retention) {
   past.least.age_ms = std::min(past.least.age_ms, retention.age_ms);
   past.least.size_bytes = std::min(past.least.size_bytes, retention.size_bytes);
+  at.least = {std::min(at.least.age_ms, retention.age_ms), std::min(at.least.size_bytes, retention.size_bytes)};
   past.keeping_nodes.insert(at.name);
   at.keeps = retention;
   state_keeping(at);
@@ -221,6 +231,28 @@ void fleet::end_keeping(site& at) {
   give_up_data(at, {}); // it has confirmed events until now
   at.keeps.reset();
   at.known_ms = never;
+}
+
+void fleet::carry_file(site& from, site& to, bool is_answer) {
+  const auto write = [this](site& at, const hanse::content_source& answers) {
+    hanse::bytes file;
+    const auto keep_bytes = [&file](hanse::byte_view part) {
+      hanse::append(file, part);
+      return hanse::ok();
+    };
+    w.work_for(at.name);
+    done(w, hanse::write_news(*w[at.name].parts(), {at.domain->id(), answers}, keep_bytes), "a keeper writes a file");
+    return file;
+  };
+  w.note(to.name + " reads a file of " + from.name);
+  const auto question = is_answer ? write(to, {}) : hanse::bytes{};
+  const auto file = write(from, is_answer ? source_of(question) : hanse::content_source{});
+  w.work_for(to.name);
+  done(w, hanse::read_news(*w[to.name].parts(), source_of(file)), "a keeper reads a file");
+}
+
+numbers fleet::stored_at(const site& at) {
+  return log_in(w.disk_of(at.name).tables);
 }
 
 void fleet::kill(site& at) {
@@ -428,9 +460,11 @@ reading fleet::reading_of_clerk(const site& at) {
 std::optional<breach> fleet::first_breach() {
   std::vector<keeper_log> keepers;
   std::vector<reading> all;
+  numbers held;
   for (auto* at : members()) {
     read_commits(*at);
-    if (at->keeps) keepers.push_back({at->name, at->known_ms, log_in(w.disk_of(at->name).tables)});
+    if (at->keeps) keepers.push_back({at->name, at->known_ms, stored_at(*at), at->least});
+    held.merge(stored_at(*at));
     if (at->clerk) all.push_back(reading_of_clerk(*at));
   }
   for (const auto& r : readers) all.push_back(r.got);
@@ -442,6 +476,8 @@ std::optional<breach> fleet::first_breach() {
     for (const auto& x : got.items) found->detail += ' ' + (x.gap ? in_words(x) : std::to_string(x.number));
     return found;
   }
+  for (const auto& keeper : keepers)
+    if (auto found = judge_keeper(past, keeper, *site_of(keeper.node).keeps, held, w.wall_ms())) return found;
   return std::nullopt;
 }
 

@@ -34,6 +34,7 @@ struct site {
   bool has_backup = false;
   std::uint64_t disks = 1; ///< that it has had
   std::optional<hanse::topic_retention> keeps = {};
+  hanse::topic_retention least = {};       ///< the smallest age and size that it has had
   bool must_keep_again = false;            ///< its disk has forgotten `keeps`
   time_ms known_ms = never;                ///< since when all nodes know that it keeps
   std::optional<std::uint32_t> clerk = {}; ///< the history for which its durable engine asks, if it has one
@@ -69,7 +70,8 @@ public:
   // --- the operator ---
 
   void keep(site& at, const hanse::topic_retention& retention);
-  void end_keeping(site& at); ///< unless its node knows no other keeper
+  void end_keeping(site& at);                            ///< unless its node knows no other keeper
+  void carry_file(site& from, site& to, bool is_answer); ///< between keepers
   void kill(site& at);
   void stop(site& at);
   backup back_up(site& at);
@@ -85,6 +87,7 @@ public:
 
   bool has_other_keeper(const site& than) const;
   std::vector<site*> members();
+  numbers stored_at(const site& at); ///< the events in its logs
 
   // --- the end ---
 

@@ -68,7 +68,7 @@ private:
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
         if (e.may_vanish) continue; // no keeper had it for a while, and one may have got it from a tail since
         for (const auto& keeper : keepers_)
-          require(x.at_ms <= keeper.known_ms || !keeper.events.contains(number),
+          require(x.at_ms <= keeper.known_ms || !keeper.events.contains(number) || exceeds(e, keeper.least),
                   "no gap covers an event that a living keeper has", x, which + " at " + keeper.node);
       }
     }
@@ -147,9 +147,11 @@ private:
     return has_earlier && has_later;
   }
 
-  bool may_be_gone(const event& e) const {
-    return e.may_vanish || !e.is_promised || now_ms_ - e.at_ms >= past_.least.age_ms ||
-           topic_bytes_ > past_.least.size_bytes;
+  bool may_be_gone(const event& e) const { return e.may_vanish || !e.is_promised || exceeds(e, past_.least); }
+
+  /// A keeper that has got such an event late may still have it, but readers do not wait for that keeper.
+  bool exceeds(const event& e, const hanse::topic_retention& retention) const {
+    return now_ms_ - e.at_ms >= retention.age_ms || topic_bytes_ > retention.size_bytes;
   }
 
   const story& past_;
@@ -179,6 +181,20 @@ std::string in_words(const item& x) {
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms) {
   return trial{past, reader, keepers, now_ms}.run();
+}
+
+std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
+                                   const numbers& held, time_ms now_ms) {
+  std::map<std::size_t, std::uint64_t> topic_bytes;
+  for (const auto& e : past.events) topic_bytes[e.topic] += e.size + overhead_bytes;
+  for (const auto number : held) {
+    const auto& e = past.events.at(number);
+    const bool is_covered = now_ms - e.at_ms < retention.age_ms && topic_bytes[e.topic] <= retention.size_bytes;
+    if (is_covered && !keeper.events.contains(number))
+      return breach{"a keeper has all that its retention covers and that any node has",
+                    keeper.node + " lacks event " + std::to_string(number)};
+  }
+  return std::nullopt;
 }
 
 } // namespace lives

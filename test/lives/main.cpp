@@ -1,7 +1,7 @@
 // Generates lives of a few nodes with a kept topic. Each seed draws a subset of what users and operators do, and of
 // what goes wrong. After healing, each reader's events and gaps together must be what it is owed, in causal order.
 // Usage: lives [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
-#include "lives/fleet.hpp"
+#include "lives/endings.hpp"
 
 #include <hanse/lab/replicas/stand_in_signatures.hpp>
 
@@ -204,6 +204,46 @@ void split_of_weeks(step& s) {
   for (int i = 0; i < 3; ++i) publish_some(s, 2);
 }
 
+/// Lets only these two nodes reach each other.
+void let_meet(fleet& f, const site& one, const site& other) {
+  f.w.heal();
+  for (const auto& alone : f.sites) {
+    std::set<std::string> rest;
+    for (const auto& at : f.sites)
+      if (&at != &alone) rest.insert(at.name);
+    if (&alone != &one && &alone != &other) f.w.network().partition({alone.name}, rest, false, f.w.now_ms());
+  }
+}
+
+/// Nodes meet only in pairs, sometimes after their tails have dropped what a keeper has.
+void meetings(step& s) {
+  for (auto count = 2 + s.random.below(3); count > 0; --count) {
+    auto &one = s.ready_site(), &other = s.ready_site();
+    let_meet(s.f, one, other);
+    if (s.one_in(3)) s.f.w.sleep(8 * day_ms);
+    s.f.publish(one, {s.any_event()});
+    s.f.w.run_for(s.one_in(2) ? 40'000 : 5'000);
+  }
+  s.pending.emplace_back([&w = s.f.w] { w.heal(); });
+}
+
+/// A keeper that has no link gets a file. Its readers do not wait for other keepers until it has met them again.
+void sync_file(step& s) {
+  s.f.calm_down();
+  auto &from = s.ready_site(), &to = s.ready_site();
+  if (&from == &to || s.f.topics.size() > 1) return;
+  for (auto* at : {&from, &to})
+    if (!at->keeps) s.f.keep(*at, {});
+  s.f.calm_down();
+  s.f.w.run_for(40'000);
+  let_meet(s.f, from, from);
+  s.f.publish(from, {s.any_event()});
+  s.f.w.run_for(2'000);
+  s.f.carry_file(from, to, s.one_in(2));
+  s.f.calm_down();
+  s.f.w.run_for(40'000);
+}
+
 void restored_backup(step& s) {
   if (s.f.past.kept_ms == never) s.f.calm_down();
   auto& at = s.ready_site();
@@ -259,6 +299,10 @@ constexpr std::array<feature, 22> features{{
     {"expelled_publisher", 200, expelled_publisher},
 }};
 
+/// These follow the steps, in this order.
+constexpr std::array<feature, 3> last_features{
+    {{"sync_file", 200, sync_file}, {"meetings", 400, meetings}, {"new_keeper", 300, keeper}}};
+
 /// What all runs have done, so that a reader of the output sees that the judge had work.
 struct totals {
   std::uint64_t confirmed = 0, excused = 0, deliveries = 0, gaps = 0;
@@ -290,6 +334,9 @@ void live(hanse::test::world& w, totals& seen) {
   while (chosen.empty())
     for (const auto& f : features)
       if (plan.below(1000) < f.permille) chosen.push_back(f);
+  auto copy = plan;
+  hanse::seeded_random more{
+      ~copy.next_u64()}; // leaves `plan` as it is, so that the seeds of mended defects mean the same
   const auto draws = [&](std::uint64_t one_in, const char* name) {
     return plan.below(one_in) == 0 && w.number_fault(name);
   };
@@ -323,8 +370,13 @@ void live(hanse::test::world& w, totals& seen) {
     if (i == 3 && f.past.kept_ms == never) f.calm_down();
   }
   for (const auto& second_half : std::exchange(pending, {})) second_half();
+  for (const auto& last : last_features) {
+    step s{f, hanse::seeded_random{more.next_u64()}, pending, has_answers};
+    if (more.below(1000) < last.permille && !has_many_topics && w.number_fault(last.name)) last.perform(s);
+  }
   heal_and_judge(f);
   seen.add(f);
+  draw_ending(f, more);
 }
 
 } // namespace

@@ -67,6 +67,7 @@ struct keeper_log {
   std::string node;
   time_ms known_ms = 0; ///< since when all nodes know that it keeps
   numbers events;
+  hanse::topic_retention least; ///< the smallest age and size that it has had
 };
 
 struct story {
@@ -86,5 +87,9 @@ struct breach {
 /// Returns the first promise to a reader that does not hold if the story ends now.
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms);
+
+/// Returns the first event that a keeper lacks, although its `retention` covers it and some node has it.
+std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
+                                   const numbers& held, time_ms now_ms);
 
 } // namespace lives

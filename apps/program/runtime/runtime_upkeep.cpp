@@ -367,7 +367,8 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
     findings.push_back(finding("keeper", false,
                                w.name + " waits for keepers that do not answer: " + names_of_keepers(w.awaited, peers),
                                "Start them, or see `hanse peers`. If one is gone for good, expel it from the domain; "
-                               "readers then get a gap for the events that only it had.",
+                               "readers then get a gap for the events that only it had. One reader alone can go on "
+                               "with `hanse sub --keeper-timeout`.",
                                w.name));
   if (w.unconfirmed > 0)
     findings.push_back(with_gauge(

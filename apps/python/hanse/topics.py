@@ -72,8 +72,11 @@ class Subscription:
     """Follows a topic. If the node restarts, or ends the subscription because the program has paused, it subscribes again
     with its cursor."""
 
-    def __init__(self, link: Link, topic: str, history: int, cursor: str | None = None, gaps: bool = False):
+    def __init__(self, link: Link, topic: str, history: int, cursor: str | None = None, gaps: bool = False,
+                 keeper_timeout: float | None = None):
         self.link = link
+        self._timeout: Line = {} if keeper_timeout is None or keeper_timeout == math.inf else {
+            "keeper_timeout_ms": _limit("keeper_timeout", keeper_timeout, 1000)}
         self.cursor: Cursor | None = None  # None until the node has accepted the subscription
         self._topic = topic
         self._history = history
@@ -91,7 +94,7 @@ class Subscription:
         if self._has_place:
             start = {"cursor": str(self.cursor or self._given_cursor)}
         try:
-            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start)
+            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._timeout)
         except Error as e:
             if "notices: unknown key" in e.detail:
                 raise Error("unsupported_version", "the node is older than this package; upgrade and restart the node") from None
@@ -250,19 +253,22 @@ class Topic:
         await self._node._link.look("topic_keep", topic=self.identity, wanted=wanted, **limits)
 
     @overload
-    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False) -> Events: ...
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False,
+                        keeper_timeout: float | None = None) -> Events: ...
 
     @overload
-    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool) -> Events | EventsAndGaps: ...
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool,
+                        keeper_timeout: float | None = None) -> Events | EventsAndGaps: ...
 
-    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool = False) -> Events | EventsAndGaps:
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool = False,
+                        keeper_timeout: float | None = None) -> Events | EventsAndGaps:
         """Returns `history` earlier events and all that are published from now on, or all events after a `cursor`.
 
         With `gaps`, the stream has a `Gap` in the place of events that it will not get. Otherwise, it raises "missed" there,
-        and goes on afterwards."""
+        and goes on afterwards. It waits for an absent keeper that may have missing events, for at most `keeper_timeout` seconds."""
         if cursor is not None and not isinstance(cursor, str):
             raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
-        subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps)
+        subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout)
         try:
             await subscription.open()
             await subscription.await_joined()

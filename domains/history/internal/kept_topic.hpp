@@ -6,9 +6,11 @@
 //
 // Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
 // fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
-// Subscribers only read logs (log_readers.hpp).
+// A keeper also searches them for the events of its holes (log_healing.hpp). Subscribers only read logs
+// (log_readers.hpp).
 #pragma once
 
+#include "hanse/domains/history/internal/log_healing.hpp"
 #include "hanse/domains/history/internal/log_publishing.hpp"
 #include "hanse/domains/history/internal/log_readers.hpp"
 
@@ -23,6 +25,13 @@ enum class live_origin : std::uint8_t {
   earlier,  ///< from before this node knew that the topic is kept
 };
 
+/// How far the import of an archive of an earlier release is.
+enum class import_stage : std::uint8_t {
+  none,
+  local,  ///< it reads this node's disk; nothing else enters the log, and nobody reads it
+  remote, ///< it waits for what that disk has lacked; only the readers of these events wait, too
+};
+
 /// Not thread-safe. After its inputs, and when `next_timer` is due, call `take_effects`.
 class kept_topic {
 public:
@@ -32,6 +41,7 @@ public:
   kept_topic& operator=(const kept_topic&) = delete;
 
   void set_company(log_company company, time_ms now);
+  void erase_until(time_ms date_ms) { log_->erase_until(date_ms); } ///< as the company says, before it is known
 
   /// Takes an entry that the multicast has delivered.
   void offer(entry_ptr entry, live_origin origin, time_ms now);
@@ -39,9 +49,8 @@ public:
   /// Asks another log soon, because this one may lack something.
   void look(time_ms now);
 
-  /// While an archive of an earlier release is imported, nothing else enters the log, and nobody reads it.
-  void set_importing(bool is_importing) { is_importing_ = is_importing; }
-  void import(const entry_ptr& entry, time_ms now) { survives(log_->append(entry, now)); }
+  void set_import_stage(import_stage stage) noexcept { import_ = stage; }
+  void import(const entry_ptr& entry, time_ms now);
 
   /// Whether the log has got all that the multicast and the reachable logs can give it.
   bool has_caught_up(time_ms now) const;
@@ -61,8 +70,9 @@ public:
 
   // --- files that carry news between sites ---
 
-  /// Returns the next entries and gaps after the cursor, and moves it. None at the end. Errors: those of the disk.
-  expected<std::vector<bytes>> news_after(topic_cursor& cursor) const;
+  /// Returns the next entries and gaps after the cursor, and moves it. None at the end, or at `until`.
+  /// Errors: those of the disk.
+  expected<std::vector<bytes>> news_after(topic_cursor& cursor, const std::optional<topic_cursor>& until) const;
 
   /// Takes such items from a member, and returns how many events were new, and how many it has left out.
   /// Errors: `queue_full` (try again), those of open_entry and verify_signature.
@@ -71,8 +81,10 @@ public:
 
   // --- as those of log_readers ---
 
-  void subscribe(std::uint64_t token, topic_cursor from) { readers_.open(token, std::move(from)); }
-  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now);
+  void subscribe(std::uint64_t token, topic_cursor from, time_ms timeout_ms = 0) {
+    readers_.open(token, std::move(from), timeout_ms);
+  }
+  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, time_ms timeout_ms = 0);
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
@@ -89,6 +101,8 @@ public:
 
   bool is_current() const noexcept { return readers_.is_current(); }
   const topic_log& log() const noexcept { return *log_; }
+  const std::vector<log_obstacle>& holes() const noexcept { return healing_.holes(); } ///< see topic_log::holes
+  bool is_healing() const noexcept { return context_.is_healing; }
   std::vector<log_label> labels() const;
   const error& failure() const noexcept { return failure_; }
   std::vector<identity> awaited_keepers() const;
@@ -106,13 +120,14 @@ private:
 
   // kept_topic.cpp
   bool survives(const expected<unit>& done);
-  bool is_paused() const noexcept { return is_importing_ || is_swapping_; }
+  bool is_paused() const noexcept { return import_ == import_stage::local; }
   bool is_full() const;
   bool has_room() const;
   bool place(const early_entry& e, time_ms now);
   void place_early(time_ms now);
   void follow_role();
-  void grow(time_ms now);
+  void take_second_log(time_ms now);
+  void heal(time_ms now);
   void submit(time_ms now);
 
   // log_exchange.cpp
@@ -127,17 +142,21 @@ private:
   void take(const identity& from, log_ask ask, time_ms now);
   void take(const identity& from, const log_start_ask& ask, time_ms now);
   void take(const identity& from, log_start_answer answer, time_ms) { readers_.take(from, std::move(answer)); }
-  void take(const identity& from, const log_news& news, time_ms now) { note_ahead(from, news.mark, now); }
+  void take(const identity& from, const log_news& news, time_ms now);
   void answer(const identity& to, const log_ask& ask, time_ms now);
   served* allowance_of(const identity& node, time_ms now);
 
   log_context context_;
-  std::unique_ptr<topic_log> log_, growing_;
+  std::unique_ptr<topic_log> log_;
+  std::unique_ptr<topic_log> second_log_; ///< see log_kind::growing
+  topic_cursor second_log_at_;
   log_publishing publishing_{context_};
   log_readers readers_{context_};
   log_fetch fetch_{context_, 0};
+  log_healing healing_{context_};
   error failure_;
-  bool is_importing_ = false, is_swapping_ = false, is_committing_ = false;
+  import_stage import_ = import_stage::none;
+  bool is_committing_ = false;
 
   std::deque<early_entry> early_; ///< in the order of their arrival
   std::size_t early_bytes_ = 0;

@@ -21,14 +21,23 @@ struct log_host {
   std::function<std::uint64_t(const chain_key&)> live_mark; ///< how far the multicast has delivered a chain
 };
 
+/// What a keeper has signed. Readers go by it while that keeper is absent.
+struct keeper_facts {
+  topic_retention retention;
+  std::vector<chain_range> holes = {};              ///< see replica_record
+  std::optional<std::vector<identity>> linked = {}; ///< likewise
+  friend bool operator==(const keeper_facts&, const keeper_facts&) = default;
+};
+
 /// Who else has logs of the topic, and what this node is.
 struct log_company {
   std::map<identity, bool> keepers = {}; ///< the other ones; true: it has a disk, so readers wait for it
   std::vector<identity> near = {};
   std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
   bool has_joined = false;                       ///< the multicast
-  bool gets_files = false;                       ///< a keeper does; see topic_keeping
   bool is_unused = false;                        ///< this node takes part only until a keeper has its events
+  std::map<identity, keeper_facts> facts = {};   ///< of the keepers; this node's are under the empty identity
+  time_ms erased_ms = 0;                         ///< see topics::erased_ms
 };
 
 using publication_done = std::function<void(const expected<unit>&)>;
@@ -49,6 +58,7 @@ struct log_context {
   log_company company = {};
   log_effects out = {};
   std::uint64_t last_ticket = 0;
+  bool is_healing = false; ///< the log may fill a hole soon, so its holes prove nothing
 
   void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
 

@@ -46,6 +46,8 @@ entry_ptr gap_entry(const chain_range& range, gap_reason reason, time_ms at_ms);
 /// Errors: those of verify_parcel. The archives of Hanse 0.1 have batches with its signature, which counts here.
 expected<unit> verify_signature(const log_entry& entry, event_verifier& verifier);
 
+expected<eris_capability> capability_of(const large_body& large, eris_block_size block_size);
+
 /// Checks that the large body, if there is one, is the one that its event names. Error: `bad_checksum`.
 expected<unit> verify_large_body(const log_entry& entry);
 

@@ -1,15 +1,21 @@
 // Gets what other logs have beyond a cursor, for a subscriber or for this node's log. It asks one node at a time, and
-// checks the answers. It also decides when events are gone: only after all keepers have said that they lack them.
+// checks the answers. It also decides when to go on without events. A log does so soon, because a keeper fills its
+// holes later. A subscriber's cursor never returns, so it needs each keeper's answer, or facts that this keeper has
+// signed (absent_keepers.hpp).
 #pragma once
 
-#include "hanse/domains/history/internal/log_context.hpp"
+#include "hanse/domains/history/internal/absent_keepers.hpp"
 
 namespace hanse::internal {
 
 /// Not thread-safe.
 class log_fetch {
 public:
-  log_fetch(log_context& context, std::uint64_t reader) : context_(context), reader_(reader) {}
+  /// `timeout_ms`: how long a subscriber waits for keepers that do not answer; 0: until they do.
+  log_fetch(log_context& context, std::uint64_t reader, time_ms timeout_ms = 0)
+      : context_(context), reader_(reader), timeout_ms_(timeout_ms) {}
+
+  time_ms timeout_ms() const noexcept { return timeout_ms_; }
 
   /// Plans a question to a node, unless one is under way.
   void add(const identity& node, time_ms at_ms);
@@ -34,6 +40,9 @@ public:
   /// signature covers the earlier entries of its chain, because their hashes lead to it.
   std::vector<entry_ptr> take(const identity& from, log_answer answer, const topic_cursor& at, bool are_stored,
                               time_ms now);
+
+  /// Returns what a node has said that it cannot hand over, if that was its last answer, and stops asking it.
+  std::optional<std::vector<log_obstacle>> take_obstacles(const identity& node);
 
   /// Returns the gaps after `at` that nobody can fill. `here`: the obstacles of this node's log.
   std::vector<entry_ptr> gaps(const topic_cursor& at, const std::vector<log_obstacle>& here, time_ms now);
@@ -62,6 +71,7 @@ private:
   bool complete_body(packed_entry& entry, const log_answer& answer);
   expected<unit> verify(const std::vector<entry_ptr>& entries, bool are_stored) const;
   bool are_answers_complete(const topic_cursor& at, time_ms now);
+  absent_keepers absentees(const std::vector<log_obstacle>& here, time_ms now) const;
   std::vector<entry_ptr> refusals(time_ms now);
   std::vector<entry_ptr> common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const;
   time_ms next_held_date(const std::vector<log_obstacle>& here) const;
@@ -69,6 +79,8 @@ private:
 
   log_context& context_;
   const std::uint64_t reader_;
+  const time_ms timeout_ms_;
+  bool has_timed_out_ = false;
   std::map<identity, source> sources_;
   std::uint64_t last_rank_ = 0;
   std::optional<std::pair<identity, time_ms>> busy_; ///< no other node is asked until this one answers, or until then

@@ -16,30 +16,25 @@ struct log_batch {
 /// Not thread-safe. Errors are those of the disk.
 class log_readers {
 public:
-  /// The reader by which a new keeper fills its log. Subscribers have higher tokens.
-  static constexpr std::uint64_t growth = 1;
-
   explicit log_readers(log_context& context) : context_(context) {}
 
   /// Sets the log to read. It must outlive its use.
-  void use(topic_log& log);
+  void use(topic_log& log) noexcept { log_ = &log; }
 
   /// The log has caught up with those that can be reached, so it knows where a subscription begins.
   void set_current();
   bool is_current() const noexcept { return is_current_; }
 
-  void open(std::uint64_t token, topic_cursor from);
+  /// `timeout_ms`: see log_fetch.
+  void open(std::uint64_t token, topic_cursor from, time_ms timeout_ms);
 
   /// Begins with the last `history` events before `began_ms`.
-  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now);
+  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms timeout_ms, time_ms now);
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
 
   /// Returns at least one entry if there is one, and more up to `bytes_max`. Otherwise, `wakes` follows.
   expected<log_batch> read(std::uint64_t token, std::size_t bytes_max, time_ms now);
-
-  bool is_at_end(std::uint64_t token) const;
-  bool asks_others(std::uint64_t token) const { return asking_.contains(token); }
 
   /// Returns where a subscription begins, if this log can tell.
   expected<std::optional<topic_cursor>> start_of(std::uint64_t history, time_ms at_ms, time_ms now) const;
@@ -81,7 +76,7 @@ private:
   void begin(std::uint64_t token, reader& r, topic_cursor start);
   expected<unit> search_start(std::uint64_t token, reader& r, time_ms now);
   expected<topic_cursor> settle_start(const search& s, time_ms now) const;
-  bool add(reader& r, entry_ptr entry);
+  bool add(reader& r, const entry_ptr& entry);
   bool fill_from_memory(reader& r, std::size_t bytes_max);
   expected<unit> fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now);
   time_ms next_timer(const reader& r) const;

@@ -1,6 +1,6 @@
-// The log of one topic on a node's disk: each publisher's chains, and a causal order of all their entries. Its memory
-// grows with the number of chains, and not with that of events. kept_topic.hpp fills it, and log_rows.hpp has
-// the layout.
+// The log of one topic on a node's disk. Each publisher's chain is a set of ranges of events, with holes between them.
+// A log grows at its end, in a causal order, and a keeper's log also fills its holes. Its memory grows with the number
+// of chains and holes, and not with that of events. kept_topic.hpp feeds it, and log_rows.hpp has the layout.
 #pragma once
 
 #include "hanse/domains/history/internal/log_entry.hpp"
@@ -22,7 +22,7 @@ using log_disk = std::function<expected<log_writes>(byte_view from, byte_view to
 enum class log_kind : std::uint8_t {
   tail = 0,    ///< has the latest events, and those that no keeper has yet
   whole = 1,   ///< of a keeper
-  growing = 2, ///< will be whole, and then replaces the tail
+  growing = 2, ///< a second log, which a new keeper of release 0.6 was still filling
   ended = 3,   ///< is being erased
 };
 
@@ -58,7 +58,6 @@ inline constexpr time_ms no_date_ms = 0, any_date_ms = wire_number_max;
 
 struct log_totals {
   std::uint64_t events = 0, size_bytes = 0, entries = 0;
-  std::uint64_t lost = 0; ///< events in the gaps that were appended since the start
 };
 
 /// Not thread-safe. Readers see an entry once it is committed. Errors are those of the disk.
@@ -80,8 +79,9 @@ public:
   /// Whether the entry continues its chain, and the log has all that it depends on.
   bool fits(const log_entry& entry) const;
 
-  /// Appends what the log lacks of an entry. A hole before it becomes a gap. Error: `table_full`.
-  expected<unit> append(const entry_ptr& entry, time_ms now, bool is_own = false);
+  /// Takes what the log lacks of an entry, at its end or in its `holes`. All events enter here. Missing events before
+  /// the entry become a hole, and so does an entry that was erased. Error: `table_full`.
+  expected<unit> append(const entry_ptr& offered, time_ms now, bool is_own = false);
 
   /// Makes the entry a head, although the log has skipped it.
   void note_seen(const log_entry& entry);
@@ -92,6 +92,18 @@ public:
   /// The number of the last message of each durable engine that was published (call_header.hpp).
   const std::map<identity, std::uint64_t>& senders() const noexcept { return senders_; }
   void note_sender(const identity& engine, std::uint64_t number);
+
+  // --- holes ---
+
+  /// Returns the holes that the retention of a keeper covers, ascending. A tail leaves its holes to the keepers.
+  std::vector<log_obstacle> holes(time_ms now) const;
+  bool lacks_some_of(const chain_range& range, time_ms now) const;
+
+  /// Returns whether the `holes` may have changed since the last call, other than by their age.
+  bool take_change_of_holes() noexcept { return std::exchange(have_holes_changed_, false); }
+
+  /// Whether events are in a hole that readers still see, because the commit is to come.
+  bool is_filling() const noexcept { return uncommitted_fills_ != 0; }
 
   // --- what keepers have ---
 
@@ -107,10 +119,18 @@ public:
 
   // --- retention ---
 
-  /// Drops some of what exceeds the retention. A tail drops only what a keeper has.
-  expected<unit> trim(const topic_retention& retention, time_ms now);
+  void set_retention(const topic_retention& retention);
+
+  /// Erases the events that were published until this date, and takes none of them again.
+  void erase_until(time_ms date_ms);
+  time_ms erased_ms() const noexcept { return erased_ms_; }
+
+  /// Returns the entry, or a gap in its place if its events are erased.
+  entry_ptr unless_erased(const entry_ptr& entry) const;
+
+  /// Drops some of what is erased or exceeds the retention. For its retention, a tail drops only what a keeper has.
+  expected<unit> trim(time_ms now);
   time_ms next_trim_ms() const noexcept { return trim_ms_; }
-  void trim_soon() noexcept { trim_ms_ = 0; }
 
   // --- reading ---
 
@@ -133,6 +153,7 @@ public:
   struct appended {
     entry_ptr entry;
     bool is_own = false;
+    bool fills_hole = false;
   };
 
   /// Adds the changes to `writes`. Call `committed` before the next call.
@@ -146,11 +167,19 @@ public:
 
 private:
   /// What the key of an entry's row says. So finding entries reads no events.
+  /// An entry that fills a hole has the position and the time of that hole.
   struct entry_key {
     std::uint64_t last = 0;
-    std::uint64_t position = 0; ///< of its last event among all events of the log
+    std::uint64_t position = 0; ///< of its last event among all events that the log has got at its end
     time_ms stored_ms = 0;
-    std::uint64_t size = 0; ///< 0: a gap
+    std::uint64_t size = 0;   ///< 0: a gap
+    time_ms published_ms = 0; ///< 0 unless it fills a hole
+  };
+
+  struct hole {
+    std::uint64_t first = 0;
+    gap_reason reason = gap_reason::lost;
+    entry_key row;
   };
 
   /// The log has entries for the events after `floor`.
@@ -164,6 +193,9 @@ private:
     log_totals totals;
     bool is_own = false;
     std::uint64_t stored = 0;                    ///< the last committed event
+    std::uint64_t stored_floor = 0;              ///< above `floor` until the entries between them are committed
+    std::map<std::uint64_t, hole> holes = {};    ///< above the floor, by their last events
+    bool is_crowded_out = false;                 ///< the size of the retention has raised the floor
     mutable std::optional<entry_key> first = {}; ///< of its first entry, once that was read
   };
 
@@ -177,7 +209,13 @@ private:
   bytes key_of(char kind, const chain_key& key) const;
   bytes key_of(const chain_key& key, const entry_key& entry) const;
   expected<unit> load_row(const key_value_write& row);
+  expected<unit> load_holes(const chain_key& key, chain& c) const;
   void put(const chain_key& key, chain& c, const log_entry& entry, time_ms now);
+  void put_row(const chain_key& key, chain& c, std::uint64_t first, entry_key row, const log_entry& entry);
+  void put_hole(const chain_key& key, chain& c, const hole& h);
+  void fill(const chain_key& key, chain& c, const entry_ptr& entry, time_ms now);
+  bool retains(time_ms stored_ms, gap_reason reason, time_ms now) const;
+  bool retains_floor(const chain& c, time_ms now) const;
   void count(const chain_key& key, chain& c, std::uint64_t events, std::uint64_t size, std::int64_t sign);
 
   expected<std::vector<entry_key>> keys_from(const chain_key& key, std::uint64_t seq, std::size_t limit) const;
@@ -187,6 +225,10 @@ private:
   expected<std::pair<std::uint64_t, entry_key>> find_first(const chain_key& key, const chain& c,
                                                            const key_test& test) const;
 
+  expected<std::optional<topic_cursor>> step_back(topic_cursor at, std::uint64_t events, std::uint64_t position) const;
+
+  void trim_soon() noexcept { trim_ms_ = 0; }
+  expected<bool> erase_an_entry();
   expected<bool> may_drop(const chain_key& key, const chain& c) const;
   void drop_first(const chain_key& key, chain& c);
   expected<bool> forget_a_chain();
@@ -196,16 +238,19 @@ private:
   std::map<chain_key, chain> chains_;
   topic_cursor tops_;
   std::set<chain_key> heads_, unsafe_;
+  std::set<chain_key> unerased_; ///< chains that may begin with erased events
   std::map<identity, std::uint64_t> publisher_bytes_, senders_;
   log_totals totals_;
   std::uint64_t end_ = 0; ///< the position of the last event
-  time_ms trim_ms_ = 0;
+  topic_retention retention_;
+  time_ms trim_ms_ = 0, erased_ms_ = 0;
+  bool have_holes_changed_ = true;
 
   log_writes writes_;
   std::set<chain_key> changed_;
   std::vector<appended> next_, committing_;
   std::uint64_t committing_end_ = 0, committed_end_ = 0;
-  std::size_t uncommitted_bytes_ = 0;
+  std::size_t uncommitted_bytes_ = 0, uncommitted_fills_ = 0;
 };
 
 } // namespace hanse::internal

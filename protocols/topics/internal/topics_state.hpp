@@ -17,11 +17,45 @@ enum class topics_kind : std::uint8_t {
   inner = 4,
   rulings_want = 5,
   rulings = 6,
-  keepings = 7
+  keepings = 7,
+  replicas = 8
 };
 enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, archive = 2, log = 3 };
-enum class keepings_purpose : std::uint8_t { news = 0, question = 1, answer = 2 };
 inline constexpr std::uint8_t topics_version = 1;
+
+/// The kinds of signed statements about topics. A node asks for them in this order, so that it hears of an erasure
+/// before it hears that the topic is there again.
+enum class statement_kind : std::uint8_t { replicas, rulings, keepings };
+inline constexpr std::array statement_kinds{statement_kind::replicas, statement_kind::rulings,
+                                            statement_kind::keepings};
+enum class statements_purpose : std::uint8_t { news = 0, question = 1, answer = 2 };
+
+enum class statement_fate : std::uint8_t {
+  taken,
+  ignored,
+  too_early, ///< its topic or its member is not known here yet, so it is asked for again
+};
+
+template <class T>
+struct by_statement_kind {
+  std::array<T, statement_kinds.size()> values = {};
+  constexpr T& operator[](statement_kind kind) { return values.at(static_cast<std::size_t>(kind)); }
+  constexpr const T& operator[](statement_kind kind) const { return values.at(static_cast<std::size_t>(kind)); }
+};
+
+/// The statements of one kind that this node has in a domain.
+struct own_statements {
+  std::optional<identity> digest; ///< none without any statement; empty: it has to be computed again
+  bool differs = false;           ///< a member may have statements that we lack
+  time_ms ask_at = 0;             ///< the earliest time for the next question
+};
+
+/// Those that another member has.
+struct member_statements {
+  identity digest; ///< while we ask for them
+  std::uint32_t tries = 0;
+  time_ms answer_at = 0; ///< the earliest time at which it gets ours again
+};
 
 /// Which events a new subscriber gets of those that were published before its node has joined.
 struct subscriber_wish {
@@ -73,12 +107,7 @@ struct roster_entry {
   std::optional<digest> catalogue; ///< hash of the adverts that it knows, while they differ from ours
   bool is_distant = false;         ///< the domain's overlay carries its roster and ours
   bool is_away = false;            ///< the overlay does not reach it
-  identity rulings;                ///< the mark of its rulings, while we ask for them
-  std::uint32_t rulings_tries = 0;
-  time_ms rulings_answer_at = 0; ///< the earliest time at which it gets our rulings again
-  identity keepings;             ///< the mark of its statements about keepers, while we ask for them
-  std::uint32_t keepings_tries = 0;
-  time_ms keepings_answer_at = 0;
+  by_statement_kind<member_statements> statements;
   bool has_sent_roster = false; ///< itself, so with its marks
   // delivery of our roster to it
   std::uint64_t sent = 0;
@@ -99,12 +128,7 @@ struct roster_domain {
   identity catalogue_asked;                 ///< the member that got the last one
   std::uint32_t catalogue_tries = 0;
   std::map<identity, time_ms> catalogue_sent; ///< when our adverts were last sent to each member
-  std::optional<identity> rulings;  ///< the mark of ours, which is none without any; empty: it has to be computed again
-  time_ms rulings_at = 0;           ///< earliest time for the next request for rulings
-  identity rulings_asked;           ///< the member that got the last one
-  std::optional<identity> keepings; ///< like `rulings`
-  time_ms keepings_at = 0;
-  bool has_other_keepings = false; ///< a member may have statements that we lack
+  by_statement_kind<own_statements> statements;
   time_ms began_ms = 0;
 };
 
@@ -112,14 +136,6 @@ struct kept_ruling {
   signed_topic_ruling ruling;
   time_ms seen_ms = 0; ///< see topic_standing
 };
-
-/// Whether an entry of a roster stands for the sender's rulings.
-bool is_rulings_mark(const identity& listed);
-bool is_keepings_mark(const identity& listed); ///< likewise
-
-/// Returns an entry of a roster that looks like the identity of a group. Its first half is `head`, and the second one
-/// is a hash of `wires`. Returns none without any.
-identity mark_of_all(std::string_view head, const std::vector<byte_view>& wires);
 
 /// The entry of a roster whose sender has a log of each kept topic in which it takes part.
 const identity& log_mark();
@@ -140,7 +156,7 @@ public:
   impl(const identity& self, event_verifier& verifier, random_source& random, dissemination_registry registry,
        const topics_config& config)
       : self_(self), verifier_(verifier), random_(random), registry_(std::move(registry)), config_(config),
-        told_(config.adverts_max), keeping_shares_(config.keepings_max) {}
+        told_(config.adverts_max), keeping_shares_(config.keepings_max), replica_shares_(config.keepings_max) {}
 
   using instance = internal::topic_instance;
   using domain_state = internal::roster_domain;
@@ -196,29 +212,40 @@ public:
   void keep_ruling(signed_topic_ruling ruling, time_ms now, topics_effects& out);
   void rule(const topic_advert& advert, topic_verdict verdict, const key_pair& key, time_ms now, topics_effects& out);
   std::vector<byte_view> valid_rulings(const identity& domain) const;
-  const identity& rulings_mark(const identity& domain);
-  void tell_rulings(domain_state& d, bool only_in_overlay, time_ms now);
-  void compare_rulings(const identity& domain, domain_state& d, const identity& from, const identity& theirs,
-                       time_ms now, topics_effects& out);
-  void want_rulings(const identity& domain, domain_state& d, time_ms now, topics_effects& out);
-  bool is_news(const topic_ruling& ruling, time_ms now) const;
-  expected<unit> receive_rulings_want(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
-  expected<unit> receive_rulings(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
+  expected<internal::statement_fate> take_ruling(const identity& domain, byte_view wire, time_ms now,
+                                                 topics_effects& out);
 
   // topics_keepings.cpp
   bool is_valid(const topic_keeping& keeping) const;
-  bool is_news(const topic_keeping& keeping) const;
   bool knows_keepers(const domain_state& d, time_ms now) const;
   void review(const instance& i, topics_effects& out) const;
   bool store_keeping(signed_topic_keeping keeping);
   std::vector<byte_view> valid_keepings(const identity& domain) const;
-  const identity& keepings_mark(const identity& domain);
-  static void send_keepings(const identity& to, const identity& domain, internal::keepings_purpose purpose,
-                            const std::vector<byte_view>& wires, topics_effects& out);
-  void compare_keepings(const identity& domain, domain_state& d, const identity& from, const identity& theirs,
-                        time_ms now, topics_effects& out);
-  void want_keepings(const identity& domain, domain_state& d, time_ms now, topics_effects& out);
-  expected<unit> receive_keepings(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
+  expected<internal::statement_fate> take_keeping(const identity& domain, byte_view wire, topics_effects& out);
+
+  // topics_replicas.cpp
+  bool is_valid(const replica_record& record) const;
+  bool store_replica_record(signed_replica_record record);
+  std::vector<byte_view> valid_replica_records(const identity& domain) const;
+  expected<internal::statement_fate> take_replica_record(const identity& domain, byte_view wire, time_ms now,
+                                                         topics_effects& out);
+
+  // topics_statements.cpp
+  std::vector<byte_view> valid_statements(internal::statement_kind kind, const identity& domain) const;
+  const identity& digest_of(internal::statement_kind kind, const identity& domain);
+  void note_change(internal::statement_kind kind, const identity& domain);
+  void tell_digests(domain_state& d, bool only_in_overlay, time_ms now); ///< by sending the roster again
+  void send_statements(internal::statement_kind kind, const identity& to, const identity& domain,
+                       internal::statements_purpose purpose, const std::vector<byte_view>& wires, topics_effects& out);
+  /// Takes the digests out of what a roster lists.
+  void compare_statements(const identity& domain, domain_state& d, const identity& from, std::set<identity>& listed,
+                          time_ms now, topics_effects& out);
+  void want_statements(internal::statement_kind kind, const identity& domain, domain_state& d, time_ms now,
+                       topics_effects& out);
+  expected<internal::statement_fate> take_statement(internal::statement_kind kind, const identity& domain,
+                                                    byte_view wire, time_ms now, topics_effects& out);
+  expected<unit> receive_statements(internal::topics_kind message, const identity& from, msgpack_reader& in,
+                                    time_ms now, topics_effects& out);
 
   identity self_;
   event_verifier& verifier_;
@@ -231,7 +258,8 @@ public:
   std::map<std::pair<identity, identity>, internal::kept_ruling> rulings_; ///< by domain and topic of an advert
   /// By domain and topic, and then by member.
   std::map<std::pair<identity, identity>, std::map<identity, signed_topic_keeping>> keepings_;
-  quota<> keeping_shares_;
+  std::map<std::pair<identity, identity>, std::map<identity, signed_replica_record>> replicas_; ///< likewise
+  quota<> keeping_shares_, replica_shares_;
   std::map<identity, std::unique_ptr<instance>> instances_;
   std::set<identity> touched_;                    ///< instances that had input since the last flush
   std::set<std::pair<time_ms, identity>> timers_; ///< of the instances, as of the last flush

@@ -286,6 +286,90 @@ TEST_CASE_FIXTURE(log_fixture, "a reader gets from another keeper what a disk ha
   CHECK(read_all(damaged).events == texts{"one", "two", "three"});
 }
 
+TEST_CASE_FIXTURE(log_fixture, "a keeper fills a hole from any log, in causal order") {
+  auto &ann = add(std::nullopt), &bob = add(std::nullopt);
+  texts dialogue;
+  for (int i = 0; i < 6; ++i) {
+    say(i % 2 == 0 ? ann : bob, dialogue.emplace_back(std::to_string(i)));
+    run_for(1000);
+  }
+  set_away(ann, true);
+  set_away(bob, true);
+  auto& keeper = add();
+  for (const auto& [chain, top] : ann.log->log().tops().marks)
+    keeper.log->import(gap_entry({chain, 1, top}, gap_reason::lost, now), now);
+  say(keeper, dialogue.emplace_back("later"));
+  run_for(3000);
+  SUBCASE("at once") {}
+  SUBCASE("after a restart") {
+    restart(keeper);
+  }
+  set_away(ann, false);
+  run_for(3000);
+  set_away(ann, true);
+  restart(keeper);
+  CHECK(keeper.log->log().totals().events == 7);
+  CHECK(read_all(keeper).events == dialogue);
+  CHECK(read_last(keeper, 3).events == texts{"4", "5", "later"});
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper fills the parts of a hole that different logs have") {
+  auto &source = add(), &keeper = add();
+  set_away(source, true);
+  for (int i = 1; i <= 7; ++i) say(source, std::to_string(i));
+  const auto page = *source.log->log().read({the_topic}, 1 << 20, any_date_ms);
+  const auto give = [&](logger& n, std::initializer_list<std::size_t> numbers) {
+    for (const auto i : numbers) n.log->import(*open_entry(the_topic, page.entries.at(i - 1)), now);
+    perform(n);
+  };
+  give(keeper, {1, 7});
+  restart(keeper);
+  give(add(std::nullopt), {4, 7});
+  run_for(3000);
+  CHECK(keeper.log->log().totals().events == 3);
+  restart(keeper);
+  give(add(std::nullopt), {2, 3, 5, 6, 7});
+  run_for(3000);
+  CHECK(keeper.log->log().totals().entries == 7);
+  CHECK(read_all(keeper).events == texts{"1", "2", "3", "4", "5", "6", "7"});
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper gets again what it has dropped, once its retention covers it") {
+  auto &large = add(), &small = add();
+  for (const auto* text : {"one", "two", "three"}) say(large, text);
+  run_for(3000);
+  SUBCASE("age") {
+    small.keeps->age_ms = 1000;
+  }
+  SUBCASE("size") {
+    small.keeps->size_bytes = 100;
+  }
+  introduce();
+  run_for(10'000);
+  REQUIRE(small.log->log().totals().events == 0);
+  bytes_sent = 0;
+  run_for(10'000);
+  CHECK(bytes_sent < 500); // it does not fetch them in vain
+  small.keeps = topic_retention{};
+  introduce();
+  run_for(3000);
+  CHECK(small.log->log().totals().events == 3);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a log goes on beyond events that only an absent keeper may have") {
+  auto &server = add(topic_retention{.age_ms = 5000}), &laptop = add();
+  say(server, "old");
+  run_for(6000);
+  set_away(laptop, true);
+  say(server, "new");
+  auto& newcomer = add();
+  run_for(4000);
+  CHECK(newcomer.log->log().totals().events == 1);
+  set_away(laptop, false);
+  run_for(3000);
+  CHECK(newcomer.log->log().totals().events == 2);
+}
+
 TEST_CASE_FIXTURE(log_fixture, "an event comes after more concurrent ones than it can name") {
   auto& keeper = add();
   for (std::size_t i = 0; i < 2 * event_seen_max; ++i) {

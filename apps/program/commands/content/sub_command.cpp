@@ -21,6 +21,7 @@ struct sub_options {
   std::string topic, domain, tag, cursor_file;
   std::uint32_t history = 0;
   std::uint64_t count = 0; ///< 0: no end
+  time_ms keeper_timeout_ms = 0;
   bool gaps = false;
 };
 
@@ -81,6 +82,7 @@ private:
       request["topic"] = topic_;
     else
       request.update({{"domain", o_.domain}, {"tag", o_.tag}});
+    if (o_.keeper_timeout_ms != 0) request["keeper_timeout_ms"] = o_.keeper_timeout_ms;
     if (has_place_)
       request["cursor"] = to_string(cursor_);
     else if (began_ms_ != 0)
@@ -251,6 +253,9 @@ void add_sub_command(CLI::App& parent, command_context& context) {
   sub.add_option("--cursor", wanted.cursor_file,
                  "A file that records what was printed; if it exists, continue there and ignore --history")
       ->excludes(tag);
+  sub.add_option("--keeper-timeout", wanted.keeper_timeout_ms,
+                 "Milliseconds to wait for an absent log replica before its events become a gap; without it, wait")
+      ->check(CLI::Range(time_ms{1}, wire_number_max));
   sub.add_flag("--gaps", wanted.gaps, "With --json, print gaps among the events instead of on standard error");
   sub.add_option("--count", wanted.count, "End after this many events");
 }

@@ -1,0 +1,160 @@
+// What may end a life, after its readers were judged: commands that erase a topic, and keepers that go.
+#include "lives/endings.hpp"
+
+#include "lives/programs.hpp"
+
+#include <algorithm>
+#include <array>
+
+namespace lives {
+namespace {
+
+constexpr time_ms news_ms = 40'000; ///< in which all nodes that run hear of a change
+
+site& founder_of(fleet& f) {
+  return f.sites.front();
+}
+
+std::uint64_t publish_one(fleet& f, site& at, std::size_t size = 0) {
+  f.publish(at, {event{.size = size}});
+  f.w.run_for(2'000);
+  return f.past.events.size() - 1;
+}
+
+/// Returns the events that a new reader of the whole history has got after half a minute.
+numbers history_at(fleet& f, const site& at) {
+  f.add_reader({.got = {.name = {}, .history = whole_history}, .node = at.name, .is_polling = true});
+  auto& r = f.readers.back();
+  for (int second = 0; second < 30; ++second) {
+    f.w.run_for(1'000);
+    f.poll(r, 1'000);
+  }
+  numbers got;
+  for (const auto& x : r.got.items)
+    if (!x.gap) got.insert(x.number);
+  return got;
+}
+
+/// Makes the founder the only keeper, with the default retention.
+void leave_it_to_the_founder(fleet& f) {
+  f.keep(founder_of(f), {});
+  f.calm_down();
+  for (auto* at : f.members())
+    if (at != &founder_of(f) && at->keeps) f.end_keeping(*at);
+  f.calm_down();
+}
+
+/// A node that has the events misses the erasure, and also that the topic was without them.
+void erase_behind_a_node(fleet& f, const std::function<void(hanse::node_topics&)>& erase_and_begin_again) {
+  leave_it_to_the_founder(f);
+  auto &founder = founder_of(f), &absent = *f.members().back();
+  publish_one(f, absent);
+  f.kill(absent);
+  erase_and_begin_again(*f.w[founder.name].parts()->topics);
+  f.calm_down();
+  const numbers fresh{publish_one(f, absent)};
+  f.w.run_for(news_ms);
+  for (auto* at : {&founder, &absent}) {
+    f.w.expect(f.stored_at(*at) == fresh, "no disk has an erased event");
+    f.w.expect(history_at(f, *at) == fresh, "no erased event returns");
+  }
+}
+
+void removed_topic(fleet& f) {
+  erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
+    const auto advert = topics.report(f.topics.front())->info.advert;
+    f.w.expect(topics.remove(f.topics.front()).has_value(), "the founder removes the topic");
+    f.w.run_for(2'000);
+    f.w.expect(topics.add(advert).has_value(), "the founder creates the topic again");
+    f.keep(founder_of(f), {});
+  });
+}
+
+void ended_keeping(fleet& f) {
+  erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
+    f.w.expect(topics.keep(f.topics.front(), false).has_value(), "the last keeper ends");
+    f.w.run_for(2'000);
+    f.keep(founder_of(f), {});
+  });
+}
+
+void departed_keeper(fleet& f) {
+  auto &founder = founder_of(f), &last = *f.members().back();
+  leave_it_to_the_founder(f);
+  f.keep(last, {});
+  f.calm_down();
+  f.end_keeping(founder);
+  f.calm_down();
+  const auto number = publish_one(f, founder);
+  f.w.run_for(news_ms);
+  f.expel(last);
+  f.w.run_for(news_ms);
+  f.keep(founder, {});
+  f.w.expect(history_at(f, founder).contains(number), "the departure of a keeper erases nothing");
+}
+
+void expiry_behind_a_keeper(fleet& f) {
+  constexpr time_ms age_ms = 60'000;
+  auto &founder = founder_of(f), &laptop = *f.members().back();
+  leave_it_to_the_founder(f);
+  for (auto* at : {&founder, &laptop}) f.keep(*at, {.age_ms = age_ms});
+  f.calm_down();
+  publish_one(f, founder);
+  f.kill(laptop);
+  f.w.run_for(age_ms);
+  const auto number = publish_one(f, founder);
+  f.w.expect(history_at(f, founder).contains(number), "an absent keeper does not hide a history that has expired");
+}
+
+/// The laptop has said that it lacks the event, although its retention would cover it.
+void loss_behind_a_keeper(fleet& f) {
+  auto &founder = founder_of(f), &laptop = *f.members().back();
+  leave_it_to_the_founder(f);
+  publish_one(f, founder);
+  f.keep(founder, {.age_ms = 1});
+  f.w.run_for(news_ms);
+  for (auto* at : f.members()) f.kill(*at);
+  f.w.sleep(8 * 86'400'000); // then the tails drop the event, too
+  f.calm_down();
+  f.w.run_for(news_ms);
+  for (auto* at : {&founder, &laptop}) f.keep(*at, {});
+  f.w.run_for(news_ms);
+  f.kill(laptop);
+  const auto number = publish_one(f, founder);
+  f.w.expect(history_at(f, founder).contains(number), "a keeper's record speaks for it while it is absent");
+}
+
+void expired_large_event(fleet& f) {
+  auto& founder = founder_of(f);
+  leave_it_to_the_founder(f);
+  f.keep(founder, {.age_ms = 10'000});
+  const auto blocks = [&] { return f.w[founder.name].parts()->blocks->report()->store.puts; };
+  const auto before = blocks();
+  const auto number = publish_one(f, founder, 300'000);
+  f.w.expect(f.stored_at(founder).contains(number), "a keeper has a large event");
+  f.w.run_for(10'000);
+  f.w.expect(!f.stored_at(founder).contains(number) && blocks() == before,
+             "a large body ends with its event");
+}
+
+struct ending {
+  const char* name;
+  void (*perform)(fleet&);
+};
+
+constexpr std::array<ending, 6> endings{{{"removed_topic", removed_topic},
+                                         {"ended_keeping", ended_keeping},
+                                         {"departed_keeper", departed_keeper},
+                                         {"expiry_behind_a_keeper", expiry_behind_a_keeper},
+                                         {"loss_behind_a_keeper", loss_behind_a_keeper},
+                                         {"expired_large_event", expired_large_event}}};
+
+} // namespace
+
+void draw_ending(fleet& f, hanse::seeded_random& random) {
+  const auto drawn = random.below(2 * endings.size());
+  if (drawn < endings.size() && f.topics.size() == 1 && f.w.number_fault(endings.at(drawn).name))
+    endings.at(drawn).perform(f);
+}
+
+} // namespace lives
