@@ -160,12 +160,13 @@ expected<eris_capability> encode_part(const content_source& source, const eris_k
   return encoder.finish();
 }
 
-/// Copies the parts of a put to other members, several at once and the last one alone. Sets the replicas of `kept` to
-/// those of the part that has the fewest.
+/// Copies the parts of a put to other members, several at once, but the first and the last one alone. Sets the replicas
+/// of `kept` to those of the part that has the fewest.
 expected<unit> replicate_parts(block_asker& to, const put_request& wish, const std::vector<eris_capability>& parts,
                                content_kept& kept, const put_watch& watch) {
   std::deque<std::uint64_t> tokens;
   std::size_t fewest = SIZE_MAX;
+  std::optional<std::vector<identity>> holders; // of all parts so far
   const auto await_first = [&]() -> expected<unit> {
     for (;;) {
       HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, tokens.front(), part_ms));
@@ -174,6 +175,10 @@ expected<unit> replicate_parts(block_asker& to, const put_request& wish, const s
       if (!state.done) continue;
       tokens.pop_front();
       std::erase_if(state.replicas, [](const auto& r) { return !r.complete; });
+      std::vector<identity> of_all;
+      for (const auto& r : state.replicas)
+        if (!holders || std::count(holders->begin(), holders->end(), r.node) != 0) of_all.push_back(r.node);
+      holders = std::move(of_all);
       if (state.replicas.size() > fewest) return ok();
       fewest = state.replicas.size();
       kept.replicas = std::move(state.replicas);
@@ -182,9 +187,9 @@ expected<unit> replicate_parts(block_asker& to, const put_request& wish, const s
     }
   };
   for (const auto& part : parts) {
-    while (tokens.size() >= (&part == &parts.back() ? 1 : replications_max)) HANSE_CHECK(await_first());
-    HANSE_TRY(const auto token,
-              to.call<std::uint64_t>(keep_atom_v, replicate_request{wish.domain, part, wish.replicas, kept.until}));
+    while (tokens.size() >= (&part == &parts.back() || !holders ? 1 : replications_max)) HANSE_CHECK(await_first());
+    HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, replicate_request{wish.domain, part, wish.replicas,
+                                                                                      kept.until, holders}));
     tokens.push_back(token);
   }
   return await_first();

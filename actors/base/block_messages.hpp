@@ -39,6 +39,8 @@ struct replicate_request {
   eris_capability content;
   std::uint32_t replicas = 1;
   time_ms until = 0;
+  /// For a part of a put: the members that have all earlier parts. They get this one first.
+  std::optional<std::vector<identity>> holders = {};
 };
 
 struct spread_state {
@@ -75,6 +77,16 @@ struct block_entry {
   std::vector<block_lease> leases;
 };
 
+/// The puts of this node that have fewer replicas than they have asked for, although it has tried to copy them again.
+struct replica_shortfalls {
+  struct content {
+    digest root;
+    std::uint32_t replicas = 0, wanted = 0;
+  };
+  std::uint64_t count = 0;
+  std::vector<content> named = {}; ///< the first few
+};
+
 /// Blocks of one domain, for `hanse block stat`.
 struct block_domain_report {
   identity domain;
@@ -85,6 +97,7 @@ struct block_domain_report {
   std::uint64_t quota_bytes = 0;
   storage_stats stats;
   std::size_t trees = 0; ///< trees of topics that searches follow
+  replica_shortfalls shortfalls = {};
 };
 
 struct block_report {

@@ -228,10 +228,15 @@ void block_shell::answer(std::uint64_t token, bool waited_enough) {
 expected<std::uint64_t> block_shell::spread(const replicate_request& wish) {
   HANSE_TRY(auto* const e, open(wish.domain));
   if (spreads_.size() >= block_spreads_max) return error{errc::table_full, "contents that are put elsewhere at once"};
+  const auto& root = wish.content.root.reference;
+  HANSE_CHECK(checked(disk_->own->want_replicas(wish.domain, root, wish.replicas)));
   const auto token = ++last_token_;
   auto& s = spreads_[token];
   s.domain = wish.domain;
+  s.root = root;
+  s.request = wish;
   s.machine = std::make_unique<content_replication>(*e->machine, wish.content, wish.replicas, wish.until);
+  s.machine->choose(wish.holders.value_or(std::vector<identity>{}), {});
   go_on(wish.domain, {});
   return token;
 }
@@ -248,6 +253,15 @@ caf::result<spread_state> block_shell::spread_progress(std::uint64_t token, std:
   return promise;
 }
 
+void block_shell::note_holders(const replicate_request& wish, const spread_state& state) {
+  std::vector<identity> holders;
+  for (const auto& r : state.replicas)
+    if (r.complete && (!wish.holders || std::ranges::count(*wish.holders, r.node) != 0)) holders.push_back(r.node);
+  if (failed_ || !checked(disk_->own->add_holders(wish.domain, wish.content.root.reference, holders))) return;
+  if (const auto e = entries_.find(wish.domain); e != entries_.end() && holders.size() < wish.replicas)
+    repair_soon(wish.domain, e->second);
+}
+
 void block_shell::answer_spread(std::uint64_t token, bool waited_enough) {
   const auto i = spreads_.find(token);
   if (i == spreads_.end()) return;
@@ -259,6 +273,7 @@ void block_shell::answer_spread(std::uint64_t token, bool waited_enough) {
   state.replicas = s.machine->replicas();
   if (s.machine->last_refusal()) state.last_refusal = *s.machine->last_refusal();
   if (s.failed) state.last_refusal = *s.failed;
+  if (done && s.request) note_holders(*s.request, state);
   if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(state);
   if (!done) return;
   auto then = std::move(s.then);
@@ -313,6 +328,7 @@ block_report block_shell::report() {
       d.why = e->why;
       d.members = e->members.size() + 1;
       if (e->machine) d.stats = e->machine->stats();
+      d.shortfalls = e->repairs.found;
       if (const auto trees = trees_.find(domain); trees != trees_.end()) d.trees = trees->second.size();
     }
     if (const auto u = usage.find(domain); u != usage.end()) d.usage = u->second;

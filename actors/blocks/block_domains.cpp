@@ -141,8 +141,9 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     if (members.contains(p.id) && stores_nothing(p, e.protocol.id)) e.machine->allow_store(p.id, false);
     if (p.connected) e.machine->peer_up(p.id);
   }
-  ask_holders_for_removals(
-      [&](const identity& member) { return members.contains(member) && !before.contains(member); });
+  const auto is_new = [&](const identity& member) { return members.contains(member) && !before.contains(member); };
+  ask_holders_for_removals(is_new);
+  if (!std::exchange(e.knows_members, true) || e.members != before) check_replicas(is_new);
   go_on(domain, std::move(out));
   core_->changes->raise();
 }

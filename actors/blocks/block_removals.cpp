@@ -64,6 +64,7 @@ expected<std::uint64_t> block_shell::remove_content(const get_request& wish, boo
   auto released = checked(disk_->own->remove(lineage_of(wish.domain), wish.content, force, now()));
   settle_commits();
   const auto e = entries_.find(wish.domain);
+  if (e != entries_.end() && e->second.repairs.found.count != 0) repair_soon(wish.domain, e->second);
   if (released && e != entries_.end() && e->second.members.size() <= told_members_max)
     for (const auto& member : e->second.members)
       send(wish.domain, removal_protocol(), removal_to(member, removal_news{}));

@@ -39,7 +39,9 @@ block_actor::behavior_type block_shell::make_behavior() {
         for (auto& [domain, e] : entries_)
           if (e.machine) e.machine->peer_up(peer);
         const auto ask = [this, peer] {
-          ask_holders_for_removals([&peer](const identity& member) { return member == peer; });
+          const auto is_peer = [&peer](const identity& member) { return member == peer; };
+          ask_holders_for_removals(is_peer);
+          check_replicas(is_peer);
         };
         ask();
         constexpr std::chrono::seconds starting_time{3}; // a node links before it has loaded its domains
@@ -136,6 +138,7 @@ void block_shell::receive(inbound& in) {
   const bool is_common = (*e)->is_bridged && negotiate({blocks_protocol()}, m.protocol);
   if (!is_common && (m.protocol.name != speaks.name || m.protocol.major != speaks.major))
     return refuse("blocks_refused", in.peer, {errc::unsupported_version, "the domain uses " + to_string(speaks)});
+  if (!is_common && take_presence(m.routing.domain, **e, in.peer, m.body.view())) return;
   block_effects out;
   const auto offered = [this] { return store().stats().puts + store().stats().refused; };
   const auto before = offered();
@@ -211,7 +214,9 @@ void block_shell::go_on_all() {
   if (auto ticked = checked(store().tick(now())); !ticked) return;
   if (now() >= asks_for_removals_at_) {
     asks_for_removals_at_ = now() + block_removals_ms;
-    ask_holders_for_removals([](const identity&) { return true; });
+    const auto is_any = [](const identity&) { return true; };
+    ask_holders_for_removals(is_any);
+    check_replicas(is_any);
   }
   for (auto& [domain, e] : entries_) {
     if (!e.machine) continue;

@@ -17,13 +17,14 @@
 
 namespace hanse {
 
-inline constexpr std::uint32_t block_ttl_ms = 15'000;              ///< of messages between nodes
-inline constexpr std::uint32_t block_domains_ms = 20;              ///< how long changes of domains are collected
-inline constexpr std::uint32_t block_save_ms = 1'000;              ///< how often fetched blocks are committed
-inline constexpr std::uint32_t block_removals_ms = 600'000;        ///< between two questions for a member's removals
-inline constexpr std::size_t block_trees_max = 256;                ///< trees of topics per domain
-inline constexpr std::size_t block_gets_max = 64;                  ///< under way at this node; each holds up to 4 MiB
-inline constexpr std::size_t block_spreads_max = 64;               ///< under way at this node
+inline constexpr std::uint32_t block_ttl_ms = 15'000; ///< of messages between nodes
+inline constexpr std::uint32_t block_domains_ms = 20; ///< how long changes of domains are collected
+inline constexpr std::uint32_t block_save_ms = 1'000; ///< how often fetched blocks are committed
+inline constexpr std::uint32_t block_removals_ms =
+    600'000;                                         ///< between two questions for a member's removals and replicas
+inline constexpr std::size_t block_trees_max = 256;  ///< trees of topics per domain
+inline constexpr std::size_t block_gets_max = 64;    ///< under way at this node; each holds up to 4 MiB
+inline constexpr std::size_t block_spreads_max = 64; ///< under way at this node
 inline constexpr std::size_t content_ahead_max = 4 * 1024 * 1024;  ///< bytes decoded before they are asked for
 inline constexpr std::size_t content_whole_max = 16 * 1024 * 1024; ///< bytes of content in one message
 inline constexpr std::size_t block_list_max = 4096;                ///< entries in one answer
@@ -66,12 +67,33 @@ public:
 private:
   using done_function = std::function<void(const expected<unit>&)>;
 
+  /// The search for puts that have too few replicas.
+  struct repair_state {
+    struct question {
+      digest after = {};
+      std::vector<digest> roots = {}; ///< ascending; empty once they are answered
+    };
+    struct one_pass {
+      std::vector<identity> lineage; ///< that is still to be searched
+      digest after;
+      std::set<identity> refusers;
+      replica_shortfalls found;
+    };
+    std::map<identity, question> asked; ///< by holder
+    std::optional<one_pass> pass;
+    replica_shortfalls found; ///< by the last pass
+    time_ms next_pass_ms = 0;
+    bool is_due = false;
+  };
+
   /// A domain of this node. If it has no machine, `why` says the reason.
   struct entry {
     stack_protocol protocol;
     std::unique_ptr<storage_protocol> machine;
     bool is_bridged = false; ///< `machine` is a bridged_storage, because other instances use other protocols
     std::set<identity> members;
+    bool knows_members = false;
+    repair_state repairs;
     std::vector<identity> predecessors; ///< their content counts as this domain's
     error why;
   };
@@ -91,6 +113,8 @@ private:
   /// Content that is being copied to other members.
   struct spread_under_way {
     identity domain;
+    digest root;
+    std::optional<replicate_request> request; ///< none for a repair
     std::unique_ptr<content_replication> machine;
     std::optional<error> failed;
     std::optional<caf::typed_response_promise<spread_state>> waiting;
@@ -145,6 +169,16 @@ private:
   void ask_holders_for_removals(const std::function<bool(const identity&)>& is_wanted);
   expected<unit> receive_removal(const identity& domain, const identity& from, byte_view body);
 
+  // block_repairs.cpp
+  void ask_holder(const identity& domain, entry& e, const identity& member);
+  bool take_presence(const identity& domain, entry& e, const identity& from, byte_view body);
+  void check_replicas(const std::function<bool(const identity&)>& is_asked);
+  void repair_soon(const identity& domain, entry& e);
+  void repair_next(const identity& domain);
+  bool repair(const identity& domain, entry& e, const put_ledger::shortfall& s);
+  void end_repair(const identity& domain, const put_ledger::shortfall& s, const spread_state& state);
+  static void note_shortfall(entry& e, const put_ledger::shortfall& s, std::size_t replicas);
+
   // block_content.cpp
   expected<std::uint64_t> begin_put(const identity& domain, time_ms until);
   caf::result<void> put(const block_batch& b);
@@ -162,6 +196,7 @@ private:
   void answer(std::uint64_t token, bool waited_enough);
   expected<std::uint64_t> spread(const replicate_request& wish);
   caf::result<spread_state> spread_progress(std::uint64_t token, std::uint32_t wait_ms);
+  void note_holders(const replicate_request& wish, const spread_state& state);
   void answer_spread(std::uint64_t token, bool waited_enough);
   void remove(std::uint64_t token);
   std::uint64_t own(std::uint64_t token);

@@ -226,4 +226,50 @@ expected<unit> own_content::follow_removal(const std::vector<identity>& domains,
   return ledger_->commit();
 }
 
+expected<unit> own_content::want_replicas(const identity& domain, const digest& root, std::uint32_t count) {
+  HANSE_CHECK(open());
+  HANSE_CHECK(ledger_->want_replicas(domain, root, count));
+  return ledger_->commit();
+}
+
+expected<unit> own_content::add_holders(const identity& domain, const digest& root,
+                                        const std::vector<identity>& members) {
+  HANSE_CHECK(open());
+  for (const auto& member : members) HANSE_CHECK(ledger_->add_holder(domain, root, member));
+  return ledger_->commit();
+}
+
+expected<unit> own_content::drop_holder(const std::vector<identity>& domains, const identity& member,
+                                        const std::vector<digest>& roots) {
+  HANSE_CHECK(open());
+  for (const auto& domain : domains) {
+    if (roots.empty()) HANSE_CHECK(ledger_->drop_holder(domain, member, std::nullopt));
+    for (const auto& root : roots) HANSE_CHECK(ledger_->drop_holder(domain, member, root));
+  }
+  return ledger_->commit();
+}
+
+expected<std::set<identity>> own_content::holders(const std::vector<identity>& domains) {
+  std::set<identity> all;
+  for (const auto& domain : domains)
+    if (ledger_) HANSE_CHECK(ledger_->add_holders_to(all, domain));
+  return all;
+}
+
+expected<std::vector<digest>> own_content::held_by(const identity& member, const digest& after, std::size_t count) {
+  HANSE_CHECK(open());
+  return ledger_->held_by(member, after, count);
+}
+
+expected<std::optional<put_ledger::shortfall>> own_content::next_shortfall(const identity& domain, const digest& after,
+                                                                           time_ms now) {
+  HANSE_CHECK(open());
+  return ledger_->next_shortfall(domain, after, now);
+}
+
+expected<std::vector<digest>> own_content::claims_after(const put& p, const digest& after, std::size_t count) {
+  HANSE_CHECK(open());
+  return ledger_->claims_after(p, after, count);
+}
+
 } // namespace hanse

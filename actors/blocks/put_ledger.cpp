@@ -27,6 +27,18 @@ enum ledger_statement : std::size_t {
   ledger_removed_after,
   ledger_heard_of,
   ledger_note_heard,
+  ledger_want,
+  ledger_drop_wish,
+  ledger_forget_wishes,
+  ledger_add_holder,
+  ledger_note_reached,
+  ledger_drop_holder,
+  ledger_drop_member,
+  ledger_next_member,
+  ledger_held_by,
+  ledger_next_shortfall,
+  ledger_holders_of,
+  ledger_claims_after,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -38,10 +50,26 @@ constexpr sqlite_migration ledger_with_removals{
     "CREATE INDEX removal_block ON removal(block);"
     "CREATE TABLE heard(domain BLOB, member BLOB, number INTEGER NOT NULL, PRIMARY KEY(domain, member)) WITHOUT ROWID"};
 
+constexpr sqlite_migration ledger_with_holders{
+    "SELECT count(*) = 0 FROM sqlite_master WHERE name = 'wish'",
+    "CREATE TABLE wish(domain BLOB, root BLOB, wanted INTEGER NOT NULL, reached INTEGER NOT NULL,"
+    " PRIMARY KEY(domain, root)) WITHOUT ROWID;"
+    "CREATE TABLE holder(domain BLOB, root BLOB, member BLOB, PRIMARY KEY(domain, root, member),"
+    " FOREIGN KEY(domain, root) REFERENCES wish ON DELETE CASCADE) WITHOUT ROWID;"
+    "CREATE INDEX holder_member ON holder(member, root)"};
+
+expected<std::vector<digest>> digests_of(sqlite_file::query& q) {
+  for (std::vector<digest> all;;) {
+    HANSE_TRY(const auto more, q.step());
+    if (!more) return all;
+    HANSE_TRY(all.emplace_back(), q.digest_at(0));
+  }
+}
+
 sqlite_format ledger_format() {
   sqlite_format format{
       0x48507574, // "HPut"
-      2,
+      3,
       {"PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL", "PRAGMA foreign_keys=ON",
        "PRAGMA cache_size=-8192", "PRAGMA journal_size_limit=16777216"},
       "CREATE TABLE put(id INTEGER PRIMARY KEY AUTOINCREMENT, domain BLOB NOT NULL, until INTEGER NOT NULL, root BLOB);"
@@ -61,7 +89,8 @@ sqlite_format ledger_format() {
        "SELECT id, domain FROM put WHERE root IS NULL",
        "DELETE FROM claim WHERE put = ?1 AND block IN (SELECT block FROM claim WHERE put = ?1 LIMIT 8192) RETURNING "
        "block",
-       "DELETE FROM put WHERE id = ?1", "SELECT id FROM put WHERE root = x'' AND domain = ?1 AND until = ?2",
+       "DELETE FROM put WHERE id = ?1",
+       "SELECT id FROM put WHERE root = x'' AND domain = ?1 AND until = ?2",
        ("DELETE FROM claim WHERE block = ?2 AND EXISTS"
         " (SELECT 1 FROM put WHERE id = claim.put AND root = x'' AND domain = ?1)"),
        "SELECT ifnull(max(until), 0) FROM claim CROSS JOIN put ON id = claim.put WHERE block = ?2 AND domain = ?1",
@@ -74,8 +103,25 @@ sqlite_format ledger_format() {
        "DELETE FROM removal WHERE number < ?1",
        "SELECT number, block FROM removal WHERE number > ?2 AND domain = ?1 ORDER BY number LIMIT ?3",
        "SELECT number FROM heard WHERE domain = ?1 AND member = ?2",
-       "INSERT OR REPLACE INTO heard(domain, member, number) VALUES(?1, ?2, ?3)"},
-      {ledger_with_removals}};
+       "INSERT OR REPLACE INTO heard(domain, member, number) VALUES(?1, ?2, ?3)",
+       ("INSERT INTO wish(domain, root, wanted, reached) SELECT domain, root, ?3, 0 FROM put"
+        " WHERE root = ?2 AND domain = ?1 ON CONFLICT DO UPDATE SET wanted = max(wanted, ?3)"),
+       "DELETE FROM wish WHERE domain = ?1 AND root = ?2",
+       "DELETE FROM wish WHERE (domain, root) IN (SELECT domain, root FROM put WHERE until < ?1)",
+       "INSERT OR IGNORE INTO holder SELECT domain, root, ?3 FROM wish WHERE domain = ?1 AND root = ?2",
+       ("UPDATE wish SET reached = max(reached, (SELECT count(*) FROM holder WHERE domain = ?1 AND root = ?2))"
+        " WHERE domain = ?1 AND root = ?2"),
+       "DELETE FROM holder WHERE domain = ?1 AND member = ?2 AND root = ?3",
+       "DELETE FROM holder INDEXED BY holder_member WHERE domain = ?1 AND member = ?2",
+       "SELECT member FROM holder INDEXED BY holder_member WHERE member > ?2 AND domain = ?1 ORDER BY member LIMIT 1",
+       "SELECT DISTINCT root FROM holder WHERE member = ?1 AND root > ?2 ORDER BY root LIMIT ?3",
+       ("SELECT wish.root, id, until, wanted, reached FROM wish CROSS JOIN put USING(root, domain)"
+        " WHERE wish.domain = ?1 AND wish.root > ?2 AND until > ?3"
+        " AND wanted > (SELECT count(*) FROM holder WHERE domain = ?1 AND root = wish.root) ORDER BY wish.root LIMIT "
+        "1"),
+       "SELECT member FROM holder WHERE domain = ?1 AND root = ?2",
+       "SELECT block FROM claim WHERE put = ?1 AND block > ?2 ORDER BY block LIMIT ?3"},
+      {ledger_with_removals, ledger_with_holders}};
   format.is_missed = true;
   return format;
 }
@@ -107,6 +153,7 @@ expected<unit> put_ledger::finish(const put& p, const digest& root) {
 
 expected<std::optional<put_ledger::put>> put_ledger::withdraw(const identity& domain, const digest& root) {
   HANSE_CHECK(file_.begin());
+  HANSE_CHECK(sqlite_file::query(file_, ledger_drop_wish).blob(1, domain.wire()).blob(2, root.view()).run());
   sqlite_file::query q{file_, ledger_withdraw};
   HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, root.view()).step());
   return found ? std::optional{put{q.number_at(0), domain}} : std::nullopt;
@@ -159,6 +206,7 @@ expected<std::uint64_t> put_ledger::claimed_until(const identity& domain, const 
 
 expected<unit> put_ledger::forget_until(std::uint64_t time) {
   HANSE_CHECK(file_.begin());
+  HANSE_CHECK(sqlite_file::query(file_, ledger_forget_wishes).number(1, time).run());
   return sqlite_file::query(file_, ledger_forget).number(1, time).run();
 }
 
@@ -195,6 +243,75 @@ expected<unit> put_ledger::note_heard(const identity& domain, const identity& me
       .blob(2, member.wire())
       .number(3, number)
       .run();
+}
+
+// --- holders ---
+
+expected<unit> put_ledger::want_replicas(const identity& domain, const digest& root, std::uint32_t count) {
+  HANSE_CHECK(file_.begin());
+  return sqlite_file::query(file_, ledger_want).blob(1, domain.wire()).blob(2, root.view()).number(3, count).run();
+}
+
+expected<unit> put_ledger::add_holder(const identity& domain, const digest& root, const identity& member) {
+  HANSE_CHECK(file_.begin());
+  HANSE_CHECK(sqlite_file::query(file_, ledger_add_holder)
+                  .blob(1, domain.wire())
+                  .blob(2, root.view())
+                  .blob(3, member.wire())
+                  .run());
+  return sqlite_file::query(file_, ledger_note_reached).blob(1, domain.wire()).blob(2, root.view()).run();
+}
+
+expected<unit> put_ledger::drop_holder(const identity& domain, const identity& member,
+                                       const std::optional<digest>& root) {
+  HANSE_CHECK(file_.begin());
+  sqlite_file::query q{file_, root ? ledger_drop_holder : ledger_drop_member};
+  if (root) q.blob(3, root->view());
+  return q.blob(1, domain.wire()).blob(2, member.wire()).run();
+}
+
+expected<unit> put_ledger::add_holders_to(std::set<identity>& all, const identity& domain) {
+  for (bytes after(1);;) {
+    sqlite_file::query q{file_, ledger_next_member};
+    HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, after).step());
+    if (!found) return ok();
+    const auto member = identity::decode_unchecked(q.blob_at(0));
+    if (!member) return file_.fail("damaged: a holder that is no identity");
+    after = to_bytes(all.insert(*member).first->wire());
+  }
+}
+
+expected<std::vector<digest>> put_ledger::held_by(const identity& member, const digest& after, std::size_t count) {
+  sqlite_file::query q{file_, ledger_held_by};
+  q.blob(1, member.wire()).blob(2, after.view()).number(3, count);
+  return digests_of(q);
+}
+
+expected<std::optional<put_ledger::shortfall>> put_ledger::next_shortfall(const identity& domain, const digest& after,
+                                                                          std::uint64_t now_ms) {
+  sqlite_file::query q{file_, ledger_next_shortfall};
+  HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, after.view()).number(3, now_ms).step());
+  if (!found) return std::optional<shortfall>{};
+  HANSE_TRY(const auto root, q.digest_at(0));
+  shortfall s{{q.number_at(1), domain},
+              root,
+              q.number_at(2),
+              static_cast<std::uint32_t>(q.number_at(3)),
+              static_cast<std::uint32_t>(q.number_at(4))};
+  sqlite_file::query holders{file_, ledger_holders_of};
+  for (holders.blob(1, domain.wire()).blob(2, root.view());;) {
+    HANSE_TRY(const auto more, holders.step());
+    if (!more) return std::optional{std::move(s)};
+    const auto member = identity::decode_unchecked(holders.blob_at(0));
+    if (!member) return file_.fail("damaged: a holder that is no identity");
+    s.holders.push_back(*member);
+  }
+}
+
+expected<std::vector<digest>> put_ledger::claims_after(const put& p, const digest& after, std::size_t count) {
+  sqlite_file::query q{file_, ledger_claims_after};
+  q.number(1, p.id).blob(2, after.view()).number(3, count);
+  return digests_of(q);
 }
 
 } // namespace hanse

@@ -131,6 +131,18 @@ content_replication::content_replication(storage_protocol& exchange, const eris_
                                          time_ms until)
     : exchange_(exchange), capability_(c), wanted_(replicas), until_(until) {}
 
+content_replication::content_replication(storage_protocol& exchange, const digest& root, block_list list,
+                                         std::size_t replicas, time_ms until)
+    : exchange_(exchange), wanted_(replicas), until_(until), list_(std::move(list)) {
+  capability_.block_size = eris_block_size::large;
+  capability_.root.reference = root;
+}
+
+void content_replication::choose(std::vector<identity> preferred, std::set<identity> excluded) {
+  preferred_ = std::move(preferred);
+  tried_ = std::move(excluded);
+}
+
 std::size_t content_replication::complete() const noexcept {
   return static_cast<std::size_t>(std::ranges::count(replicas_, true, &content_replica::complete));
 }
@@ -171,7 +183,13 @@ expected<std::vector<digest>> content_replication::gather(target& t, std::size_t
   const auto fits = std::min(message_blocks_max, std::min(bytes, message_bytes_max) / bytes_of(capability_.block_size));
   if (fits == 0) return names;
   for (; names.size() < fits && !t.again.empty(); t.again.pop_back()) names.push_back(t.again.back());
-  while (names.size() < fits && t.walk.current()) {
+  while (list_ && names.size() < fits) {
+    HANSE_TRY(const auto more, list_(t.listed, fits - names.size()));
+    if (more.empty()) break;
+    std::ranges::remove_copy(more, std::back_inserter(names), capability_.root.reference);
+    t.listed = more.back();
+  }
+  while (!list_ && names.size() < fits && t.walk.current()) {
     const auto node = *t.walk.current();
     if (node.pair.reference != capability_.root.reference) names.push_back(node.pair.reference);
     if (node.level == 0) {
@@ -219,7 +237,10 @@ expected<unit> content_replication::pump(time_ms now, block_effects& out) {
       }
     if (alive() >= wanted_ || nobody_left_) return ok();
     nobody_left_ = true;
-    for (const auto& node : exchange_.candidates(now)) {
+    auto candidates = exchange_.candidates(now);
+    std::ranges::stable_partition(candidates,
+                                  [this](const identity& node) { return std::ranges::count(preferred_, node) != 0; });
+    for (const auto& node : candidates) {
       if (alive() >= wanted_) break;
       if (!tried_.insert(node).second) continue;
       nobody_left_ = false;

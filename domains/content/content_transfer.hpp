@@ -102,6 +102,16 @@ class content_replication {
 public:
   content_replication(storage_protocol& exchange, const eris_capability& c, std::size_t replicas, time_ms until);
 
+  /// Returns up to `count` names of the content's blocks that come after `after`, ascending.
+  using block_list = std::function<expected<std::vector<digest>>(const digest& after, std::size_t count)>;
+
+  /// Copies content whose key is not known.
+  content_replication(storage_protocol& exchange, const digest& root, block_list list, std::size_t replicas,
+                      time_ms until);
+
+  /// Tries the `preferred` members first, and never the `excluded` ones. Call it before `pump`.
+  void choose(std::vector<identity> preferred, std::set<identity> excluded);
+
   /// Sends more blocks. Call it at the start and after each burst of effects that brought a block_pushed.
   /// An error ends the replication: `not_found` (a block is not here), `io_error`, and those of eris_walk::enter.
   expected<unit> pump(time_ms now, block_effects& out);
@@ -121,6 +131,7 @@ private:
     bool root_sent = false, failed = false;
     std::map<std::uint64_t, std::vector<digest>> under_way;
     std::vector<digest> again;
+    digest listed = {}; ///< the last name from `list_`
   };
   expected<bool> push_some(std::size_t at, time_ms now, block_effects& out);
   expected<std::vector<digest>> gather(target& t, std::size_t bytes);
@@ -131,6 +142,8 @@ private:
   time_ms until_;
   std::vector<content_replica> replicas_; // same indices as targets_
   std::vector<target> targets_;
+  block_list list_; ///< empty: the capability leads to the blocks
+  std::vector<identity> preferred_;
   std::set<identity> tried_;
   std::optional<error> last_refusal_;
   bool nobody_left_ = false;

@@ -363,6 +363,33 @@ void replacement(step& s) {
   for (const auto* p : holders) c.w.expect(c.has_block(*p, root), "the replicas of a replaced member stay");
 }
 
+/// A holder loses its replica, or is expelled.
+void lost_replica(step& s) {
+  auto& c = s.c;
+  const auto& owner = *c.introducer;
+  const auto kept = c.put(owner, 1 + s.random.below(100'000), 1);
+  const auto& root = kept.capability.root.reference;
+  const auto holders = [&] {
+    auto found = s.others_than(owner);
+    std::erase_if(found, [&](const person* p) { return !c.has_block(*p, root); });
+    return found;
+  };
+  auto& holder = *holders().at(0);
+  if (c.members().size() > 4 && holder.level > hanse::level_introducer && s.one_in(2)) {
+    c.expel(holder);
+  } else {
+    c.done(c.at(holder).blocks->remove(c.domain(), kept.capability, true), "a holder drops a replica");
+    c.w.crash(holder.name);
+    c.restart(holder);
+  }
+  c.await("content gets its replicas back", [&] { return !holders().empty(); });
+  c.w.crash(owner.name);
+  const auto got = c.at(*holders().front()).blocks->get(c.domain(), kept.capability, kept.content.size());
+  c.w.expect(got && *got == kept.content, "a repaired replica is whole");
+  c.restart(owner);
+  c.done(c.at(owner).blocks->remove(c.domain(), kept.capability), "a member removes a file");
+}
+
 void full_quota(step& s) {
   auto& c = s.c;
   const auto& p = s.any_guest();
@@ -572,6 +599,9 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
     if (w.number_fault(next.name + when)) next.perform(s);
     c.await_agreement();
   }
+  step last{c, hanse::seeded_random{plan.next_u64()}}; // so that the seeds of mended defects mean the same
+  if (last.one_in(3) && w.number_fault("lost_replica")) lost_replica(last);
+  c.await_agreement();
   judge_newcomer(c);
   lived_ms += w.wall_ms() - began_ms;
 }

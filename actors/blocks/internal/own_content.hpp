@@ -57,6 +57,20 @@ public:
   expected<unit> follow_removal(const std::vector<identity>& domains, const identity& member,
                                 const put_ledger::removed_blocks& removed, time_ms until, time_ms now);
 
+  bool has_ledger() const noexcept { return ledger_.has_value(); } ///< otherwise this node has never put anything
+
+  /// These three commit. `drop_holder` without roots drops the member from all puts.
+  expected<unit> want_replicas(const identity& domain, const digest& root, std::uint32_t count);
+  expected<unit> add_holders(const identity& domain, const digest& root, const std::vector<identity>& members);
+  expected<unit> drop_holder(const std::vector<identity>& domains, const identity& member,
+                             const std::vector<digest>& roots);
+
+  expected<std::set<identity>> holders(const std::vector<identity>& domains);
+  expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
+  expected<std::optional<put_ledger::shortfall>> next_shortfall(const identity& domain, const digest& after,
+                                                                time_ms now);
+  expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
+
   /// Makes the claims durable. Call it before a commit of the store.
   expected<unit> commit() { return ledger_ ? ledger_->commit() : ok(); }
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace hanse {
@@ -62,6 +63,27 @@ public:
   /// The number of the last removal of a member that this node has performed.
   expected<std::uint64_t> heard_of(const identity& domain, const identity& member);
   expected<unit> note_heard(const identity& domain, const identity& member, std::uint64_t number);
+
+  // --- how many replicas a finished put wants, and who holds them ---
+
+  struct shortfall {
+    put of;
+    digest root;
+    std::uint64_t until = 0;
+    std::uint32_t wanted = 0, reached = 0; ///< `reached`: the most holders that it has had
+    std::vector<identity> holders = {};
+  };
+
+  /// These two do nothing unless a put has this root.
+  expected<unit> want_replicas(const identity& domain, const digest& root, std::uint32_t count);
+  expected<unit> add_holder(const identity& domain, const digest& root, const identity& member);
+
+  /// Without a root, it drops the member from all puts.
+  expected<unit> drop_holder(const identity& domain, const identity& member, const std::optional<digest>& root);
+  expected<unit> add_holders_to(std::set<identity>& all, const identity& domain);
+  expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
+  expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, std::uint64_t now_ms);
+  expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
 
   expected<unit> commit() { return file_.commit(); }
 

@@ -380,6 +380,24 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
         "hanse_topic_unconfirmed_events", w.unconfirmed));
 }
 
+expected<unit> examine_replicas(const node_parts& n, json& findings) {
+  HANSE_TRY(const auto report, n.blocks->report());
+  for (const auto& d : report.domains) {
+    if (d.shortfalls.count == 0) continue;
+    std::string named;
+    for (const auto& c : d.shortfalls.named)
+      named += (named.empty() ? "" : ", ") + to_hex(c.root.view()) + " (" + std::to_string(c.replicas) + " of " +
+               std::to_string(c.wanted) + ")";
+    findings.push_back(finding(
+        "replicas", false,
+        std::to_string(d.shortfalls.count) +
+            " puts of this node have too few replicas, among them those with the root blocks " + named,
+        "Start or add a member that has room for them, and this node copies them there. Until then, keep its data_dir.",
+        to_short_string(d.domain)));
+  }
+  return ok();
+}
+
 /// Reports the topics in which events or readers keep waiting.
 expected<unit> examine_topics(const node_parts& n, const std::vector<peer_info>& peers, json& findings) {
   std::map<identity, topic_waits> waiting;
@@ -408,6 +426,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_domains(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));
+  HANSE_CHECK(examine_replicas(n, findings));
   examine_copies(*engines.lock(), findings);
   examine_durable_engines(n, findings);
   return json{{"findings", findings}};

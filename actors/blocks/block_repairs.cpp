@@ -1,0 +1,154 @@
+// Keeps the number of replicas that a put has asked for. See block_shell.hpp.
+//
+// The ledger names the holders of each put. A holder counts until it leaves the domain, or says that it lacks the root
+// block, which it has got last. A member that is only away still counts. Copies need no keys, because the ledger lists
+// the blocks of a put.
+#include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/domains/storage/block_message.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace {
+
+constexpr time_ms repair_pause_ms = 5'000; ///< between two passes, each of which reads all wishes for replicas
+constexpr std::size_t named_shortfalls_max = 8;
+
+} // namespace
+
+// --- who still has a replica ---
+
+/// Names are hashes, so one page of them is a fair sample. The next question goes on after it.
+void block_shell::ask_holder(const identity& domain, entry& e, const identity& member) {
+  if (!negotiate({blocks_protocol()}, e.protocol.id)) return;
+  auto& asked = e.repairs.asked[member];
+  auto roots = checked(disk_->own->held_by(member, asked.after, block_names_max));
+  if (roots && roots->empty() && std::exchange(asked.after, {}) != digest{})
+    roots = checked(disk_->own->held_by(member, {}, block_names_max));
+  if (!roots || roots->empty()) return static_cast<void>(e.repairs.asked.erase(member));
+  asked.roots = *roots;
+  send(domain, e.protocol.id, {member, encode(blocks_ask{*std::move(roots)})});
+}
+
+bool block_shell::take_presence(const identity& domain, entry& e, const identity& from, byte_view body) {
+  const auto asked = e.repairs.asked.find(from);
+  if (asked == e.repairs.asked.end() || asked->second.roots.empty() || is_blocks_answer(body)) return false;
+  const auto message = decode_block_message(body);
+  const auto* presence = message ? std::get_if<blocks_presence>(&*message) : nullptr;
+  if (presence == nullptr) return false;
+  auto named = presence->have;
+  named.insert(named.end(), presence->missing.begin(), presence->missing.end());
+  std::ranges::sort(named);
+  if (named != asked->second.roots) return false;
+  asked->second = {named.back()};
+  if (presence->missing.empty()) return true;
+  if (!checked(disk_->own->drop_holder(lineage_of(domain), from, presence->missing))) return true;
+  if (named.size() == block_names_max) ask_holder(domain, e, from); // it has probably lost more
+  repair_soon(domain, e);
+  return true;
+}
+
+void block_shell::check_replicas(const std::function<bool(const identity&)>& is_asked) {
+  for (auto& [domain, e] : entries_) {
+    if (failed_ || !e.machine || !e.knows_members) continue;
+    const auto holders = checked(disk_->own->holders(lineage_of(domain)));
+    for (const auto& holder : holders.value_or(std::set<identity>{})) {
+      if (!e.members.contains(holder))
+        static_cast<void>(checked(disk_->own->drop_holder(lineage_of(domain), holder, {})));
+      else if (is_asked(holder))
+        ask_holder(domain, e, holder);
+    }
+    std::erase_if(e.repairs.asked, [&members = e.members](const auto& a) { return !members.contains(a.first); });
+    repair_soon(domain, e);
+  }
+  send_posts();
+}
+
+// --- copying again ---
+
+void block_shell::repair_soon(const identity& domain, entry& e) {
+  auto& r = e.repairs;
+  r.is_due = true;
+  if (r.pass || !disk_->own->has_ledger()) return;
+  r.pass.emplace().lineage = lineage_of(domain);
+  const auto wait_ms = r.next_pass_ms - std::min(r.next_pass_ms, now());
+  self_->run_delayed(std::chrono::milliseconds{std::min(wait_ms, repair_pause_ms)}, [this, domain] {
+    if (const auto found = entries_.find(domain); found != entries_.end()) found->second.repairs.is_due = false;
+    repair_next(domain);
+  });
+}
+
+void block_shell::repair_next(const identity& domain) {
+  const auto found = entries_.find(domain);
+  if (failed_ || found == entries_.end() || !found->second.repairs.pass) return;
+  auto& e = found->second;
+  auto& pass = *e.repairs.pass;
+  while (!pass.lineage.empty()) {
+    const auto next = checked(disk_->own->next_shortfall(pass.lineage.back(), pass.after, now()));
+    if (!next) return;
+    pass.after = *next ? (*next)->root : digest{};
+    if (!*next)
+      pass.lineage.pop_back();
+    else if (repair(domain, e, **next))
+      return;
+  }
+  e.repairs.found = std::move(pass.found);
+  e.repairs.pass.reset();
+  e.repairs.next_pass_ms = now() + repair_pause_ms;
+  if (e.repairs.is_due) repair_soon(domain, e);
+}
+
+/// Returns true if a copy has begun. The pass goes on when it has ended.
+bool block_shell::repair(const identity& domain, entry& e, const put_ledger::shortfall& s) {
+  const auto is_copied = [&s](const auto& spread) { return spread.second.root == s.root; };
+  if (std::ranges::any_of(spreads_, is_copied)) return false;
+  auto excluded = e.repairs.pass->refusers;
+  excluded.insert(s.holders.begin(), s.holders.end());
+  const auto is_excluded = [&excluded](const identity& member) { return excluded.contains(member); };
+  if (spreads_.size() >= block_spreads_max || std::ranges::all_of(e.machine->candidates(now()), is_excluded)) {
+    note_shortfall(e, s, s.holders.size());
+    return false;
+  }
+  const auto list = [this, put = s.of](const digest& after, std::size_t count) {
+    return disk_->own->claims_after(put, after, count);
+  };
+  const auto token = ++last_token_;
+  auto& spread = spreads_[token];
+  spread.domain = domain;
+  spread.root = s.root;
+  spread.machine =
+      std::make_unique<content_replication>(*e.machine, s.root, list, s.wanted - s.holders.size(), s.until);
+  spread.machine->choose({}, std::move(excluded));
+  spread.then = [this, domain, s](const spread_state& state) { end_repair(domain, s, state); };
+  go_on(domain, {});
+  return true;
+}
+
+void block_shell::end_repair(const identity& domain, const put_ledger::shortfall& s, const spread_state& state) {
+  const auto found = entries_.find(domain);
+  if (failed_ || found == entries_.end() || !found->second.repairs.pass) return;
+  auto& e = found->second;
+  std::vector<identity> holders;
+  for (const auto& replica : state.replicas)
+    if (replica.complete)
+      holders.push_back(replica.node);
+    else if (state.last_refusal != errc::not_found && state.last_refusal != errc::table_full)
+      e.repairs.pass->refusers.insert(replica.node);
+  if (!checked(disk_->own->add_holders(s.of.domain, s.root, holders))) return;
+  note_shortfall(e, s, s.holders.size() + holders.size());
+  if (!holders.empty())
+    core_->services->log(log_level::info, "replicas_repaired",
+                         {{"root", to_hex(s.root.view())}, {"replicas", std::to_string(holders.size())}});
+  self_->run_delayed(std::chrono::milliseconds{0}, [this, domain] { repair_next(domain); });
+}
+
+/// Content that has never had more replicas than there are members lacks none.
+void block_shell::note_shortfall(entry& e, const put_ledger::shortfall& s, std::size_t replicas) {
+  if (replicas >= std::min<std::size_t>(s.wanted, std::max<std::size_t>(s.reached, e.members.size()))) return;
+  auto& found = e.repairs.pass->found;
+  if (++found.count <= named_shortfalls_max)
+    found.named.push_back({s.root, static_cast<std::uint32_t>(replicas), s.wanted});
+}
+
+} // namespace hanse
