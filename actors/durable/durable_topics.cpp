@@ -146,8 +146,8 @@ std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& c
   if (const auto done = subscribe_engine(turn, core, request); !done) turn.spoil(done.error());
   turn.notes.gap_handlers[request.topic] = std::move(on_gap);
   // Each try of a waiting event may construct the engine again. Its subscriptions must not read further and further.
-  static_cast<void>(with_machine(turn, [&request](turn_machine& machine) {
-    request.is_busy = machine.replace_waiting_subscription(request.topic);
+  static_cast<void>(with_inputs(turn, [&request](turn_inputs& inputs) {
+    request.is_busy = inputs.replace_waiting_subscription(request.topic);
     return ok();
   }));
   request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id),

@@ -41,6 +41,7 @@ expected<std::vector<given_up_message>> scan_given_up(const turn_rows& rows, std
 }
 
 std::size_t dead_letters::keep(envelope message, fault_body why, const identity& node, std::uint64_t now_us) {
+  has_news_ = true;
   const auto number = message.id = header_.next_number(now_us);
   auto rows = tail_rows_of(message);
   rows.emplace_back(given_up_key(number),

@@ -2,6 +2,7 @@
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -11,6 +12,7 @@ namespace hanse::internal {
 namespace {
 
 constexpr std::size_t timers_per_read = 64;
+constexpr time_ms notice_pause_ms = 1000;
 
 /// How many inputs of an earlier life get a commit of their own before their turn. If a later one ends the process,
 /// these have committed, so it is nearer to the front in the next life.
@@ -68,7 +70,7 @@ expected<unit> turn_inputs::load() {
   return ok();
 }
 
-const turn_input& turn_inputs::add(inbound&& in, time_ms now) {
+void turn_inputs::add(inbound&& in, time_ms now) {
   turn_input input{std::move(in), next_arrival()};
   input.read_header();
   if (const auto& m = input.in.message; input.in.delivery) {
@@ -76,8 +78,47 @@ const turn_input& turn_inputs::add(inbound&& in, time_ms now) {
     input.name = row_key(row_kind::mark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
     input.made_ms = number != 0 ? number / 1000 : m.sent_ms;
   }
-  if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) input.heard_ms = now;
-  return queue_.emplace_back(std::move(input));
+  if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) {
+    input.heard_ms = now;
+    notices_ms_ = std::min(notices_ms_, now + notice_pause_ms);
+  }
+  queue_.push_back(std::move(input));
+}
+
+void turn_inputs::tell_of_work(const identity& engine, turn_input* open, time_ms now, std::vector<turn_effect>& out) {
+  if (now < notices_ms_) return;
+  notices_ms_ = UINT64_MAX;
+  const auto tell = [&](turn_input& input) {
+    if (input.heard_ms == 0) return;
+    notices_ms_ = now + notice_pause_ms;
+    if (now < input.heard_ms + input.in.message.ttl_ms / 2) return;
+    input.heard_ms = now;
+    out.emplace_back(working_notice(engine, input.in.message));
+  };
+  if (open) tell(*open);
+  std::ranges::for_each(queue_, tell);
+}
+
+void turn_inputs::after_queued(turn_action action, const identity& topic) {
+  followers_.push_back({next_arrival(), topic, std::move(action)});
+}
+
+void turn_inputs::release_followers(std::vector<turn_effect>& out) {
+  for (auto i = followers_.begin(); i != followers_.end() && (queue_.empty() || i->arrival < front()->arrival);) {
+    if (is_waiting(i->topic)) {
+      ++i;
+    } else {
+      out.emplace_back(std::move(i->action));
+      i = followers_.erase(i);
+    }
+  }
+}
+
+bool turn_inputs::replace_waiting_subscription(const identity& topic) {
+  if (!is_waiting(topic)) return false;
+  for (auto& earlier : followers_)
+    if (earlier.topic == topic) earlier.topic = {};
+  return true;
 }
 
 expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) {

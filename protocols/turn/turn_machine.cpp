@@ -3,23 +3,13 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
-#include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
 namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
-constexpr time_ms notice_pause_ms = 1000;
-constexpr time_ms members_poll_ms = 20; ///< how often an engine looks whether its node has loaded its domains
-
-bool answers_request(const post& p, const envelope& request) {
-  return is_answer_kind(p.message) && p.message.in_reply_to == request.id && p.message.destination == request.source;
-}
-
-bool is_reliable_request(const envelope& e) {
-  return e.kind == message_kind::ask && e.stream;
-}
+constexpr time_ms members_poll_ms = 20;    ///< how often an engine looks whether its node has loaded its domains
 
 /// Whether the input stands for a message that the engine has skipped or postponed.
 bool is_stored_message(const turn_input& input) {
@@ -27,16 +17,6 @@ bool is_stored_message(const turn_input& input) {
   const auto name = engine_state::timer_name(input.timer);
   const auto of_object = parse_object_timer(name);
   return of_object && of_object->part == object_part::retry;
-}
-
-/// Makes an answer say that it has no room.
-void replace_by_doubt(post& answer, const error& why) {
-  auto& e = answer.message;
-  const auto stored =
-      is_answer_kind(e) ? expected<std::pair<question_id, question_outcome>>{errc::bad_type} : read_stored_answer(e);
-  e.kind = message_kind::fault;
-  e.body = shared_bytes{hanse::encode(lost_answer(why))};
-  if (stored) answer = as_stored_answer(answer, stored->first);
 }
 
 } // namespace
@@ -51,23 +31,21 @@ expected<unit> turn_machine::load() {
   HANSE_TRY(header_, decode_engine_header(header));
   HANSE_CHECK(keys_.load());
   HANSE_CHECK(marks_.load());
-  HANSE_CHECK(callers_.load());
-  HANSE_CHECK(given_.load(now()));
   HANSE_CHECK(moves_.load());
+  HANSE_CHECK(sender_.load());
   reopen_keys();
-  HANSE_CHECK(outbox_->load());
   return inputs_.load();
 }
 
 /// A stored request is still open when all others are in doubt, so its repetitions wait for its answer.
 void turn_machine::reopen_keys() {
   keys_.close_all();
-  callers_.for_each_request([this](const envelope& request) { keys_.reopen(request); });
+  sender_.callers().for_each_request([this](const envelope& request) { keys_.reopen(request); });
 }
 
 void turn_machine::describe(engine_entry& entry) {
   entry.is_durable = true;
-  gate_ = {config_.node, entry.access, entry.supervisors, true};
+  gate_.describe(entry);
   moves_.set_rules(entry.access.get());
   entry.streams = marks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
@@ -92,7 +70,8 @@ void turn_machine::pause() {
 /// Refuses a request as the node does once the engine has left. So the caller's node looks for the engine again.
 void turn_machine::turn_away(const inbound& in) {
   if (in.message.kind != message_kind::ask) return;
-  after_commit(refusal_of(config_.node, in.message, {errc::wrong_recipient, "the engine is leaving this node"}));
+  sender_.after_commit(
+      refusal_of(config_.node, in.message, {errc::wrong_recipient, "the engine is leaving this node"}));
 }
 
 void turn_machine::close() {
@@ -129,7 +108,7 @@ void turn_machine::refuse_at_end(turn_input input) {
   if (!input.timer.empty()) inputs_.timer_was_set(input.made_ms);
   if (!in.delivery) return refuse(in, {errc::engine_down, "the engine has ended"});
   if (input.is_answer || input.is_from_sibling || !is_settled_without_turn(input))
-    after_commit(handled{*in.delivery, errc::engine_down});
+    sender_.after_commit(handled{*in.delivery, errc::engine_down});
 }
 
 bool turn_machine::revive(std::uint64_t quota_bytes) {
@@ -148,10 +127,8 @@ void turn_machine::shut() {
   chores_.clear();
   inputs_.all().clear();
   inputs_.forget_events();
-  for (const auto& p : outbox_->clear()) forget(p);
-  for (auto& item : commits_.clear())
-    if (auto* effect = std::get_if<turn_effect>(&item)) ready_.discarded.push_back(std::move(*effect));
-  if (turn_) discard(std::exchange(turn_->outputs, {}));
+  sender_.close();
+  if (turn_) sender_.discard(std::exchange(turn_->outputs, {}));
   for (auto& done : std::exchange(at_end_, {})) ready_.effects.emplace_back(std::move(done));
   ready_.wakes = true;
 }
@@ -180,8 +157,8 @@ void turn_machine::push(std::vector<inbound> messages) {
       turn_away(in);
     else if (in.count != 1)
       for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one), now());
-    else if (inputs_.add(std::move(in), now()).heard_ms != 0)
-      notices_ms_ = std::min(notices_ms_, now() + notice_pause_ms);
+    else
+      inputs_.add(std::move(in), now());
   }
   while (life_ == life::ending && inputs_.front()) refuse_at_end(inputs_.pop());
   ready_.wakes = true;
@@ -195,29 +172,6 @@ std::uint64_t turn_machine::push(const turn_event& event) {
   return missed ? *missed : 0;
 }
 
-void turn_machine::after_queued(turn_action action, const identity& topic) {
-  followers_.push_back({inputs_.next_arrival(), topic, std::move(action)});
-}
-
-void turn_machine::release_followers() {
-  if (followers_.empty()) return;
-  const auto* next = inputs_.front();
-  for (auto i = followers_.begin(); i != followers_.end() && (!next || i->arrival < next->arrival);) {
-    if (inputs_.is_waiting(i->topic)) {
-      ++i;
-    } else {
-      ready_.effects.emplace_back(std::move(i->action));
-      i = followers_.erase(i);
-    }
-  }
-}
-
-void turn_machine::settle(std::vector<answer> outcomes) {
-  outbox_effects effects;
-  for (auto& outcome : outcomes) outbox_->settle(std::move(outcome), now(), effects);
-  follow(std::move(effects));
-}
-
 void turn_machine::committed(bool is_durable) {
   if (!is_durable) halt({errc::cancelled, "the node's store has failed"}); // the store has reported it
   ready_.wakes |= commits_.is_full() || suspect_ == suspect::committing;
@@ -226,16 +180,14 @@ void turn_machine::committed(bool is_durable) {
   auto waiting = commits_.committed();
   ready_.effects.reserve(waiting.size() + 2); // also for the next commit, and for the caller's wake-up
   flush();                                    // the disk works while the effects are performed
-  for (auto& item : waiting) release(std::move(item));
+  for (auto& item : waiting) sender_.release(std::move(item));
 }
 
 void turn_machine::tick() {
-  outbox_effects effects;
-  if (is_started_) outbox_->tick(now(), effects);
-  follow(std::move(effects));
+  if (is_started_) sender_.tick();
   if (is_started_ && life_ == life::open) {
-    for (auto& notice : callers_.tick(now())) ready_.effects.emplace_back(std::move(notice));
-    tell_of_work();
+    for (auto& notice : sender_.callers().tick(now())) ready_.effects.emplace_back(std::move(notice));
+    inputs_.tell_of_work(config_.engine, turn_ && turn_->input ? &*turn_->input : nullptr, now(), ready_.effects);
     auto inquiries = waits_.inquire();
     if (!inquiries) return halt(inquiries.error());
     for (auto& inquiry : *inquiries) {
@@ -252,13 +204,13 @@ void turn_machine::tick() {
 turn_ready turn_machine::take_ready() {
   if (rows_.failure().code != errc::none) halt(rows_.failure());
   do_chores();
-  if (life_ == life::ending && !turn_) outbox_->give_up_requests();
-  if (life_ == life::ending && !turn_ && outbox_->is_empty() && commits_.is_empty()) {
+  if (life_ == life::ending && !turn_) sender_.outbox()->give_up_requests();
+  if (life_ == life::ending && !turn_ && sender_.outbox()->is_empty() && commits_.is_empty()) {
     has_delivered_ = rows_.next.empty();
     if (has_delivered_) shut();
     if (!has_delivered_) submit();
   }
-  release_followers();
+  inputs_.release_followers(ready_.effects);
   audit();
   return {std::move(ready_.effects), std::move(ready_.discarded), std::exchange(ready_.wakes, false)};
 }
@@ -269,17 +221,17 @@ void turn_machine::audit() {
   assert_that(turn_ || rows_.turn.empty(), "no write of a turn outlives the turn");
   assert_that(suspect_ == suspect::none || !commits_.is_empty(), "a suspect input waits for a commit that will come");
   if (life_ != life::paused) inputs_.audit();
-  outbox_.audit_if_due();
+  sender_.outbox().audit_if_due();
 }
 
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
-  auto due = std::min(commits_.next_timer(), outbox_->next_timer());
+  auto due = std::min(commits_.next_timer(), sender_.outbox().next_timer());
   if (life_ == life::open) {
-    due = std::min(due, std::min(callers_.next_timer(), notices_ms_));
+    due = std::min(due, std::min(sender_.callers().next_timer(), inputs_.next_notices_ms()));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
   }
-  if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
+  if (gate_.lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), inputs_.next_retry_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
   return due;
@@ -302,7 +254,7 @@ void turn_machine::do_chores() {
       end_turn();
       continue;
     }
-    discard(std::exchange(turn_, std::nullopt)->outputs);
+    sender_.discard(std::exchange(turn_, std::nullopt)->outputs);
     undo_writes();
     if (survives(ok())) ready_.effects.emplace_back(turn_report{"operation_failed", done.error()});
   }
@@ -321,22 +273,18 @@ bool turn_machine::begin() {
 
 std::optional<inbound> turn_machine::begin_next(std::uint64_t before) {
   while (!turn_ && may_begin() && survives(inputs_.add_due_timers(own_message_, now()))) {
-    if (notice_ && std::exchange(may_have_news_, false))
+    if (notice_ && sender_.dead().take_news())
       survives(inputs_.add_notice(own_message_, *notice_, header_.last_number));
     inputs_.add_due_events(now());
     survives(inputs_.add_skipped());
     auto* input = inputs_.front();
-    if (!input || input->arrival >= before || (lacks_members() && is_stored_message(*input)) || !is_cleared(*input))
+    if (!input || input->arrival >= before || (gate_.lacks_members() && is_stored_message(*input)) ||
+        !is_cleared(*input))
       break;
     if (auto in = begin_with(inputs_.pop())) return in;
   }
   if (before == UINT64_MAX) flush();
   return std::nullopt;
-}
-
-/// Whether the gate cannot judge a stored message yet.
-bool turn_machine::lacks_members() const {
-  return are_domains_loading_ && gate_.access && gate_.access->names_domain();
 }
 
 /// Returns false while the try of a suspect input is on its way to the disk.
@@ -360,18 +308,18 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
   auto result = marks_.screen(in, input.position, now());
   const bool is_question = static_cast<bool>(input.question);
   if (is_question && result == errc::replayed) { // its answer is stored
-    after_commit(acceptance_of(config_.engine, in.message));
+    sender_.after_commit(acceptance_of(config_.engine, in.message));
     result = errc::none;
   }
   if (is_question && !result) { // it gets a stored answer even if its turn fails
     const auto any_answer = acceptance_of(config_.engine, in.message);
-    if (!outbox_->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
+    if (!sender_.outbox()->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
   }
   if (!result && input.lacks_pieces) { // its sender repeats it
     inputs_.forget_tries(input.name);
     result = errc::cancelled;
   }
-  if (result) after_commit(handled{*in.delivery, *result});
+  if (result) sender_.after_commit(handled{*in.delivery, *result});
   return result.has_value();
 }
 
@@ -409,14 +357,14 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   };
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
   const auto what = is_numbered ? notice.notice : question_notice::inquiry;
-  if (!notice.question || outbox_->has_answer(asker, notice.question)) return ok();
+  if (!notice.question || sender_.outbox()->has_answer(asker, notice.question)) return ok();
   if (what == question_notice::placeholder) return reply({withdrawal()}, true);
   HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
   const bool is_awaited = what != question_notice::parting;
   if (!kept) {
     HANSE_TRY(const auto has_gone, moves_.follow_question(notice.question));
     if (has_gone || !is_awaited) return ok();
-    HANSE_TRY(const auto given, given_.recollect(asker, notice.question));
+    HANSE_TRY(const auto given, sender_.given().recollect(asker, notice.question));
     return given ? reply(*given, false) : ok();
   }
   if (what == question_notice::inquiry) return ok();
@@ -460,8 +408,11 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
     take_notice();
     return std::nullopt;
   }
-  const auto decided = judge_again();
-  if (!decided) return std::nullopt;
+  const auto decided = gate_.judge(turn_->input->in);
+  if (!decided) {
+    end_without_handler(decided.why);
+    return std::nullopt;
+  }
   auto in = for_handlers(turn_->input->in, decided.admitted());
   if (!in) {
     set_outcome(request_outcome::unhandled);
@@ -507,7 +458,7 @@ bool turn_machine::is_refused_as_sibling(const turn_input& input) {
   if (!refusal) halt(refusal.error());
   if (!refusal || !*refusal || !in.delivery) return !refusal || *refusal;
   if (!moves_.is_sibling(in.message.source) || !is_settled_without_turn(input))
-    after_commit(handled{*in.delivery, **refusal});
+    sender_.after_commit(handled{*in.delivery, **refusal});
   return true;
 }
 
@@ -517,13 +468,13 @@ bool turn_machine::open_with_carried(turn_input&& input) {
   if (!survives(ok())) return false;
   if (!carried) {
     undo_writes();
-    discard(std::exchange(turn_->outputs, {}));
+    sender_.discard(std::exchange(turn_->outputs, {}));
     turn_->result = carried.code();
     ready_.effects.emplace_back(turn_report{"message_refused", carried.error(), true, input.in.message.source});
   }
   auto& opened = turn_->input.emplace(std::move(input));
   if (!carried || !*carried) {
-    fit_promised_answers({});
+    sender_.fit_promised_answers(*turn_, {});
     end_turn();
     return false;
   }
@@ -552,19 +503,6 @@ bool turn_machine::open_with(turn_input&& input) {
   return false;
 }
 
-/// Ends the open turn if the gate refuses its stored message. The rules, or the members of a domain, may have changed
-/// since the router has admitted it. Other inputs come from the router or from the engine itself, and meet no rules.
-verdict turn_machine::judge_again() {
-  const auto& in = turn_->input->in;
-  const bool was_stored = in.was_kept && in.peer && !is_object_message(in.message);
-  const gate without_rules{};
-  auto decided = (was_stored ? gate_ : without_rules).decide_at_node([&in] {
-    return visit_of(in.message, in.peer, read_call(in.message.body.view()));
-  });
-  if (!decided) end_without_handler(decided.why);
-  return decided;
-}
-
 /// Ends the open turn and returns false if its request repeats an idempotency key.
 bool turn_machine::is_first_with_its_key() {
   const auto& request = turn_->input->in.message;
@@ -574,7 +512,7 @@ bool turn_machine::is_first_with_its_key() {
   turn_->holds_key = known && known->may_run;
   if (turn_->holds_key) return true;
   if (!known) {
-    answer_turn(refusal_for(request, known.error()));
+    answer_turn(sender_.refusal_for(request, known.error()));
   } else if (known->answer) {
     auto p = reply_to(config_.engine, request, known->answer->body);
     p.message.kind = known->answer->kind;
@@ -638,13 +576,6 @@ expected<turn_inputs*> turn_machine::inputs() {
   return &inputs_;
 }
 
-bool turn_machine::replace_waiting_subscription(const identity& topic) {
-  if (!inputs_.is_waiting(topic)) return false;
-  for (auto& earlier : followers_)
-    if (earlier.topic == topic) earlier.topic = {};
-  return true;
-}
-
 void turn_machine::put_off_event() {
   if (check_turn() && turn_->input) inputs_.put_off(undo_without_handler(), now() + outbox_retry_max_ms);
 }
@@ -682,8 +613,8 @@ expected<bool> turn_machine::skip() {
 }
 
 void turn_machine::send(post message) {
-  if (!check_turn()) return discard({std::move(message)});
-  if (const auto fine = prepare(message); !fine) turn_->spoiled = fine.error();
+  if (!check_turn()) return sender_.discard({std::move(message)});
+  if (const auto fine = sender_.prepare(message); !fine) turn_->spoiled = fine.error();
   turn_->outputs.emplace_back(std::move(message));
 }
 
@@ -737,13 +668,10 @@ expected<unit> turn_machine::drop_holdings(const identity& holder) {
     objects_.refuse(kept->in.message, why);
     HANSE_CHECK(erase_kept_message(state_, *kept));
   }
-  if (kept_bytes != 0) HANSE_CHECK(dead_.drop_all_of(holder));
+  if (kept_bytes != 0) HANSE_CHECK(sender_.dead().drop_all_of(holder));
   HANSE_CHECK(keys_.drop(holder));
   while (marks_.forget_oldest(holder, now())) continue;
-  outbox_effects effects;
-  outbox_->drop(holder, now(), effects);
-  commits_.require(now_us_);
-  follow(std::move(effects));
+  sender_.drop(holder);
   return ok();
 }
 
@@ -755,7 +683,7 @@ expected<unit> turn_machine::commit() {
   if (turn_->spoiled.code != errc::none) return turn_->spoiled;
   if (turn_->given_up) HANSE_CHECK(check_room_for_dead_letter());
   HANSE_CHECK(finish_handling());
-  const auto room = check_room();
+  const auto room = sender_.check_room(*turn_);
   turn_->lacks_room = !room;
   HANSE_CHECK(room);
   if (turn_->input) failures_ = 0;
@@ -779,73 +707,9 @@ expected<unit> turn_machine::finish_handling() {
   return erase_kept_message(state_, {input->skipped, from_sortable(input->skipped.substr(1)), input->in});
 }
 
-turn_cause turn_machine::cause() const {
-  if (turn_->is_start) return {config_.engine}; // or a dead receiver could keep the engine from starting
-  if (!turn_->input) return {};
-  const auto& in = turn_->input->in;
-  turn_cause c;
-  if (turn_->input->position.number != 0 || !turn_->input->cursor.empty())
-    c.payer = turn_->input->delivered().message.source;
-  if (const auto& node = in.sender_node.node ? in.sender_node.node : in.peer; node && node != config_.node)
-    c.node = {node, config_.limits.unsent_bytes.is_established(node)};
-  return c;
-}
-
-/// Each engine of this node has a share of its own.
-account turn_machine::account_of_asker(const identity& asker) const {
-  const auto from = marks_.node_of(asker);
-  if (!from || from == config_.node) return {asker, true};
-  return {from, config_.limits.unsent_bytes.is_established(from)};
-}
-
-expected<unit> turn_machine::check_room() {
-  std::vector<const post*> stored;
-  for (const auto& output : turn_->outputs)
-    if (const auto* p = std::get_if<post>(&output);
-        p && p->reliable && !is_promised_answer(*p) && !is_notice(p->message))
-      stored.push_back(p);
-  const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
-  const auto caused_by = cause();
-  if (std::ranges::any_of(stored, is_call)) HANSE_CHECK(dead_.check_room_for_calls(caused_by.node));
-  post doubt; // stands for the answer that `end_turn` stores if the turn has given none
-  if (const auto& input = turn_->input; stored.empty() && input && is_reliable_request(input->in.message)) {
-    doubt.message.kind = message_kind::fault;
-    doubt.message.destination = input->in.message.source;
-    stored.push_back(&doubt);
-  }
-  auto room = stored.empty() ? ok() : outbox_->check_room(stored, caused_by);
-  if (room) {
-    fit_promised_answers(std::move(stored));
-    return room;
-  }
-  if (!turn_->input || !turn_->input->in.was_kept) return room;
-  // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
-  std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
-  turn_->is_asker_full = !outbox_->check_room(stored, caused_by);
-  return room;
-}
-
-bool turn_machine::is_promised_answer(const post& p) const {
-  return is_any_answer(p.message) && !(turn_->input && answers_request(p, turn_->input->in.message));
-}
-
-/// The turn of one caller must not fail because another one takes no answers. The asker had room when it got its
-/// promise, so a small answer is stored in any case. A large one without room gives way to a doubt.
-void turn_machine::fit_promised_answers(std::vector<const post*> others) {
-  for (auto& output : turn_->outputs) {
-    auto* p = std::get_if<post>(&output);
-    if (!p || !p->reliable || p->message.body.size() <= unsent_overhead_bytes || !is_promised_answer(*p)) continue;
-    others.push_back(p);
-    const auto room = outbox_->check_room(others, cause());
-    if (room) continue;
-    others.pop_back();
-    replace_by_doubt(*p, room.error());
-  }
-}
-
 void turn_machine::end_turn() {
   assert_that(turn_.has_value(), "only an open turn ends");
-  auto caused_by = cause();
+  auto caused_by = sender_.cause_of(*turn_);
   if (!turn_->outputs.empty()) caused_by.key = objects_.key_of_turn();
   if (!caused_by.key) caused_by.key = turn_->key;
   auto ended = std::move(*turn_);
@@ -859,7 +723,7 @@ void turn_machine::end_turn() {
     const auto& in = ended.input->in;
     const bool will_come_again = is_kept && !objects_.has_promised();
     if (!survives(will_come_again ? keys_.note_waiting(in, now()) : keys_.note_run(in, objects_.key_of_turn(), now())))
-      return discard(std::move(ended.outputs));
+      return sender_.discard(std::move(ended.outputs));
     commits_.require(now_us_);
   }
   objects_.end_turn();
@@ -875,7 +739,7 @@ void turn_machine::end_turn() {
   if (ended.input) inputs_.forget_tries(ended.input->name);
   if (auto* in = ended.given_up ? &ended.input->in : nullptr) {
     if (moves_.is_sibling(in->message.destination)) in->message.destination = config_.engine;
-    keep_given_up(in->message, *std::move(ended.given_up), in->message.id != 0 ? in->peer : identity{});
+    sender_.give_up(in->message, *std::move(ended.given_up), in->message.id != 0 ? in->peer : identity{});
   }
   if (marked) {
     // A durable sender would take such a code for the network's, repeat the message, and hear that it was handled.
@@ -883,47 +747,9 @@ void turn_machine::end_turn() {
     if (ended.input->carrier) ended.result = errc::none; // this engine keeps a carried message that fails
     marks_.advance(*marked, ended.input->position, ended.result, now());
   }
-  if (ended.input && ended.input->in.message.kind == message_kind::ask) end_request(ended, is_kept, caused_by);
-  for (auto& output : ended.outputs) {
-    if (auto* p = std::get_if<post>(&output))
-      send_after_commit(std::move(*p), caused_by);
-    else
-      after_commit(std::move(output));
-  }
-  if (marked) after_commit(handled{*marked->delivery, ended.result});
+  sender_.send_outputs(ended, is_kept, caused_by);
+  if (marked) sender_.after_commit(handled{*marked->delivery, ended.result});
   if (life_ != life::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
-}
-
-/// Makes sure that the request of a turn gets an answer, whatever happens after the turn.
-void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
-  const auto& in = ended.input->in;
-  const auto& question = ended.input->question;
-  const bool is_carried = moves_.is_sibling(in.message.destination);
-  const auto is_its_answer = [&in](const turn_effect& output) {
-    const auto* p = std::get_if<post>(&output);
-    return p && answers_request(*p, in.message) && !is_working_notice(p->message);
-  };
-  if (is_carried && !is_kept && std::ranges::none_of(ended.outputs, is_its_answer)) {
-    auto doubt = refusal_for(in.message,
-                             {errc::in_doubt, "the request was handled, but its key has moved, and an answer "
-                                              "of this size comes only from " +
-                                                  to_string(config_.engine)},
-                             request_outcome::in_doubt);
-    doubt.reliable = is_reliable_request(in.message);
-    ended.outputs.emplace_back(std::move(doubt));
-  }
-  bool is_answered = false;
-  for (auto& output : ended.outputs) {
-    if (!is_its_answer(output)) continue;
-    auto& p = std::get<post>(output);
-    is_answered = true;
-    if (is_carried) p.message.source = in.message.destination;
-    if (question) p = as_stored_answer(p, question);
-  }
-  if (is_kept && !question && !is_carried) callers_.add(in, now());
-  if (!is_kept && !is_answered && is_reliable_request(in.message))
-    outbox_->expect_answer(in.message, question, caused_by, now_us_);
-  if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(config_.engine, in.message));
 }
 
 void turn_machine::undo_writes() {
@@ -970,7 +796,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
     input->outcome = lacks_any_room ? request_outcome::unhandled : request_outcome::failed;
   }
   undo_writes();
-  discard(std::move(undone.outputs));
+  sender_.discard(std::move(undone.outputs));
   if (!survives(ok())) return;
   // Callers in Python routinely ask a program's engine for a description in C++, and take this error for an answer.
   const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && is_unreliable &&
@@ -980,7 +806,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
     if (!input) ++failures_;
     reopen_keys();
-    outbox_->give_up_requests();
+    sender_.outbox()->give_up_requests();
   }
   // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
   const bool is_declined = undone.has_outcome && input->outcome == request_outcome::failed && !may_retry && !held &&
@@ -1018,7 +844,8 @@ void turn_machine::meet(fate next, turn_input input, const error& why) {
 /// a crash, too.
 void turn_machine::wait_for_room(turn_input input) {
   inputs_.forget_tries(input.name);
-  if (const auto& delivery = input.delivered().delivery) return after_commit(handled{*delivery, errc::table_full});
+  if (const auto& delivery = input.delivered().delivery)
+    return sender_.after_commit(handled{*delivery, errc::table_full});
   if (input.timer.empty()) {
     input.is_counted = false;
     if (input.put_off_ms == 0) input.put_off_ms = now();
@@ -1034,7 +861,7 @@ void turn_machine::wait_for_room(turn_input input) {
 turn_input turn_machine::undo_without_handler() {
   auto undone = *std::exchange(turn_, std::nullopt);
   undo_writes();
-  discard(std::move(undone.outputs));
+  sender_.discard(std::move(undone.outputs));
   return *std::move(undone.input);
 }
 
@@ -1059,7 +886,7 @@ void turn_machine::set_aside(turn_input input, const error& why) {
 void turn_machine::end_without_handler(const error& why) {
   keep_input(why);
   if (const auto& m = turn_->input->in.message; m.kind == message_kind::ask)
-    answer_turn(refusal_for(m, {why.code, "the message was set aside: " + why.detail}, turn_->input->outcome));
+    answer_turn(sender_.refusal_for(m, {why.code, "the message was set aside: " + why.detail}, turn_->input->outcome));
   else
     turn_->result = why.code;
   if (survives(finish_handling())) end_turn();
@@ -1068,7 +895,7 @@ void turn_machine::end_without_handler(const error& why) {
 /// Lists the input of the open turn for the operator. This is the only place that makes an input a dead letter.
 void turn_machine::keep_input(const error& why) {
   const auto& m = turn_->input->in.message;
-  dead_.note_set_aside(m, why, now());
+  sender_.dead().note_set_aside(m, why, now());
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
   if (fate_of(kind_of_turn(), turn_result::refused) != fate::dead_letter) return;
   // It stays in its sender's share. If that row cannot be read, `survives` halts the engine.
@@ -1078,189 +905,33 @@ void turn_machine::keep_input(const error& why) {
 
 /// Answers the request of a turn that has no handler.
 void turn_machine::answer_turn(post p) {
-  p.reliable = is_reliable_request(turn_->input->in.message) && outbox_->check_room({&p}, cause());
+  p.reliable = turn_->has_reliable_request() && sender_.outbox()->check_room({&p}, sender_.cause_of(*turn_));
   turn_->outputs.emplace_back(std::move(p));
-}
-
-// --- what turns send ---
-
-/// Checks that a reliable message can be stored.
-expected<unit> turn_machine::prepare(post& p) const {
-  if (!p.reliable) return ok();
-  auto& e = p.message;
-  if (!is_relayed(e)) e.source = config_.engine;
-  e.id = 1;
-  if (!e.destination || !is_protocol_name(e.protocol.name))
-    return error{errc::bad_value, "a reliable message needs a destination and a protocol"};
-  if (is_answer_kind(e)) return check(e);
-  const bool may_go_in_pieces = !split_call(e.body.view()).header.empty();
-  if (const auto size_max = may_go_in_pieces ? unsent_size_max(config_.limits) : body_size_max;
-      e.body.size() + outbox_position_size_max > size_max)
-    return error{errc::too_long, "this message of a durable engine may have " + std::to_string(size_max) +
-                                     " bytes; send larger data as content"};
-  return check(head_of(e));
 }
 
 void turn_machine::send_between_turns(post message) {
   // An actor to which the open turn has delegated its request may answer before that turn ends.
-  if (turn_ && turn_->input && answers_request(message, turn_->input->in.message)) return send(std::move(message));
-  if (is_closed() || !prepare(message)) return;
-  if (const auto room =
-          message.reliable && is_answer_kind(message.message) ? outbox_->check_room({&message}, {}) : ok();
-      !room)
-    replace_by_doubt(message, room.error()); // it takes the place of the doubt that is stored for the request
-  send_after_commit(std::move(message));
+  if (turn_ && turn_->is_answered_by(message)) return send(std::move(message));
+  if (is_closed() || !sender_.prepare(message)) return;
+  sender_.send_without_turn(std::move(message));
   flush();
 }
 
-/// Whether a sibling must send this answer, because the caller has sent the request to that sibling.
-bool turn_machine::is_relayed(const envelope& e) const {
-  return moves_.is_sibling(e.source) && is_any_answer(e);
-}
-
-void turn_machine::answer_repetitions(const post& answer, const turn_cause& caused_by) {
-  const auto repetitions = keys_.answered(answer.message); // if the disk cannot be read, `survives` halts the engine
-  if (!repetitions || !*repetitions) return;
-  commits_.require(now_us_, std::min(answer.message.body.size(), idempotent_answer_max));
-  for (const auto request : **repetitions) {
-    auto again = answer;
-    again.message.source = config_.engine;
-    again.message.in_reply_to = request;
-    again.reliable = outbox_->expects_answer(again.message.destination, request);
-    send_after_commit(std::move(again), caused_by);
-  }
-}
-
-void turn_machine::send_after_commit(post&& p, const turn_cause& caused_by) {
-  if (is_answer_kind(p.message)) answer_repetitions(p, caused_by);
-  if (is_relayed(p.message)) {
-    for (auto& part : moves_.relay(p)) send_after_commit(std::move(part), caused_by);
-    return;
-  }
-  if (is_answer_kind(p.message)) callers_.answered(p.message);
-  if (!p.reliable) return after_commit(std::move(p));
-  commits_.require(now_us_, p.message.body.size());
-  after_commit(outbox_->add(std::move(p), caused_by, now_us_));
-}
-
-post turn_machine::refusal_for(const envelope& request, const error& why,
-                               std::optional<request_outcome> outcome) const {
-  auto fault = why.code == errc::engine_error ? config_.exception : fault_of(why);
-  fault.detail = why.detail;
-  fault.outcome = outcome;
-  return failure_of(config_.engine, request, fault);
-}
-
 void turn_machine::refuse(const inbound& in, const error& why, std::optional<request_outcome> outcome) {
-  if (in.message.kind == message_kind::ask) send_after_commit(refusal_for(in.message, why, outcome));
-}
-
-/// The callers of requests that wait for their turn, or are in it, hear that the engine is working.
-void turn_machine::tell_of_work() {
-  if (now() < notices_ms_) return;
-  notices_ms_ = UINT64_MAX;
-  const auto tell = [this](turn_input& input) {
-    if (input.heard_ms == 0) return;
-    notices_ms_ = now() + notice_pause_ms;
-    if (now() < input.heard_ms + input.in.message.ttl_ms / 2) return;
-    input.heard_ms = now();
-    ready_.effects.emplace_back(working_notice(config_.engine, input.in.message));
-  };
-  if (turn_ && turn_->input) tell(*turn_->input);
-  std::ranges::for_each(inputs_.all(), tell);
-}
-
-void turn_machine::follow(outbox_effects&& effects) {
-  if (effects.failure.code != errc::none) return halt(effects.failure);
-  for (auto& p : effects.posts) {
-    p.reply_to = config_.outcomes;
-    ready_.effects.emplace_back(std::move(p));
-  }
-  bool has_given_up = false;
-  for (auto& ended : effects.ended) {
-    commits_.suggest(now());
-    if (ended.is_given_up && ended.cause && !ended.is_dropped) dead_.blame(ended.cause, ended.message.message);
-    if (ended.question) {
-      end_question(std::move(ended));
-      continue;
-    }
-    auto& [p, outcome, is_given_up, question, is_dropped, cause, answered] = ended;
-    if (!outcome.fault && answered && account_of_asker(p.message.destination).established &&
-        !survives(given_.remember(p.message, answered, now())))
-      return;
-    if (is_given_up) {
-      give_up_sent(p.message, *outcome.fault, is_dropped);
-      after_commit(p.message.id);
-      has_given_up = true;
-    }
-    outcome.token = p.token;
-    if (p.reply_to) ready_.effects.emplace_back(turn_outcome{std::move(p.reply_to), std::move(outcome)});
-  }
-  if (has_given_up) flush();
-}
-
-/// Gives a question's conversation the outcome, unless a stored answer follows. A question that was not delivered is
-/// kept as a given-up message if no conversation waits for it.
-void turn_machine::end_question(ended_message&& ended) {
-  const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
-  auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
-  if (!fault) waits_.note_reply(ended.message.message.destination, reply.view());
-  if (!outcome) return outbox_->erase_rows(ended.message.message);
-  chores_.emplace_back([id = ended.question, question = std::move(ended.message.message), outcome = *std::move(outcome),
-                        is_given_up = ended.is_given_up,
-                        is_dropped = ended.is_dropped](turn_machine& m) -> expected<unit> {
-    HANSE_TRY(const auto is_heard, m.waits_.take_outcome(id, question.destination, outcome));
-    m.outbox_->erase_rows(question);
-    if (!is_given_up) return ok();
-    if (!is_heard) m.give_up_sent(question, *outcome.fault, is_dropped);
-    m.commits_.require(m.now_us_);
-    m.after_commit(question.id);
-    return ok();
-  });
-}
-
-/// Lets the handle that sent a message forget it, because its actor has ended.
-void turn_machine::forget(const post& p) {
-  if (!p.reply_to) return;
-  answer outcome;
-  outcome.token = p.token;
-  if (p.message.kind == message_kind::ask)
-    outcome.fault = {errc::cancelled, "its engine has restarted or stopped", 0, {}, request_outcome::in_doubt};
-  ready_.effects.emplace_back(turn_outcome{p.reply_to, std::move(outcome)});
-}
-
-void turn_machine::discard(std::vector<turn_effect> outputs) {
-  for (auto& output : outputs) {
-    if (const auto* p = std::get_if<post>(&output)) forget(*p);
-    ready_.discarded.push_back(std::move(output));
-  }
+  if (in.message.kind == message_kind::ask) sender_.send(sender_.refusal_for(in.message, why, outcome));
 }
 
 // --- given-up messages ---
 
-/// An operator drops messages to make room, so these must not fill the engine's quota instead.
-void turn_machine::give_up_sent(const envelope& message, const fault_body& why, bool is_dropped) {
-  if (!is_dropped || state_.stays_half_free(message.body.size())) return keep_given_up(message, why);
-  commits_.require(now_us_);
-  ready_.effects.emplace_back(turn_report{
-      "message_given_up", {why.code, why.detail + "; the quota has no room to keep it"}, true, message.destination});
-}
-
-void turn_machine::keep_given_up(envelope message, fault_body why, const identity& node) {
-  ready_.effects.emplace_back(turn_report{"message_given_up", {why.code, why.detail}, true, message.destination});
-  commits_.require(now_us_, dead_.keep(std::move(message), std::move(why), node, now_us_));
-  may_have_news_ = ready_.wakes = true;
-}
-
 expected<unit> turn_machine::on_given_up(byte_view body) {
   HANSE_CHECK(check_turn());
   notice_ = shared_bytes::copy_of(body);
-  may_have_news_ = true;
+  sender_.dead().note_news();
   return ok();
 }
 
-expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sends_again) const {
-  HANSE_TRY(auto kept, dead_.read(number));
+expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sends_again) {
+  HANSE_TRY(auto kept, sender_.dead().read(number));
   if (sends_again && kept.is_for_object()) HANSE_CHECK(moves_.check_alive(kept.message.message.body.view()));
   return kept;
 }
@@ -1269,7 +940,7 @@ expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sen
 expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {
   HANSE_CHECK(check_turn());
   HANSE_TRY(auto kept, read_given_up(number, sends_again));
-  HANSE_CHECK(dead_.erase(kept));
+  HANSE_CHECK(sender_.dead().erase(kept));
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
     if (kept.is_for_object()) in.message.id = 0;
@@ -1287,31 +958,17 @@ expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, b
   if (kept.node || (sends_again && kept.is_for_object()))
     return run_between_turns([number, sends_again](turn_machine& m) { return m.take_given_up(number, sends_again); });
   if (sends_again) {
-    HANSE_CHECK(prepare(kept.message));
-    HANSE_CHECK(outbox_->check_room({&kept.message}, {}));
-    send_after_commit(std::move(kept.message));
+    HANSE_CHECK(sender_.prepare(kept.message));
+    HANSE_CHECK(sender_.outbox()->check_room({&kept.message}, {}));
+    sender_.send(std::move(kept.message));
   }
-  dead_.erase_between_turns(kept);
+  sender_.dead().erase_between_turns(kept);
   commits_.require(now_us_);
   flush();
   return ok();
 }
 
 // --- commits ---
-
-void turn_machine::after_commit(commit_queue::item&& later) {
-  if (commits_.holds())
-    commits_.hold(std::move(later));
-  else
-    release(std::move(later));
-}
-
-void turn_machine::release(commit_queue::item&& item) {
-  if (auto* effect = std::get_if<turn_effect>(&item)) return ready_.effects.push_back(std::move(*effect));
-  outbox_effects effects;
-  outbox_->release(std::get<std::uint64_t>(item), now(), effects);
-  follow(std::move(effects));
-}
 
 void turn_machine::flush() {
   if (!is_closed() && commits_.may_submit(now())) submit();
@@ -1320,7 +977,7 @@ void turn_machine::flush() {
 void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
   static_cast<void>(keys_.sweep(now()));
-  static_cast<void>(given_.trim(now())); // if the disk cannot be read, `survives` halts the engine
+  static_cast<void>(sender_.given().trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
   ready_.effects.emplace_back(turn_commit{{rows_.next.begin(), rows_.next.end()}});

@@ -51,6 +51,10 @@ public:
   void erase_between_turns(const dead_letter& kept);      ///< precondition: it has no node
   expected<unit> drop_all_of(const identity& node);
 
+  /// Returns whether the engine may have to be told of a dead letter, once after each `keep` or `note_news`.
+  bool take_news() noexcept { return std::exchange(has_news_, false); }
+  void note_news() noexcept { has_news_ = true; }
+
   /// A call that a message of `node` has caused was given up.
   void blame(const identity& node, const envelope& call);
 
@@ -62,6 +66,7 @@ private:
   engine_header& header_;
   engine_state& state_;
   std::map<identity, std::size_t> caused_by_; ///< bytes for each node, since a dead letter was last erased
+  bool has_news_ = false;
 };
 
 } // namespace hanse::internal

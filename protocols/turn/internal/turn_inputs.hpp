@@ -73,7 +73,19 @@ public:
 
   expected<unit> load();
 
-  const turn_input& add(inbound&& in, time_ms now);
+  void add(inbound&& in, time_ms now);
+
+  /// Tells the callers of requests that wait for their turn, or are in the `open` one, that the engine is working.
+  void tell_of_work(const identity& engine, turn_input* open, time_ms now, std::vector<turn_effect>& out);
+  time_ms next_notices_ms() const noexcept { return notices_ms_; }
+
+  /// Holds an action back until the queued inputs and the waiting events of `topic` have had their turns.
+  void after_queued(turn_action action, const identity& topic);
+  void release_followers(std::vector<turn_effect>& out);
+
+  /// Returns whether the events of a topic wait. If so, what `after_queued` has got for them until now waits no longer,
+  /// because a new subscription takes the place of the earlier ones.
+  bool replace_waiting_subscription(const identity& topic);
 
   /// Adds timers that are due, unless some are queued. `pattern` is a message of the engine to itself.
   expected<unit> add_due_timers(const inbound& pattern, time_ms now);
@@ -137,15 +149,22 @@ private:
     time_ms retry_ms = 0;
   };
 
+  struct follower {
+    std::uint64_t arrival = 0;
+    identity topic;
+    turn_action action;
+  };
+
   void drop_waiting(const identity& topic);
 
   turn_rows& rows_;
   const time_ms started_ms_;
   const limit event_bytes_max_;
   std::deque<turn_input> queue_;
+  std::deque<follower> followers_;
   std::map<identity, waiting_topic> waiting_topics_;
   std::uint64_t arrivals_ = 0;
-  time_ms next_due_ms_ = 0;
+  time_ms next_due_ms_ = 0, notices_ms_ = UINT64_MAX;
   std::optional<std::uint64_t> skipped_cursor_ = 0; ///< none: all skipped messages have come again
   bool has_skipped_ = true;                         ///< there may be such rows
   std::size_t queued_timers_ = 0, counted_ = 0, event_bytes_ = 0;

@@ -10,32 +10,16 @@
 // (a repetition, an answer, a notice about a question, or one that is set aside) gets a turn that the machine ends
 // itself. turn_fates.hpp says what becomes of an input whose turn fails.
 //
+// turn_inputs has what waits for a turn, open_turn the turn itself, and turn_sender all that leaves the engine.
 // actors/turns/durable_engine.hpp runs the machine in a node, and describes the functions that have no comment here.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
-#include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
-#include "hanse/protocols/turn/internal/commit_queue.hpp"
-#include "hanse/protocols/turn/internal/engine_state.hpp"
-#include "hanse/protocols/turn/internal/given_answers.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
-#include "hanse/protocols/turn/internal/key_moves.hpp"
-#include "hanse/protocols/turn/internal/sender_marks.hpp"
-#include "hanse/protocols/turn/internal/turn_inputs.hpp"
-#include "hanse/protocols/turn/internal/turn_objects.hpp"
-#include "hanse/protocols/turn/internal/turn_outbox.hpp"
-#include "hanse/protocols/turn/internal/waiting_callers.hpp"
+#include "hanse/protocols/turn/internal/turn_gate.hpp"
+#include "hanse/protocols/turn/internal/turn_sender.hpp"
 
 namespace hanse::internal {
-
-struct turn_config {
-  identity engine, node;
-  std::uint64_t quota_bytes = 0;
-  receiver outcomes = {}; ///< the `reply_to` of stored messages; the caller passes what it gets to `settle`
-  fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
-  capacity limits = {};
-};
 
 /// Not thread-safe.
 class turn_machine {
@@ -62,12 +46,12 @@ public:
   // --- inputs and outputs ---
 
   void set_time(time_us now) noexcept { now_us_ = now; }
-  void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
+  void set_domains_loading(bool are_loading) noexcept { gate_.set_domains_loading(are_loading); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; } ///< then no turn begins
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
-  void after_queued(turn_action action, const identity& topic = {}); ///< also after the waiting events of `topic`
-  void settle(std::vector<answer> outcomes);
+  void after_queued(turn_action action, const identity& topic = {}) { inputs_.after_queued(std::move(action), topic); }
+  void settle(std::vector<answer> outcomes) { sender_.settle(std::move(outcomes)); }
   void committed(bool is_durable);
   void tick();
 
@@ -92,10 +76,6 @@ public:
   expected<bool> subscribe(const identity& topic, time_ms since_ms);
   expected<unit> unsubscribe(const identity& topic);
   expected<turn_inputs*> inputs(); ///< for the engine's places in topics
-
-  /// Returns whether the events of a topic wait. If so, what `after_queued` has got for them until now waits no longer,
-  /// because a new subscription takes the place of the earlier ones.
-  bool replace_waiting_subscription(const identity& topic);
 
   /// Undoes the turn of a reliable event before its handler has run. The event waits as if it had lacked room.
   void put_off_event();
@@ -138,7 +118,7 @@ public:
 
   expected<topic_place> place_in(const identity& topic) const { return inputs_.place_in(topic); }
   std::uint64_t quota_bytes() const noexcept { return state_.quota_bytes(); }
-  const turn_outbox& outbox() const noexcept { return *outbox_; }
+  const turn_outbox& outbox() const noexcept { return sender_.outbox(); }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
   bool is_closed() const noexcept { return life_ == life::closed; }
@@ -154,28 +134,6 @@ private:
   /// How far the try of a suspect input is on its way to the disk.
   enum class suspect : std::uint8_t { none, counted, committing };
 
-  struct open_turn {
-    std::optional<turn_input> input;
-    std::vector<turn_effect> outputs;
-    errc result = errc::none;
-    error spoiled;
-    std::optional<fault_body> given_up;  ///< why its input is kept as a given-up message
-    std::optional<std::string> key = {}; ///< of the object whose wait it has ended
-    bool has_outcome = false;            ///< the host has set that of its input
-    bool is_start = false;               ///< it constructs the engine
-    bool holds_key = false;              ///< its idempotency key lets its request run
-    bool lacks_room = false;             ///< in the outbox
-    bool is_asker_full = false;          ///< the answer to its stored request alone has no room
-    bool is_skipped = false;
-  };
-
-  /// An action that waits for the inputs that have arrived before it.
-  struct follower {
-    std::uint64_t arrival = 0;
-    identity topic;
-    turn_action action;
-  };
-
   time_ms now() const noexcept { return now_us_ / 1000; }
   bool may_begin() const;
   expected<unit> check_turn() const;
@@ -185,10 +143,8 @@ private:
   void refuse_at_end(turn_input input);
   void turn_away(const inbound& in);
   void do_chores();
-  void release_followers();
   void reopen_keys();
 
-  bool lacks_members() const;
   bool is_cleared(turn_input& input);
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
@@ -200,16 +156,9 @@ private:
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
-  verdict judge_again();
   bool is_first_with_its_key();
-  expected<unit> check_room();
-  void fit_promised_answers(std::vector<const post*> others);
-  bool is_promised_answer(const post& p) const;
-  turn_cause cause() const;
-  account account_of_asker(const identity& asker) const;
   expected<unit> finish_handling();
   void end_turn();
-  void end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by);
   void undo_writes();
   input_kind kind_of_turn() const { return turn_->input->kind(config_.engine); }
   turn_result result_of_turn(const error& why, bool may_retry) const;
@@ -223,24 +172,9 @@ private:
   void keep_input(const error& why);
   void answer_turn(post p);
 
-  expected<unit> prepare(post& p) const;
   void send_first(post message, std::string_view key);
-  bool is_relayed(const envelope& e) const;
-  void answer_repetitions(const post& answer, const turn_cause& caused_by);
-  void send_after_commit(post&& p, const turn_cause& caused_by = {});
-  void after_commit(commit_queue::item&& later);
-  void release(commit_queue::item&& item);
-  void follow(outbox_effects&& effects);
-  void end_question(ended_message&& ended);
-  void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
-  void keep_given_up(envelope message, fault_body why, const identity& node = {});
-  expected<dead_letter> read_given_up(std::uint64_t number, bool sends_again) const;
-  void forget(const post& p);
-  void discard(std::vector<turn_effect> outputs);
-  post refusal_for(const envelope& request, const error& why,
-                   std::optional<request_outcome> = request_outcome::unhandled) const;
+  expected<dead_letter> read_given_up(std::uint64_t number, bool sends_again);
   void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
-  void tell_of_work();
   void submit();
   void audit();
 
@@ -251,16 +185,21 @@ private:
   engine_header header_;
   engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
   turn_inputs inputs_{rows_, now(), config_.limits.queued_event_bytes};
-  audited_outbox outbox_{rows_, header_, now(), config_.limits,
-                         [this](const identity& asker) { return account_of_asker(asker); }};
+  sender_marks marks_{rows_, config_.limits.durable_senders};
+  idempotency_rows keys_{rows_, config_.engine, config_.quota_bytes};
+  commit_queue commits_{config_.limits.uncommitted_bytes};
+  turn_ready ready_;
+  turn_sender sender_{{config_, now_us_, rows_, header_, state_, marks_, keys_, moves_, waits_, commits_, ready_,
+                       [this](const error& why) { halt(why); }, [this] { flush(); },
+                       [this](auto chore) { chores_.emplace_back([chore](turn_machine&) { return chore(); }); }}};
   turn_timers timers_{state_, inputs_, now_us_};
-  conversations waits_{rows_,   state_,  timers_,
-                       outbox_, now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
+  conversations waits_{rows_,   state_,
+                       timers_, sender_.outbox(),
+                       now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
   turn_objects objects_{
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));
       }};
-  idempotency_rows keys_{rows_, config_.engine, config_.quota_bytes};
   key_moves moves_{config_.engine,
                    config_.node,
                    config_.limits,
@@ -270,37 +209,27 @@ private:
                     objects_,
                     {rows_, header_, state_, timers_, objects_},
                     keys_,
-                    *outbox_,
+                    *sender_.outbox(),
                     now_us_,
                     [this](post p) { send(std::move(p)); },
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};
-  dead_letters dead_{rows_, header_, state_};
-  given_answers given_{rows_, config_.quota_bytes};
-  waiting_callers callers_{rows_, config_.limits.waiting_callers};
-  sender_marks marks_{rows_, config_.limits.durable_senders};
-  commit_queue commits_{config_.limits.uncommitted_bytes};
-  turn_ready ready_;
-  std::deque<follower> followers_;
+  turn_gate gate_{config_};
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
-
-  gate gate_;
-  bool are_domains_loading_ = false, is_disk_behind_ = false;
 
   life life_ = life::open;
   error failure_;
   bool is_actor_ = true; ///< it reads call headers, and is constructed again after an undone turn
-  bool is_started_ = false, has_delivered_ = false;
+  bool is_started_ = false, has_delivered_ = false, is_disk_behind_ = false;
   std::optional<open_turn> turn_;
   bool has_lacked_room_ = false; ///< the last undone turn did
   std::uint32_t failures_ = 0;   ///< of turns without an input, since the last input that was handled
 
   inbound own_message_;                ///< from the engine to itself, for timers, events and notices
   std::optional<shared_bytes> notice_; ///< the body that tells the engine of given-up messages
-  bool may_have_news_ = false;         ///< for such a notice
 
   suspect suspect_ = suspect::none;
-  time_ms suspect_ms_ = 0, woken_ms_ = 0, notices_ms_ = UINT64_MAX;
+  time_ms suspect_ms_ = 0, woken_ms_ = 0;
 };
 
 } // namespace hanse::internal

@@ -1,0 +1,43 @@
+// The turn that a durable engine has open: its input, what it sends, and what its host has reported.
+#pragma once
+
+#include "hanse/protocols/turn/internal/turn_inputs.hpp"
+#include "hanse/protocols/turn/internal/turn_outbox.hpp"
+
+namespace hanse::internal {
+
+struct turn_config {
+  identity engine, node;
+  std::uint64_t quota_bytes = 0;
+  receiver outcomes = {}; ///< the `reply_to` of stored messages; the caller passes what it gets to `settle`
+  fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
+  capacity limits = {};
+  std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
+};
+
+struct open_turn {
+  std::optional<turn_input> input;
+  std::vector<turn_effect> outputs;
+  errc result = errc::none;
+  error spoiled;
+  std::optional<fault_body> given_up;  ///< why its input becomes a dead letter
+  std::optional<std::string> key = {}; ///< of the object whose wait it has ended
+  bool has_outcome = false;            ///< the host has set that of its input
+  bool is_start = false;               ///< it constructs the engine
+  bool holds_key = false;              ///< its idempotency key lets its request run
+  bool lacks_room = false;             ///< in the outbox
+  bool is_asker_full = false;          ///< the answer to its stored request alone has no room
+  bool is_skipped = false;
+
+  /// Whether the message is the answer to the turn's own request.
+  bool is_answered_by(const post& p) const {
+    if (!input || !is_answer_kind(p.message)) return false;
+    return p.message.in_reply_to == input->in.message.id && p.message.destination == input->in.message.source;
+  }
+
+  bool has_reliable_request() const {
+    return input && input->in.message.kind == message_kind::ask && input->in.message.stream;
+  }
+};
+
+} // namespace hanse::internal

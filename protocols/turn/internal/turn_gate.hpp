@@ -1,0 +1,37 @@
+// Asks the gate about the inputs that the router has not judged just before.
+#pragma once
+
+#include "hanse/protocols/routing/gate.hpp"
+#include "hanse/protocols/turn/internal/open_turn.hpp"
+#include "hanse/protocols/turn/object_message.hpp"
+
+namespace hanse::internal {
+
+/// Not thread-safe.
+class turn_gate {
+public:
+  explicit turn_gate(const turn_config& config) : config_(config) {}
+
+  void describe(const engine_entry& entry) { gate_ = {config_.node, entry.access, entry.supervisors, true}; }
+  void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
+
+  /// Whether it cannot judge a stored message yet.
+  bool lacks_members() const { return are_domains_loading_ && gate_.access && gate_.access->names_domain(); }
+
+  /// The rules, or the members of a domain, may have changed since the router has admitted a stored message. Other
+  /// messages come from the router or from the engine itself, and meet no rules.
+  verdict judge(const inbound& in) const {
+    const bool was_stored = in.was_kept && in.peer && !is_object_message(in.message);
+    const gate without_rules{};
+    return (was_stored ? gate_ : without_rules).decide_at_node([&in] {
+      return visit_of(in.message, in.peer, read_call(in.message.body.view()));
+    });
+  }
+
+private:
+  const turn_config& config_;
+  gate gate_;
+  bool are_domains_loading_ = false;
+};
+
+} // namespace hanse::internal
