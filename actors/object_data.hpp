@@ -91,23 +91,6 @@ expected<bytes> read_object_state(node& n, const identity& engine, std::string_v
 /// `permission_denied` if another engine has one of the keys.
 expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states);
 
-namespace internal {
-
-/// Names an object's place and its state, so that a later write can notice a change.
-std::string version_of_state(const identity& engine, const object_state& object);
-
-/// As `write_object_states`. It fails with `stale` if an object has changed since its entry in `versions`, by key.
-expected<unit> replace_states(node& n, const identity& engine, std::vector<object_state> states,
-                              std::map<std::string, std::string> versions, bool only_checks);
-
-/// Error: `schema_mismatch` if the engine is in C++, and none of its handlers reads one of the states.
-expected<unit> check_state_types(node& n, const identity& engine, const std::vector<object_state>& states);
-
-/// See key_moves::check_rules.
-expected<unit> check_rules_of_spread(node& n, const identity& engine);
-
-} // namespace internal
-
 /// Lets a conversation go on as after its timeout, and returns when that is durable.
 /// Errors: `not_found`, `engine_down` (the engine does not run here).
 expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t number);

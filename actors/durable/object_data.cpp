@@ -2,6 +2,7 @@
 #include "hanse/actors/object_data.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/actors/engine/internal/body_loader.hpp"
 #include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -13,24 +14,9 @@ namespace {
 
 using internal::object_part;
 
-constexpr std::size_t version_part_size = 16; ///< hexadecimal digits for the place, and as many for the state
-
 std::vector<internal::new_state_reader> state_readers(node& n, const identity& engine) {
   const auto running = n.core()->durable->find(engine);
   return running ? internal::state_readers_of(*running) : std::vector<internal::new_state_reader>{};
-}
-
-/// A version of another engine or key belongs to a copy, and says nothing about this object.
-expected<unit> check_unchanged(const internal::turn_rows& rows, const identity& engine, const object_state& next,
-                               const std::string& version) {
-  HANSE_TRY(const auto stored, rows.get(internal::object_row(next.key, object_part::head)));
-  HANSE_TRY(const auto head, internal::decode_object_head(stored));
-  const auto present = internal::version_of_state(engine, {next.key, head.state});
-  if (version == present || head.state == next.state || !version.starts_with(present.substr(0, version_part_size)))
-    return ok();
-  return error{errc::stale, "the object \"" + next.key +
-                                "\" has changed since its export; leave it out or export it "
-                                "again, or remove its \"version\" to overwrite the change"};
 }
 
 expected<internal::turn_rows> rows_on_disk(node& n, const identity& engine) {
@@ -155,12 +141,7 @@ expected<bytes> read_object_state(node& n, const identity& engine, std::string_v
 }
 
 expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states) {
-  return internal::replace_states(n, engine, std::move(states), {}, false);
-}
-
-std::string internal::version_of_state(const identity& engine, const object_state& object) {
-  const auto part = [](const digest& hash) { return to_hex(hash.view()).substr(0, version_part_size); };
-  return part(blake2b_256({engine.wire(), as_byte_view(object.key)})) + part(blake2b_256(object.state));
+  return internal::replace_states(n, engine, std::move(states), internal::state_check{}, false);
 }
 
 expected<unit> internal::check_state_types(node& n, const identity& engine, const std::vector<object_state>& states) {
@@ -180,13 +161,12 @@ expected<unit> internal::check_state_types(node& n, const identity& engine, cons
   return ok();
 }
 
-expected<unit> internal::check_rules_of_spread(node& n, const identity& engine) {
-  return run_chore(*n.core(), engine,
-                   [](turn_machine& m) { return m.moves().spread() ? m.moves().check_rules() : ok(); });
+expected<unit> internal::check_siblings(node& n, const identity& engine) {
+  return run_chore(*n.core(), engine, [](turn_machine& m) { return m.moves().check_siblings(); });
 }
 
 expected<unit> internal::replace_states(node& n, const identity& engine, std::vector<object_state> states,
-                                        std::map<std::string, std::string> versions, bool only_checks) {
+                                        state_check check, bool only_checks) {
   for (const auto& [key, state] : states) {
     msgpack_reader in{state, store_value_size_max};
     in.allow_arguments();
@@ -195,13 +175,14 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
       return error{errc::bad_value,
                    "the state of \"" + key + "\" is not one msgpack value: " + to_string(read.error())};
   }
-  auto replace = [=, states = std::move(states),
-                  versions = std::move(versions)](turn_machine& machine) -> expected<unit> {
+  auto replace = [=, states = std::move(states), check = std::move(check)](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
     HANSE_TRY(const auto* rows, machine.rows());
     for (const auto& next : states) {
       HANSE_CHECK(machine.moves().check_here(next.key));
-      if (versions.contains(next.key)) HANSE_CHECK(check_unchanged(*rows, engine, next, versions.at(next.key)));
+      HANSE_TRY(const auto stored, rows->get(object_row(next.key, object_part::head)));
+      HANSE_TRY(const auto head, decode_object_head(stored));
+      if (check) HANSE_CHECK(check(next, head.state));
       if (!only_checks) HANSE_CHECK(objects->set_state(next.key, next.state));
     }
     return ok();

@@ -44,6 +44,8 @@ public:
 
   std::vector<identity> individuals() const; ///< these, and the individuals that the other rules list
 
+  access_rules rules() const { return {callers_, handler_callers_}; } ///< with members in place of groups
+
   /// `node` is the verified host of `source`.
   bool admits(const identity& source, const identity& node) const;
   std::vector<std::string_view> closed_handlers(const identity& source, const identity& node) const;

@@ -1,6 +1,8 @@
 // See internal/idempotency_rows.hpp.
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 
+#include "hanse/protocols/turn/internal/kept_messages.hpp"
+#include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -10,6 +12,7 @@ namespace {
 constexpr std::uint64_t idempotency_bytes_min = 64 << 20; ///< under a small quota
 constexpr std::size_t idempotency_overhead_bytes = 384;   ///< about what the rows of a key take beside its answer
 constexpr std::size_t idempotency_page_size = 256;
+constexpr std::size_t old_page_bytes = 256 * 1024;
 constexpr std::size_t idempotency_name_size = identity::size_bytes + 8;
 constexpr std::size_t waiting_repetitions_max = 1024; ///< later ones are in doubt
 constexpr time_ms idempotency_sweep_ms = 60'000;
@@ -19,6 +22,10 @@ struct moving_record {
   byte_view name, value;
   std::optional<identity> node;
 };
+
+bytes moving_form_of(std::string_view name, const idempotency_record& record, const std::optional<identity>& node) {
+  return encode_array(as_byte_view(name), encode_idempotency_record(record), node);
+}
 
 std::string name_of_key(const envelope& request) {
   return std::string{as_text(request.source.wire())} + sortable(request.idempotency_key());
@@ -118,10 +125,11 @@ expected<unit> idempotency_rows::load() {
     return ok();
   };
   // A node of 0.6 erases a record without its index.
-  const auto count = [this](const std::string& row, bytes&) -> expected<unit> {
+  std::set<std::string> unanswered;
+  const auto count = [&](const std::string& row, bytes&) -> expected<unit> {
     const auto name = name_in_index(row);
     HANSE_TRY(const auto e, read(name));
-    if (e && !e->node) immobile_until_ms_ = std::max(immobile_until_ms_, e->record.forget_ms);
+    if (e && !e->node && e->record.end.kind == message_kind::ask) unanswered.insert(name);
     if (e && row == expiry_row(e->record.forget_ms, name))
       charge(*e, +1);
     else
@@ -129,7 +137,33 @@ expected<unit> idempotency_rows::load() {
     return ok();
   };
   HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::idempotency), complete));
-  return for_each_key_row(rows_, row_key(row_kind::index, by_expiry), count);
+  HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::index, by_expiry), count));
+  return unanswered.empty() ? ok() : note_old_runs(std::move(unanswered));
+}
+
+/// Hanse 0.6 has not noted whether the requests with these keys have run. Each one may have, unless it waits for a
+/// turn.
+expected<unit> idempotency_rows::note_old_runs(std::set<std::string> names) {
+  std::map<std::string, std::string> promised_by;
+  const auto find_request = [&](const std::string& row, bytes& value) -> expected<unit> {
+    const auto of_object = parse_object_row(row);
+    const bool is_promise = of_object && of_object->part == object_part::promise;
+    if (!is_promise && !is_row_of_waiting_message(row)) return ok();
+    HANSE_TRY(const auto kept, read_kept_message(rows_, row, value));
+    if (is_promise && kept.in.message.idempotency_key()) promised_by[name_of_key(kept.in.message)] = of_object->key;
+    if (!is_promise) names.erase(name_of_key(kept.in.message));
+    return ok();
+  };
+  for (const auto kind : {row_kind::object, row_kind::ordered, row_kind::skipped})
+    HANSE_CHECK(for_each_key_row(rows_, row_key(kind), find_request));
+  for (const auto& name : names) {
+    HANSE_TRY(auto e, read(name));
+    if (!e) continue;
+    e->record.end = no_answer_yet();
+    if (promised_by.contains(name)) e->object = promised_by[name];
+    HANSE_CHECK(write(name, e));
+  }
+  return ok();
 }
 
 // --- requests ---
@@ -265,14 +299,31 @@ expected<bytes> idempotency_rows::hand_over(std::string_view object) {
     for (const auto& [row, value] : page) {
       const auto name = name_in_index(row);
       HANSE_TRY(const auto e, read(name));
-      if (e) append(records, encode_array(as_byte_view(name), encode_idempotency_record(e->record), e->node));
+      if (e) append(records, moving_form_of(name, e->record, e->node));
       rows_.turn[row] = {};
     }
   }
   return records;
 }
 
-expected<unit> idempotency_rows::adopt(std::string_view object, byte_view records, time_ms behind_ms, time_ms now) {
+expected<unit> idempotency_rows::for_each_old_page(const std::function<void(byte_view)>& take) const {
+  if (!bytes_by_node_.contains({})) return ok();
+  bytes records;
+  const auto add = [&](const std::string& row, bytes&) -> expected<unit> {
+    const auto name = name_in_index(row);
+    HANSE_TRY(const auto e, read(name));
+    if (!e || e->node) return ok();
+    append(records, moving_form_of(name, e->record, e->node));
+    if (records.size() >= old_page_bytes) take(std::exchange(records, {}));
+    return ok();
+  };
+  HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::index, by_expiry), add));
+  if (!records.empty()) take(records);
+  return ok();
+}
+
+expected<unit> idempotency_rows::adopt(const std::optional<std::string>& object, byte_view records, time_ms behind_ms,
+                                       time_ms now) {
   msgpack_reader in{records, SIZE_MAX};
   while (!in.rest().empty()) {
     moving_record r;
@@ -283,8 +334,8 @@ expected<unit> idempotency_rows::adopt(std::string_view object, byte_view record
     record.forget_ms = std::min(record.forget_ms + behind_ms, now + idempotency_ms);
     HANSE_TRY(const auto own, read(name));
     if (own && own->record.request != record.request) continue; // so a repetition is refused
-    if (own && !lacks_answer(own->record)) record.end = own->record.end;
-    HANSE_CHECK(write(name, entry{std::move(record), r.node, std::string{object}}));
+    if (own && (!lacks_answer(own->record) || record.end.kind == message_kind::ask)) record.end = own->record.end;
+    HANSE_CHECK(write(name, entry{std::move(record), r.node, object || !own ? object : own->object}));
   }
   return ok();
 }

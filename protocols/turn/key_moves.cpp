@@ -11,7 +11,6 @@ namespace {
 using spread_stage = key_spread::stage;
 
 constexpr time_ms hello_pause_ms = 1000;
-constexpr std::size_t named_rules_max = 4096;
 constexpr std::size_t keys_swept_at_once = 64;
 constexpr std::size_t congested_lane_size = 256;                         ///< then a sweep slows down
 constexpr time_ms congested_pause_ms = 20;                               ///< for each key
@@ -42,33 +41,10 @@ expected<unit> key_moves::load() {
   name_ = spread_->name();
   const auto others = spread_->at == spread_stage::greeting ? spread_->others(engine_) : std::vector<identity>{};
   unheard_ = {others.begin(), others.end()};
-  std::erase_if(rules_, [this](const auto& named) { return named.first != engine_; });
+  rules_.forget_others();
   swept_.clear();
   sweep_pause_ms_ = sweep_pause_min_ms;
   sweep_ms_ = spread_->at == spread_stage::offered ? now() + sweep_pause_ms_ : 0;
-  return ok();
-}
-
-void key_moves::set_rules(const engine_access* access) {
-  auto& own = rules_[engine_] = {};
-  if (!access) return;
-  if (access->is_hidden()) own.emplace_back();
-  for (const auto handler : access->closed_handlers({}, {})) own.emplace_back(handler);
-}
-
-/// Who may call can differ, for example by the engine's node. An engine on Hanse 0.6 does not name its rules.
-expected<unit> key_moves::check_rules() const {
-  for (const auto& [giver, closed] : rules_)
-    for (const auto& [taker, others] : rules_) {
-      if (!std::ranges::binary_search(spread_->from, giver) || !std::ranges::binary_search(spread_->to, taker))
-        continue;
-      for (const auto& rule : closed)
-        if (std::ranges::find(others, rule) == others.end())
-          return error{errc::permission_denied,
-                       "no key moves, because " + to_short_string(taker) + " lacks the rule of " +
-                           to_short_string(giver) + " for the callers of " +
-                           (rule.empty() ? "the engine" : '"' + rule + '"') + "; start it with that rule"};
-    }
   return ok();
 }
 
@@ -81,11 +57,6 @@ expected<key_spread> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
   if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
-  const auto until_ms = m_.keys.immobile_until_ms();
-  if (now() < until_ms && next.at == spread_stage::greeting)
-    return error{errc::stale, "its idempotency keys from before the upgrade cannot follow their objects, so a request "
-                              "could take effect twice; try again in " +
-                                  std::to_string((until_ms - now()) / 60'000 + 1) + " minutes"};
   return next;
 }
 
@@ -93,6 +64,7 @@ expected<unit> key_moves::change(const key_change& wish) {
   HANSE_TRY(const auto next, plan(wish));
   if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
+  has_shared_old_keys_ = false;
   return load();
 }
 
@@ -208,6 +180,7 @@ expected<unit> key_moves::pass_on(std::string_view key, const identity& to) {
   HANSE_TRY(const auto has_no_asker, m_.objects.let_go());
   HANSE_CHECK(prepare_to_leave(key, carried.in));
   tell(to, sibling_word::message, key, encode(carried));
+  ++turn_.passed_on;
   if (!has_no_asker) return ok();
   carried.in.message.body = notice_about({}, question_of_request(e), question_notice::parting).message.body;
   carried.in.message.kind = message_kind::tell;
@@ -285,7 +258,7 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
   if (!payload) return std::optional<inbound>{};
   const bool is_present = change == name_;
-  if (is_present && word > sibling_word::welcome) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
+  if (is_present && !is_greeting(word)) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
   if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
   if (word == sibling_word::answer) {
     HANSE_CHECK(take_answer(*payload));
@@ -311,7 +284,8 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
   case sibling_word::object:
     return take_object(said.key, payload, lag_of_sender(message));
   case sibling_word::stays:
-    return take_refusal(from, said.key);
+    return payload.empty() ? take_refusal(from, said.key)
+                           : m_.keys.adopt(std::nullopt, payload, lag_of_sender(message), now());
   case sibling_word::conflict:
     return take_conflict(from, said.key);
   default:
@@ -328,28 +302,32 @@ bool key_moves::is_ready() const {
   return spread_->at != spread_stage::greeting || std::ranges::none_of(spread_->from, is_behind);
 }
 
-void key_moves::greet(const identity& sibling, sibling_word word) {
-  tell(sibling, word, {}, encode_array(rules_[engine_]));
-}
-
+/// An engine on Hanse 0.6 would begin the change as soon as it is welcome. It ignores today's `hello`.
 expected<unit> key_moves::take_greeting(const identity& from, sibling_word word, byte_view rules) {
   if (!is_ready()) return ok();
-  if (word == sibling_word::hello) greet(from, sibling_word::welcome);
+  const bool has_begun = spread_->at != spread_stage::greeting;
+  const bool is_welcome = word != sibling_word::welcome && (has_begun || !rules.empty());
+  if (is_welcome) tell(from, sibling_word::welcome, {}, rules_.greeting());
   // An engine that was restored from a backup greets again.
-  if (word == sibling_word::hello && spread_->at >= spread_stage::offered && !is_congested(from))
-    tell(from, sibling_word::offered_all);
-  if (spread_->at != spread_stage::greeting) return ok();
-  if (!rules.empty()) {
-    msgpack_reader in{rules};
-    read_array(in, list_of(rules_[from] = {}, named_rules_max, rules.size()));
-    HANSE_CHECK(in.finish());
-  }
+  if (is_welcome && spread_->at >= spread_stage::offered && !is_congested(from)) tell(from, sibling_word::offered_all);
+  if (has_begun) return ok();
+  HANSE_CHECK(rules_.hear(from, rules));
   unheard_.erase(from);
+  if (rules.empty()) unheard_.insert(from);
   if (!unheard_.empty()) return ok();
-  if (check_rules()) return reach(spread_stage::offering);
+  if (check_siblings()) return reach(spread_stage::offering);
   const auto others = spread_->others(engine_);
   unheard_ = {others.begin(), others.end()}; // one may come back with other rules
   return ok();
+}
+
+/// Gives each sibling the idempotency keys of Hanse 0.6, which do not name their objects, before it gets any object.
+/// A sibling on 0.6 ignores `stays` for a key that it has not claimed.
+expected<unit> key_moves::share_old_keys() {
+  if (std::exchange(has_shared_old_keys_, true)) return ok();
+  return m_.keys.for_each_old_page([this](byte_view records) {
+    for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::stays, {}, records);
+  });
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {
@@ -390,6 +368,7 @@ bool key_moves::may_leave(const inbound& in) const {
 
 expected<unit> key_moves::take_claim(const identity& from, std::string_view key) {
   if (rendezvous(key, spread_->to) != from) return error{errc::bad_value, "an engine claims the key of another one"};
+  HANSE_CHECK(share_old_keys());
   HANSE_TRY(const auto may_move, is_idle(key));
   HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
   HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
@@ -409,6 +388,7 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
     tell(from, sibling_word::offer, key, records);
   }
   tell(from, sibling_word::object, key, is_new ? bytes{} : encode(*packed));
+  turn_.passed_on += packed->waiting.size();
   HANSE_CHECK(m_.packer.erase(key));
   return erase_key_mark(m_.state, key);
 }
@@ -488,7 +468,7 @@ expected<unit> key_moves::sweep() {
   case spread_stage::greeting:
     sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);
     if (!is_ready()) return ok();
-    for (const auto& sibling : unheard_) greet(sibling, sibling_word::hello);
+    for (const auto& sibling : unheard_) tell(sibling, sibling_word::hello, {}, rules_.greeting());
     return unheard_.empty() ? reach(spread_stage::offering) : ok();
   case spread_stage::offering:
     return offer_next_objects();
@@ -520,6 +500,7 @@ expected<std::optional<std::string>> key_moves::next_key_to_sweep() const {
 
 expected<unit> key_moves::offer_next_objects() {
   sweep_ms_ = now() + 1;
+  HANSE_CHECK(share_old_keys());
   for (std::size_t count = 0; count < keys_swept_at_once; ++count) {
     HANSE_TRY(const auto next, next_key_to_sweep());
     if (!next && m_.outbox.has_loaded_calls()) { // any key may have sent them, so each must still be claimed

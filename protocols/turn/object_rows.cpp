@@ -37,6 +37,12 @@ std::optional<object_row_name> parse_object_row(std::string_view row) {
   return ordered ? ordered : parse_after(static_cast<char>(row_kind::object), row);
 }
 
+bool is_row_of_waiting_message(std::string_view row) {
+  if (row.starts_with(row_key(row_kind::skipped))) return true;
+  const auto name = parse_object_row(row);
+  return name && (name->part == object_part::postponed || name->part == object_part::in_line);
+}
+
 std::optional<object_row_name> parse_object_timer(std::string_view name) {
   return parse_after(object_timer_mark, name);
 }

@@ -52,11 +52,8 @@ expected<std::optional<post>> last_answer_in(const turn_rows& rows, const std::s
     return std::optional{std::move(unsent)};
   }
   const auto of_object = parse_object_row(row);
-  const auto part = of_object ? of_object->part : object_part::head;
-  const bool is_promised = part == object_part::promise;
-  const bool is_waiting =
-      part == object_part::postponed || part == object_part::in_line || row.starts_with(row_key(row_kind::skipped));
-  if (!is_promised && !is_waiting) return std::optional<post>{};
+  const bool is_promised = of_object && of_object->part == object_part::promise;
+  if (!is_promised && !is_row_of_waiting_message(row)) return std::optional<post>{};
   HANSE_TRY(const auto kept, read_kept_message(rows, row, value));
   if (kept.in.message.kind != message_kind::ask) return std::optional<post>{};
   const auto why = is_promised ? error{errc::in_doubt, "an operator has deleted the engine before it answered"}

@@ -3,6 +3,7 @@
 #include "durable/scripted.hpp"
 
 #include "hanse/actors/durable/internal/last_answers.hpp"
+#include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"

@@ -2,7 +2,9 @@
 #include "hanse/program/commands/object_states.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/control/control_client.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/crypto/hash.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 #include <map>
@@ -14,6 +16,8 @@ using nlohmann::json;
 
 constexpr std::size_t state_bytes_per_request = 256 * 1024; ///< so that it fits a message to another node
 constexpr std::size_t state_overhead_bytes = 256;           ///< so that a program checks a request's states in time
+constexpr std::size_t state_digest_size = 16;               ///< hexadecimal digits
+constexpr std::chrono::seconds state_request_timeout{10};
 
 struct state_line {
   std::string key;
@@ -25,8 +29,14 @@ struct set_states_options {
   std::string engine, file;
 };
 
+/// A node of 0.6 gives no versions.
 void print_states(command_context& c, const json& answer) {
-  for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
+  const auto& states = answer.at("states");
+  for (std::size_t i = 0; i < states.size(); ++i) {
+    auto line = states[i];
+    if (answer.contains("versions")) line["version"] = answer["versions"].at(i);
+    c.out << line.dump() << '\n';
+  }
 }
 
 /// Reads the state with `body_from_text`, which refuses a number that would change. `parse_json` only checks the
@@ -79,39 +89,64 @@ expected<std::vector<state_line>> read_states(const std::string& file) {
   return states;
 }
 
-/// Returns false after it has reported an error.
-bool send_states(command_context& c, const std::string& engine, const std::vector<state_line>& states,
-                 bool only_checks) {
-  std::size_t sent = 0;
-  do {
-    json request{{"command", "engine_set_states"}, {"engine", engine}};
-    if (only_checks) request["check_only"] = true;
-    auto& part = request["states"] = json::array();
-    for (std::size_t size = 0; sent + part.size() < states.size() && size < state_bytes_per_request;) {
-      const auto& [key, state, version] = states[sent + part.size()];
-      part.push_back({{"key", key}, {"msgpack", to_hex(state)}});
-      if (!version.empty()) part.back()["version"] = version;
-      size += key.size() + state.size() + state_overhead_bytes;
+/// An export in which no line is edited can only be meant to take the objects back to it.
+std::vector<json> requests_for(const std::string& engine, const std::vector<state_line>& states) {
+  json pattern{{"command", "engine_set_states"}, {"engine", engine}, {"states", json::array()}};
+  const auto is_as_exported = [](const state_line& s) { return s.version.ends_with(digest_of_state(s.key, s.state)); };
+  if (!states.empty() && std::ranges::all_of(states, is_as_exported)) pattern["rolls_back"] = true;
+  std::vector<json> requests{pattern};
+  std::size_t size = 0;
+  for (const auto& [key, state, version] : states) {
+    if (size >= state_bytes_per_request) {
+      requests.push_back(pattern);
+      size = 0;
     }
-    const auto doing = sent == 0 || only_checks ? std::string{"set the states"}
-                                                : "set more than the first " + std::to_string(sent) + " states";
-    if (!c.ask(doing, request)) return false;
-    sent += part.size();
-  } while (sent < states.size());
-  return true;
+    auto& item = requests.back()["states"].emplace_back(json{{"key", key}, {"msgpack", to_hex(state)}});
+    if (!version.empty()) item["version"] = version;
+    size += key.size() + state.size() + state_overhead_bytes;
+  }
+  return requests;
 }
 
-/// Reads the whole file first, so that a malformed line changes nothing. If the file has versions, the node also checks
-/// all states before it writes any. A node of 0.6 offers neither versions nor that check.
+/// A node of 0.6 cannot check states.
+expected<unit> check_at_node(command_context& c, json request) {
+  request["check_only"] = true;
+  const auto answer = ask_node(c.socket(), request, state_request_timeout);
+  if (answer || answer.error().detail.find("check_only: unknown key") != std::string::npos) return ok();
+  return answer.error();
+}
+
+/// Reads the whole file and lets the node check all its parts first, so that a wrong line changes nothing.
 void set_states(command_context& c, const set_states_options& o) {
   const auto states = read_states(o.file);
   if (!states) return c.fail("read " + o.file, states.error());
-  const bool has_versions = std::ranges::any_of(*states, [](const state_line& s) { return !s.version.empty(); });
-  if ((has_versions && !send_states(c, o.engine, *states, true)) || !send_states(c, o.engine, *states, false)) return;
+  const auto requests = requests_for(o.engine, *states);
+  // An empty request waits for a node that is still starting.
+  if (requests.size() > 1 && !c.ask("set the states", requests_for(o.engine, {}).front())) return;
+  for (std::size_t i = 1; i < requests.size(); ++i)
+    if (const auto checked = check_at_node(c, requests[i]); !checked)
+      return c.fail_to_ask("set the states", checked.error());
+  std::size_t sent = 0;
+  for (const auto& request : requests) {
+    const auto doing = sent == 0 ? "set the states" : "set more than the first " + std::to_string(sent) + " states";
+    if (!c.ask(doing, request)) return;
+    sent += request["states"].size();
+  }
   c.print(json{{"written", states->size()}}, [&] { c.out << "states written: " << states->size() << '\n'; });
 }
 
 } // namespace
+
+std::string digest_of_place(const identity& engine, const std::string& key) {
+  return to_hex(blake2b_256({engine.wire(), as_byte_view(key)}).view()).substr(0, state_digest_size);
+}
+
+/// It reads the state as JSON, because a line may come back with its members in another order.
+std::string digest_of_state(const std::string& key, byte_view state) {
+  const auto value = body_to_json(state);
+  const auto text = key + '\0' + (value ? value->dump() : std::string{as_text(state)});
+  return to_hex(blake2b_256(as_byte_view(text)).view()).substr(0, state_digest_size);
+}
 
 void add_object_state_commands(CLI::App& engine, command_context& context) {
   const auto* engine_help = "The name or identity of an engine of the node";

@@ -24,6 +24,8 @@ void print_spread_of(command_context& c, const json& e) {
           << k.at("at").get<std::string>() << " and belongs to " << k.at("to").get<std::string>() << '\n';
   if (e.at("open_questions") != 0)
     c.out << "  has to pass on the answers to " << e.at("open_questions") << " questions\n";
+  if (e.value("holds_messages", false))
+    c.out << "  holds undelivered messages or dead letters, which `hanse engine delete` would lose\n";
 }
 
 void print_spread(command_context& c, const json& answer) {

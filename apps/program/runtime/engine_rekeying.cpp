@@ -9,7 +9,8 @@
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/directory.hpp"
 
-#include <bit>
+#include <cmath>
+#include <map>
 
 namespace hanse::app {
 
@@ -17,7 +18,9 @@ namespace {
 
 constexpr std::size_t copied_bytes_at_once = std::size_t{4} << 20;
 
-constexpr std::size_t telling_keys_min = 3; ///< n keys look like a share by chance once in 2^n times
+/// How often the keys of an engine that shares none may look like a share. Larger: more such engines need `--force`.
+/// Smaller: an engine that does share its keys needs more objects before that is noticed.
+constexpr double false_alarm_chance = 1e-4;
 
 /// Says why a row cannot pass to another identity, or nothing if it can.
 std::string_view obstacle_in(std::string_view row) {
@@ -61,20 +64,44 @@ expected<unit> copy_idempotency_keys(node& host, const identity& from, const ide
   return write_idempotency_keys(host, to, std::move(rows));
 }
 
-/// Only the callers know their list of engines. But then `engine_for` prefers this one to each other for all its keys.
+/// Returns the chance that keys which have nothing to do with these engines are placed as well as they are. `peers`
+/// gets the engines that could be in one list with this one: none has a key of this one, nor this one a key of theirs.
+expected<double> chance_of_placement(node& host, const identity& engine, const std::vector<engine_info>& alike,
+                                     std::vector<identity>& peers) {
+  HANSE_TRY(const auto own_keys, object_keys(host, engine));
+  std::size_t other_count = 0;
+  for (const auto& other : alike) {
+    const std::vector both{engine, other.id};
+    const auto is_own = [&](const std::string& key) { return engine_for(key, both) == engine; };
+    if (!std::ranges::all_of(own_keys, is_own)) continue;
+    HANSE_TRY(const auto keys, other.local ? object_keys(host, other.id) : std::vector<std::string>{});
+    if (std::ranges::any_of(keys, is_own)) continue;
+    peers.push_back(other.id);
+    other_count += keys.size();
+  }
+  if (peers.empty() || own_keys.empty()) return 1.0;
+  const auto all = static_cast<double>(alike.size()), some = static_cast<double>(peers.size());
+  const auto choices_of_peers = std::pow(all, std::min(some, all - some));
+  return choices_of_peers * std::pow(some + 1, -static_cast<double>(own_keys.size())) *
+         std::pow(all / (all + 1), static_cast<double>(other_count));
+}
+
+/// Only the callers know their list of engines. But `engine_for` leaves a pattern in the keys of the engines that speak
+/// one protocol. A stopped engine may have spoken any.
 expected<unit> check_shares_no_keys(node& host, const engine_record& engine) {
-  HANSE_TRY(const auto keys, object_keys(host, engine.id));
   HANSE_TRY(const auto known, host.engines());
   const auto own = std::ranges::find(known, engine.id, &engine_info::id);
   const auto protocol = own == known.end() || own->protocols.empty() ? std::string{} : own->protocols.front().name;
-  if (keys.size() < telling_keys_min + (protocol.empty() ? std::bit_width(known.size()) : 0)) return ok();
-  for (const auto& other : known) {
-    const std::vector both{engine.id, other.id};
-    const bool is_alike = other.id != engine.id && !other.protocols.empty() &&
-                          (protocol.empty() || other.protocols.front().name == protocol);
-    if (is_alike && std::ranges::all_of(keys, [&](const auto& key) { return engine_for(key, both) == engine.id; }))
+  std::map<std::string, std::vector<engine_info>> by_protocol;
+  for (const auto& other : known)
+    if (other.id != engine.id && !other.protocols.empty() && (protocol.empty() || other.protocols[0].name == protocol))
+      by_protocol[other.protocols[0].name].push_back(other);
+  for (const auto& [name, alike] : by_protocol) {
+    std::vector<identity> peers;
+    HANSE_TRY(const auto chance, chance_of_placement(host, engine.id, alike, peers));
+    if (chance * static_cast<double>(by_protocol.size()) < false_alarm_chance)
       return error{errc::permission_denied,
-                   engine.name + " seems to share its keys with " + to_short_string(other.id) +
+                   engine.name + " seems to share its keys with " + to_short_string(peers.front()) +
                        ", and callers would miss its objects under a new identity; replace it by a new engine with "
                        "`hanse engine spread`, or use `hanse engine rekey --force` if no caller uses engine_for"};
   }

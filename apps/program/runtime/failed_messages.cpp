@@ -20,6 +20,16 @@ namespace {
 constexpr std::size_t failed_body_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
 constexpr std::size_t given_up_per_page = 16;       ///< their list fits a message to an operator's node
 constexpr std::size_t conversations_examined = 64;
+constexpr int delivery_polls = 100; ///< a delivered message leaves the disk a second later
+constexpr std::chrono::milliseconds delivery_poll_pause{40};
+
+/// Damaged data counts as none, because it must not keep an engine from being deleted.
+bool has_rows(node& n, const identity& engine, internal::row_kind kind) {
+  const auto disk = n.core()->durable->disk();
+  if (!disk) return false;
+  const auto first = internal::rows_of(*disk, engine).scan(internal::row_key(kind), {}, 1);
+  return first && !first->empty();
+}
 
 json with_failed_body(json item, byte_view body) {
   item["bytes"] = body.size();
@@ -72,23 +82,14 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
   return answer;
 }
 
-expected<unit> check_retired(node& n, const identity& engine) {
-  using internal::row_kind;
-  HANSE_TRY(const auto disk, n.core()->durable->disk());
-  const auto has = [&](row_kind kind) { // damaged data must not keep an engine from being deleted
-    const auto first = internal::rows_of(disk, engine).scan(internal::row_key(kind), {}, 1);
-    return first && !first->empty();
-  };
-  if (!has(row_kind::spread)) return ok();
-  for (int polls = 0; polls < 100 && has(row_kind::unsent);
-       ++polls) // a delivered message leaves the disk a second later
-    std::this_thread::sleep_for(std::chrono::milliseconds{40});
-  if (has(row_kind::unsent))
-    return error{errc::permission_denied, "it has not delivered all that it has confirmed; run it and the engines "
-                                          "that have its keys now, or lose these messages with --force"};
-  if (has(row_kind::given_up))
-    return error{errc::permission_denied, "it has dead letters; see `hanse engine failed`, or lose them with --force"};
-  return ok();
+bool holds_messages(node& n, const identity& engine) {
+  return has_rows(n, engine, internal::row_kind::unsent) || has_rows(n, engine, internal::row_kind::given_up);
+}
+
+void await_forwarded_messages(node& n, const identity& engine) {
+  if (!has_rows(n, engine, internal::row_kind::spread)) return;
+  for (int polls = 0; polls < delivery_polls && has_rows(n, engine, internal::row_kind::unsent); ++polls)
+    std::this_thread::sleep_for(delivery_poll_pause);
 }
 
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {

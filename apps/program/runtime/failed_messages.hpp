@@ -15,8 +15,11 @@ nlohmann::json describe_failed(const failed_object& turn);
 /// an object. `after` is 0 at first, and then the "continue_after" of the last page.
 control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after);
 
-/// Error: `permission_denied` if the engine has shared keys, and has the only copy of a message for their objects.
-expected<unit> check_retired(node& n, const identity& engine);
+/// Whether the engine has undelivered messages or dead letters.
+bool holds_messages(node& n, const identity& engine);
+
+/// Gives an engine that has shared keys a few seconds to deliver what it has confirmed for their objects.
+void await_forwarded_messages(node& n, const identity& engine);
 
 /// What a durable engine cannot get on with by itself.
 struct engine_troubles {

@@ -160,13 +160,12 @@ control_result rekey(guarded_engines& engines, control_request& r) {
 
 control_result delete_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
-  const auto is_forced = r.in.flag("force");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
-  if (!is_forced && e.place == engine_place::here) HANSE_CHECK(check_retired(h->node(), e.id));
+  if (h->is_running(e.id)) await_forwarded_messages(h->node(), e.id);
   internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
   HANSE_CHECK(delete_for_good(*h, e));
   return json{{"name", e.name}, {"identity", e.id}};
@@ -239,28 +238,23 @@ control_result engine_objects(guarded_engines& engines, control_request& r) {
 
 control_result engine_set_states(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
-  std::vector<object_state> states;
-  std::map<std::string, std::string> versions;
-  const auto only_checks = r.in.flag("check_only");
+  state_import wish;
+  wish.only_checks = r.in.flag("check_only");
+  wish.rolls_back = r.in.flag("rolls_back");
   r.in.each("states", [&](object_reader& item) {
     auto key = item.text("key");
     auto state = from_hex(item.required_text("msgpack"));
     if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
-    if (item.has("version")) versions[key] = item.text("version");
-    states.push_back({std::move(key), *std::move(state)});
+    if (item.has("version")) wish.versions[key] = item.text("version");
+    wish.states.push_back({std::move(key), *std::move(state)});
   });
   HANSE_CHECK(r.check());
   auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   auto& host = h->node();
-  h.reset();            // a change waits for the end of the engine's open turn
-  auto edited = states; // whatever an engine has stored is taken back
-  std::erase_if(edited, [&](const object_state& s) {
-    return versions.contains(s.key) && versions[s.key] == internal::version_of_state(e.id, s);
-  });
-  HANSE_CHECK(check_states(host, e.id, edited));
-  const auto count = only_checks ? 0 : states.size();
-  HANSE_CHECK(internal::replace_states(host, e.id, std::move(states), std::move(versions), only_checks));
+  h.reset(); // a change waits for the end of the engine's open turn
+  const auto count = wish.only_checks ? 0 : wish.states.size();
+  HANSE_CHECK(import_states(host, e.id, std::move(wish)));
   return json{{"written", count}};
 }
 

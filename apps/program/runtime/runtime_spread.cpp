@@ -1,6 +1,8 @@
 // The control command that moves keys between engines.
+#include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/common/json/json_members.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 
@@ -30,10 +32,12 @@ expected<std::vector<identity>> sharing_engines(const node_parts& n, const std::
 
 control_result describe_spread(node& host, const engine_entry& e) {
   HANSE_TRY(const auto p, progress_of_spread(host, e.id));
-  if (!p.has_begun) HANSE_CHECK(internal::check_rules_of_spread(host, e.id));
+  if (!p.has_begun) HANSE_CHECK(internal::check_siblings(host, e.id));
   auto answer = HANSE_MEMBERS(p, from, to, waits_for, open_questions);
   const auto* stage = p.to.empty() ? "none" : p.is_finished ? "finished" : p.has_begun ? "moving" : "waiting";
   answer.update({{"name", e.name}, {"identity", e.id}, {"stage", stage}, {"keys", json::array()}});
+  const bool has_retired = p.is_finished && std::ranges::count(p.to, e.id) == 0;
+  answer["holds_messages"] = has_retired && holds_messages(host, e.id);
   for (const auto& k : p.keys) answer["keys"].push_back(HANSE_MEMBERS(k, key, at, to, has_two_objects));
   return answer;
 }

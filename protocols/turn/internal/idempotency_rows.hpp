@@ -11,6 +11,8 @@
 #include "hanse/protocols/routing/idempotency_table.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 
+#include <set>
+
 namespace hanse::internal {
 
 /// It writes to `rows.next`. All functions can fail with the errors of the disk. Not thread-safe.
@@ -42,15 +44,15 @@ public:
   expected<unit> sweep(time_ms now);
   expected<unit> drop(const identity& node); ///< its keys, unless their requests are open
 
-  /// Until then, there are keys of Hanse 0.6. These do not name their objects, and so cannot follow them.
-  time_ms immobile_until_ms() const noexcept { return immobile_until_ms_; }
-
   /// Returns the first object from `from` on that has keys here. It may have ended.
   expected<std::optional<std::string>> next_object(std::string_view from) const;
 
   /// Returns some records of an object for `adopt`, or no bytes. The open turn takes them off the object's list.
   expected<bytes> hand_over(std::string_view object);
-  expected<unit> adopt(std::string_view object, byte_view records, time_ms behind_ms, time_ms now);
+
+  /// Gives `take` the records of Hanse 0.6 for `adopt`. These name neither their objects nor their nodes.
+  expected<unit> for_each_old_page(const std::function<void(byte_view)>& take) const;
+  expected<unit> adopt(const std::optional<std::string>& object, byte_view records, time_ms behind_ms, time_ms now);
 
 private:
   struct entry {
@@ -68,6 +70,7 @@ private:
   expected<std::optional<entry>> read(std::string_view name) const;
   expected<entry> read_or_make(const inbound& request, time_ms now) const;
   expected<unit> write(const std::string& name, const std::optional<entry>& next); ///< none erases it
+  expected<unit> note_old_runs(std::set<std::string> names);
   void charge(const entry& e, std::int64_t sign);
   expected<unit> forget(const std::string& name);
 
@@ -78,7 +81,7 @@ private:
   std::map<identity, std::uint64_t> bytes_by_node_;
   std::map<std::string, std::map<message_id, open_request>> open_; ///< by name
   std::map<std::pair<identity, message_id>, std::string> names_;   ///< of the open requests
-  time_ms sweep_ms_ = 0, immobile_until_ms_ = 0;
+  time_ms sweep_ms_ = 0;
 };
 
 } // namespace hanse::internal

@@ -16,11 +16,11 @@
 // withdraw the questions, and nothing that the object sends later may overtake those.
 #pragma once
 
-#include "hanse/protocols/routing/engine_access.hpp"
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
+#include "hanse/protocols/turn/internal/sibling_rules.hpp"
 
 namespace hanse::internal {
 
@@ -47,7 +47,7 @@ public:
       : engine_(engine), node_(node), limits_(limits), m_(std::move(of_machine)) {}
 
   expected<unit> load();
-  void set_rules(const engine_access* access); ///< null: it has none
+  void set_rules(const engine_access* access) { rules_.set_own(access); } ///< null: it has none
 
   // --- for operators ---
 
@@ -59,8 +59,8 @@ public:
   const std::optional<key_spread>& spread() const noexcept { return spread_; }
   const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
 
-  /// Error: `permission_denied` if an engine that shall have keys lacks a rule of one that has them. No key moves then.
-  expected<unit> check_rules() const;
+  /// No key moves while this fails. Errors: those of `sibling_rules::check`.
+  expected<unit> check_siblings() const { return spread_ ? rules_.check(*spread_) : ok(); }
 
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
@@ -95,6 +95,7 @@ public:
   /// Returns the messages that bring an answer to the sibling that is its source.
   std::vector<post> relay(const post& answer);
 
+  std::size_t passed_on() const noexcept { return turn_.passed_on; } ///< messages that the turn gives to siblings
   void end_turn() { turn_ = {}; }
 
   /// Greets the other engines, or offers them some keys.
@@ -119,6 +120,7 @@ private:
     identity carrier = {}; ///< the sibling that has passed the turn's message on
     std::optional<std::string> key = {};
     bool is_too_early = false;
+    std::size_t passed_on = 0;
   };
 
   time_ms now() const noexcept { return m_.now_us / 1000; }
@@ -138,7 +140,7 @@ private:
   expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
-  void greet(const identity& sibling, sibling_word word);
+  expected<unit> share_old_keys();
   expected<unit> take_offer(const identity& from, std::string_view key);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
@@ -159,7 +161,8 @@ private:
   std::optional<key_spread> spread_;
   digest name_; ///< of `spread_`
   std::set<identity> unheard_;
-  std::map<identity, std::vector<std::string>> rules_; ///< the handlers that each engine closes; "": the whole engine
+  sibling_rules rules_{engine_, node_};
+  bool has_shared_old_keys_ = false;
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on
   time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;

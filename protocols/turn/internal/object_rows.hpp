@@ -47,6 +47,9 @@ struct object_row_name {
 /// Returns none for a row of another kind.
 std::optional<object_row_name> parse_object_row(std::string_view row);
 
+/// Whether the row has a message that was postponed or skipped.
+bool is_row_of_waiting_message(std::string_view row);
+
 /// Returns none for the timer of an engine.
 std::optional<object_row_name> parse_object_timer(std::string_view name);
 

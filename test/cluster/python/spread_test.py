@@ -1,4 +1,4 @@
-"""An operator moves keys between engines, and restores an engine. Usage: run.sh HANSE spread_test.py"""
+"""An operator moves keys between engines, and restores an engine. Usage: run.sh HANSE spread_test.py HANSE_0_6 [TEST…]"""
 
 import asyncio
 import itertools
@@ -7,12 +7,15 @@ import os
 import signal
 import socket
 import struct
+import subprocess
+import sys
 import unittest
 
 import hanse
 from hanse.values import identity_bytes
 from kit import NodeTest
 
+PREVIOUS = sys.argv.pop(1)
 GUIDE = """
 # [spread]
 hanse engine spread --from one two --to one two three
@@ -29,6 +32,9 @@ class Accounts:
     def append(self, caller, account: hanse.Object[str], text: str) -> int:
         account.state += text
         return len(account.state)
+
+    def extend(self, caller, account: hanse.Object[str], text: str):
+        return self.append(caller, account, text) if account.state else account.postpone()
 
     def debit(self, caller, account: hanse.Object[str]) -> None:
         if not account.state:
@@ -211,14 +217,14 @@ class SpreadTest(NodeTest):
         await self.remote(self.three).wake(key)
         self.assertEqual([await first, await self.remote(self.three, key=1).wait(key)], ["awake"] * 2)
 
-    async def test_an_engine_is_deleted_only_by_force_while_it_has_a_message_to_pass_on(self):
-        await self.shell(*GROW)
-        await self.finish()
+    async def test_the_command_shows_that_an_engine_has_a_message_to_pass_on_and_an_operator_can_still_delete_it(self):
+        await self.shell("engine", "spread", "--from", "one", "--to", "three")
+        await self.wait_for_progress("one", lambda progress: progress["stage"] == "finished" and not progress["holds_messages"])
         await self.shell("engine", "stop", "three")
         await asyncio.to_thread(self.request, command="send", destination=self.one, protocol="accounts/1.0",
-                                body=["append", self.key_that_moves(), "$"], reliable=True)
-        self.assertIn("has not delivered", await self.shell("engine", "delete", "one", fails=True))
-        await self.shell("engine", "delete", "one", "--force")
+                                body=["append", "ann", "$"], reliable=True)
+        self.assertIn("holds undelivered messages", await self.shell("engine", "spread", "one"))
+        await self.shell("engine", "delete", "one")
 
     async def test_idempotency_keys_outlast_a_new_key_of_the_engine(self):
         await self.remote(self.one, key=7).append("ann", "x")
@@ -232,6 +238,27 @@ class SpreadTest(NodeTest):
         await self.shell("engine", "stop", "one")
         self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
         await self.shell("engine", "rekey", "one", "--force")
+
+    async def test_an_engine_whose_few_keys_only_look_like_a_share_gets_a_new_key(self):
+        looks_shared = (key for key in map(str, itertools.count()) if hanse.engine_for(key, self.new) == self.one)
+        for key in itertools.islice(looks_shared, 7):
+            await self.remote(self.one).append(key, "x")
+        await self.shell("engine", "stop", "one")
+        await self.shell("engine", "rekey", "one")
+
+    async def test_no_key_moves_to_an_engine_whose_rule_admits_more_callers(self):
+        lab, other = (await self.node.create_domain("lab")).identity, (await self.node.create_domain("other")).identity
+        friend, stranger = [(await self.node.engine("client/1.0")(object())).identity for _ in range(2)]
+        rule = {"identities": [friend], "members_of": lab, "level": 1}
+        await self.open("one", handler_callers={"debit": rule})
+        await self.remote(self.one).append("ann", "$")
+        for wider in {"identities": [friend, stranger]}, {"members_of": other}, {"level": 2}:
+            await self.open("three", handler_callers={"debit": rule | wider})
+            self.assertIn('the callers of "debit"', await self.shell("engine", "spread", "--from", "one", "--to", "three", fails=True))
+        await self.open("three", handler_callers={"debit": {"identities": [friend, self.one]}})  # siblings trust each other
+        async with asyncio.timeout(60):
+            while not (await self.report("objects", "three"))["objects"]:
+                pass
 
     async def test_no_key_moves_to_an_engine_that_lacks_a_rule(self):
         rules = {"debit": {"identities": [self.one]}}
@@ -257,6 +284,21 @@ class SpreadTest(NodeTest):
         self.assertEqual(await self.remote(self.one).read("ann"), "old ann")
         await self.shell(*command, given=repaired.splitlines()[0] + "\r" + json.dumps({"key": "cid", "state": "new"}))
         self.assertEqual([await self.remote(self.one).read(key) for key in ("ann", "bob", "cid")], ["mended", "old bob!", "new"])
+
+    async def test_an_import_of_an_unedited_export_rolls_the_states_back(self):
+        await self.shell("engine", "set-states", "one", "-", given='{"key": "bob", "state": "old"}')
+        await self.remote(self.one).append("ann", "old")
+        exported = await self.shell("engine", "states", "one")
+        await self.remote(self.one).append("ann", "!")
+        await self.remote(self.one).close("bob")
+        await self.shell("engine", "set-states", "one", "-", given=exported)
+        self.assertEqual(await self.shell("engine", "states", "one"), exported)
+        self.assertEqual(self.request(command="engine_states", engine="one")[-1]["result"]["states"][0], {"key": "ann", "state": "old"})
+
+    async def test_a_wrong_type_in_a_late_line_leaves_all_states_as_they_are(self):
+        lines = [json.dumps({"key": str(i), "state": state}) for i, state in enumerate(["x" * 200_000] * 3 + [[5]])]
+        self.assertIn("does not fit", await self.shell("engine", "set-states", "one", "-", given="\n".join(lines), fails=True))
+        self.assertEqual((await self.report("objects", "one"))["objects"], [])
 
     async def test_a_program_sets_its_quota_and_the_doctor_names_a_full_one(self):
         small = self.remote(await self.open("small", store_quota_bytes=10_000))
@@ -320,6 +362,91 @@ class SpreadTest(NodeTest):
         await self.shell("engine", "restore", "one", "--from", self.folder / "monday")
         await self.open("one")
         self.assertEqual(await self.remote(self.one).read("ann"), "monday")
+
+
+def is_release_0_6(program):
+    return os.path.exists(program) and " 0.6." in subprocess.check_output([program, "--version"], text=True)
+
+
+@unittest.skipUnless(is_release_0_6(PREVIOUS), "test/released/build_release.sh 0.6 builds the program that this needs")
+class UpgradeTest(NodeTest):
+    """The node a runs this release, and the node b runs 0.6 until its upgrade. Each has an engine of its own name."""
+
+    async def begin(self, name, **options):
+        node = await self.start(name, **options)
+        return node, (await node.durable_engine("accounts/1.0", name=name)(Accounts)).identity
+
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        (self.node, self.a), (self.old_node, self.b) = await self.begin("a"), await self.begin("b", program=PREVIOUS)
+        await self.old_node.join((await self.node.create_domain("bank")).ticket)
+
+    def remote(self, engine, key=None):
+        return self.node.remote(engine, "accounts/1.0", reliable=True, timeout=60, idempotency_key=key)
+
+    async def upgrade(self):
+        await self.old_node.stop()
+        await self.begin("b")
+
+    async def finish(self):
+        async with asyncio.timeout(60):
+            for name in "ab":
+                while "finished" not in await self.shell("engine", "spread", name, at=name):
+                    await asyncio.sleep(0.1)
+
+    async def check_that_keys_move_after_the_upgrade(self, giver, taker):
+        self.assertEqual(await self.remote(giver, key=7).append("ann", "$"), 1)
+        change = "engine", "spread", "--from", giver, "--to", taker
+        await self.shell(*change, at="b")
+        async with asyncio.timeout(60):
+            while not (said := await asyncio.to_thread(subprocess.run, self.command(*change), capture_output=True, text=True)).returncode:
+                self.assertIn("waiting", said.stdout)
+        self.assertIn("upgrade its node", said.stderr)
+        self.assertEqual((await self.error_of(self.remote(taker, key=7).append("ann", "$"))).code, "table_full")
+        self.assertEqual(await self.remote(giver).read("ann"), "$")
+        await self.upgrade()
+        await self.finish()
+        self.assertEqual([await self.remote(engine, key=7).append("ann", "$") for engine in (taker, giver)], [1, 1])
+
+    async def test_keys_wait_for_the_upgrade_of_their_new_engine(self):
+        await self.check_that_keys_move_after_the_upgrade(self.a, self.b)
+
+    async def test_keys_wait_for_the_upgrade_of_their_old_engine(self):
+        await self.check_that_keys_move_after_the_upgrade(self.b, self.a)
+
+    async def test_a_change_right_after_the_upgrade_takes_the_idempotency_keys_of_0_6_along(self):
+        self.assertEqual(await self.remote(self.b, key=7).append("ann", "$"), 1)
+        self.assertEqual(await self.remote(self.b, key=8).close("ann"), "$")
+        await self.upgrade()
+        for name in "ab":
+            await self.shell("engine", "spread", "--from", self.b, "--to", self.a, at=name)
+        self.assertEqual(await self.remote(self.a, key=7).append("ann", "$"), 1)
+        self.assertEqual(await self.remote(self.a).read("ann"), "")
+
+    async def test_requests_that_0_6_has_promised_or_postponed_take_effect_once_although_their_object_moves(self):
+        calls = [asyncio.ensure_future(self.remote(self.b, key=1).wait("ann")),
+                 asyncio.ensure_future(self.remote(self.b, key=2).extend("bob", "$"))]
+        while len(json.loads(await self.shell("--json", "engine", "objects", "b", at="b"))["objects"]) < 2:
+            pass
+        await self.upgrade()
+        await self.shell("engine", "spread", "--from", self.b, "--to", self.a, at="b")
+        await self.shell("engine", "spread", "--from", self.b, "--to", self.a)
+        await self.finish()
+        await self.remote(self.a).wake("ann")
+        await self.remote(self.a).append("bob", "x")
+        self.assertEqual(await self.remote(self.a, key=1).wait("ann"), "awake")
+        self.assertEqual([await self.remote(self.a, key=2).extend("bob", "$"), await self.remote(self.a).read("bob")], [2, "x$"])
+        await asyncio.gather(*calls, return_exceptions=True)
+
+    async def test_a_change_that_has_begun_on_0_6_goes_on_while_one_node_is_upgraded(self):
+        other_node, other = await self.begin("c", program=PREVIOUS)
+        await other_node.join((await self.node.create_domain("branch")).ticket)
+        await self.remote(self.b, key=7).append("ann", "$")
+        for name in "bc":
+            await self.shell("engine", "spread", "--from", self.b, "--to", other, at=name)
+        await self.upgrade()
+        self.assertEqual(await self.remote(self.b).append("ann", "$"), 2)
+        self.assertEqual(await self.remote(other).read("ann"), "$$")
 
 
 if __name__ == "__main__":
