@@ -211,7 +211,11 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                quota_bytes,
                                sink_,
                                from_caf(caf::make_error(caf::sec::runtime_error)),
-                               services_->capacity()};
+                               services_->capacity(),
+                               [weak = core_](const identity& publisher) {
+                                 const auto alive = weak.lock();
+                                 return alive ? alive->hosts_of(publisher) : std::vector<identity>{};
+                               }};
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();
@@ -270,7 +274,12 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
       [&](turn_outcome& told) { tell_outcome(told.handle, std::move(told.outcome)); },
       [&](turn_report& report) {
         log_fields fields{{"engine", name_}, {"reason", to_string(report.why)}};
-        if (report.peer) fields.emplace_back("receiver", to_string(report.peer));
+        if (report.event == "event_refused") {
+          services_->counters.drop(report.why.code);
+          fields.emplace_back("peer", to_short_string(report.peer));
+        } else if (report.peer) {
+          fields.emplace_back("receiver", to_string(report.peer));
+        }
         services_->log(report.is_error ? log_level::error : log_level::warning, report.event, fields);
       },
       [&](turn_halt& halted) { leave_router(halted.why); },

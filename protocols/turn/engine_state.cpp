@@ -69,7 +69,7 @@ expected<unit> engine_state::set_timer(std::string_view name, time_ms due_ms, by
   if (body.size() > body_size_max)
     return error{errc::too_long, "a stored message has at most " + std::to_string(body_size_max) + " bytes"};
   HANSE_CHECK(replace_timer(name, encode_array(due_ms, body)));
-  rows_.turn[due_row(due_ms, name)] = encode_array();
+  rows_.create(due_row(due_ms, name), encode_array());
   return ok();
 }
 
@@ -120,6 +120,7 @@ expected<unit> engine_state::overwrite(std::string row, bytes value) {
 void engine_state::replace(std::string row, std::size_t old_size, bytes value) {
   if (old_size == 0 && value.empty()) return;
   added_bytes_ += row_growth(row, old_size, value.size());
+  if (old_size == 0) return rows_.create(std::move(row), std::move(value));
   rows_.turn.insert_or_assign(std::move(row), std::move(value));
 }
 

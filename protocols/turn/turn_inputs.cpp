@@ -44,11 +44,10 @@ void turn_input::read_header() {
 }
 
 input_kind turn_input::kind(const identity& engine) const {
-  const bool is_event = !in.peer && in.message.destination != engine;
-  const bool is_one_way = in.message.kind == message_kind::tell && !is_event;
+  const bool is_one_way = in.message.kind == message_kind::tell;
   if (name.empty()) return input_kind::unreliable;
-  if (!timer.empty()) return is_one_way ? input_kind::timer : input_kind::postponed;
-  if (is_event) return input_kind::event;
+  if (is_event(engine)) return timer.empty() ? input_kind::event : input_kind::postponed_event;
+  if (!timer.empty()) return is_one_way ? input_kind::timer : input_kind::postponed_request;
   if (in.was_kept && is_one_way) return carrier ? input_kind::forwarded : input_kind::skipped;
   if (position.number == 0) return input_kind::reliable;
   return question ? input_kind::question : input_kind::numbered;

@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/turn/internal/message_balance.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -17,6 +18,12 @@ bool is_stored_message(const turn_input& input) {
   const auto name = engine_state::timer_name(input.timer);
   const auto of_object = parse_object_timer(name);
   return of_object && of_object->part == object_part::retry;
+}
+
+/// Returns whose share a dead letter takes: that of its sender's node or its topic. A timer takes none.
+identity holder_of(const turn_input& input, const identity& engine) {
+  if (input.is_event(engine)) return input.in.message.destination;
+  return input.in.message.id != 0 ? input.in.peer : identity{};
 }
 
 } // namespace
@@ -45,11 +52,11 @@ void turn_machine::reopen_keys() {
 
 void turn_machine::describe(engine_entry& entry) {
   entry.is_durable = true;
-  gate_.describe(entry);
   moves_.set_rules(entry.access.get());
   entry.streams = marks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
+  gate_.describe(entry, protocol);
   own_message_.message = note_to(config_.engine, config_.engine, protocol, {}).message;
   own_message_.peer = config_.node;
 }
@@ -249,6 +256,7 @@ void turn_machine::do_chores() {
     const auto chore = std::move(chores_.front());
     chores_.pop_front();
     turn_ = open_turn{};
+    turn_->is_chore = true;
     const auto done = chore(*this);
     if (done && survives(ok())) {
       end_turn();
@@ -400,7 +408,8 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
     input.outcome = request_outcome::failed;
-    set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
+    if (open_with(std::move(input)))
+      reject(turn_result::failed, {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
   if (!open_with(std::move(input))) return std::nullopt;
@@ -410,7 +419,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
   }
   const auto decided = gate_.judge(turn_->input->in);
   if (!decided) {
-    end_without_handler(decided.why);
+    refuse_at_gate(decided.why);
     return std::nullopt;
   }
   auto in = for_handlers(turn_->input->in, decided.admitted());
@@ -501,6 +510,14 @@ bool turn_machine::open_with(turn_input&& input) {
   inputs_.forget_tries(input.name);
   if (survives(objects_.finish_turn())) end_turn();
   return false;
+}
+
+/// A refused event must not fill the places of those that are set aside.
+void turn_machine::refuse_at_gate(const error& why) {
+  const auto& input = *turn_->input;
+  if (!input.is_event(config_.engine)) return reject(turn_result::declined, why);
+  ready_.effects.emplace_back(turn_report{"event_refused", why, false, input.in.message.source});
+  if (survives(finish_handling())) end_turn();
 }
 
 /// Ends the open turn and returns false if its request repeats an idempotency key.
@@ -637,13 +654,14 @@ void turn_machine::set_unreadable(const error& why) {
   if (!check_turn() || !turn_->input) return;
   const auto kind = kind_of_turn();
   const bool has_caller = kind == input_kind::unreliable || kind == input_kind::reliable; // it learns of the error
-  if (!has_caller || turn_->input->in.was_kept) keep_input(why);
+  if (!has_caller || turn_->input->in.was_kept) set_aside(turn_result::declined, why);
 }
 
 /// The promise of an earlier turn may bring such an error, too.
 void turn_machine::set_refused(const envelope& stored, const error& why) {
   const auto* open = check_turn() ? message() : nullptr;
-  if (open && open->source == stored.source && open->id == stored.id && !objects_.keeps_message()) keep_input(why);
+  if (open && open->source == stored.source && open->id == stored.id && !objects_.keeps_message())
+    set_aside(turn_result::declined, why);
 }
 
 void turn_machine::spoil(error why) {
@@ -686,6 +704,7 @@ expected<unit> turn_machine::commit() {
   const auto room = sender_.check_room(*turn_);
   turn_->lacks_room = !room;
   HANSE_CHECK(room);
+  turn_->is_handled = true;
   if (turn_->input) failures_ = 0;
   if (!turn_->is_skipped) inputs_.unskip();
   // The handler has returned, so the input is cleared by a commit of its own. If the turn's commit fails in each life,
@@ -715,7 +734,7 @@ void turn_machine::end_turn() {
   auto ended = std::move(*turn_);
   turn_.reset();
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
-  const bool is_only_copy = ended.input && fates_of(ended.input->kind(config_.engine)).refused == fate::dead_letter;
+  const bool is_only_copy = ended.input && fates_of(ended.input->kind(config_.engine)).declined == fate::dead_letter;
   assert_that(!is_only_copy || ended.result == errc::none || ended.given_up,
               "an only copy that fails is a dead letter");
   for (const auto& request : objects_.answered_with_keys()) keys_.reopen(request); // only the object may know of it
@@ -726,6 +745,16 @@ void turn_machine::end_turn() {
       return sender_.discard(std::move(ended.outputs));
     commits_.require(now_us_);
   }
+  message_exits exits{.has_taken_effect = ended.is_handled && !ended.given_up && (!is_kept || objects_.has_promised()),
+                      .is_kept = is_kept,
+                      .passed_on = moves_.passed_on()};
+  if (ended.given_up) {
+    auto& message = ended.input->in.message;
+    if (moves_.is_sibling(message.destination)) message.destination = config_.engine;
+    sender_.give_up(message, *ended.given_up, holder_of(*ended.input, config_.engine));
+    exits.dead_letter = header_.last_number;
+  }
+  if (audits_are_on) audit_balance(rows_, ended, exits);
   objects_.end_turn();
   moves_.end_turn();
   const auto* marked = ended.input && ended.input->delivered().delivery ? &ended.input->delivered() : nullptr;
@@ -737,10 +766,6 @@ void turn_machine::end_turn() {
     commits_.require(now_us_, rows_.end_turn());
   state_.end_turn(true);
   if (ended.input) inputs_.forget_tries(ended.input->name);
-  if (auto* in = ended.given_up ? &ended.input->in : nullptr) {
-    if (moves_.is_sibling(in->message.destination)) in->message.destination = config_.engine;
-    sender_.give_up(in->message, *std::move(ended.given_up), in->message.id != 0 ? in->peer : identity{});
-  }
   if (marked) {
     // A durable sender would take such a code for the network's, repeat the message, and hear that it was handled.
     if (ended.input->position.number != 0 && may_pass(ended.result)) ended.result = errc::engine_error;
@@ -755,15 +780,16 @@ void turn_machine::end_turn() {
 void turn_machine::undo_writes() {
   objects_.end_turn();
   moves_.end_turn();
-  rows_.turn.clear();
+  rows_.undo_turn();
   state_.end_turn(false);
 }
 
-/// A sibling keeps a forwarded message while its sender's share has no room. Other only copies have their room.
+/// A sibling or a topic keeps its message while the sender's share has no room. Other dead letters have their room.
 expected<unit> turn_machine::check_room_for_dead_letter() const {
   const auto& in = turn_->input->in;
-  if (kind_of_turn() != input_kind::forwarded) return ok();
-  return state_.check_share(in.sender_node, static_cast<std::size_t>(kept_cost(in.message)));
+  const auto size = static_cast<std::size_t>(kept_cost(in.message));
+  if (kind_of_turn() == input_kind::event) return state_.check_share({in.message.destination, false}, size);
+  return kind_of_turn() == input_kind::forwarded ? state_.check_share(in.sender_node, size) : ok();
 }
 
 /// Nobody repeats an event, so the engine has the patience for it that a durable sender has for a message.
@@ -772,17 +798,20 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
   const auto kind = kind_of_turn();
   const auto since_ms = input.skipped.empty() ? input.put_off_ms : input.made_ms;
   const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
-                                                  : kind != input_kind::postponed || !turn_->is_asker_full;
+                                                  : kind != input_kind::postponed_request || !turn_->is_asker_full;
   if (may_wait && (turn_->lacks_room || moves_.is_too_early())) return turn_result::outbox_full;
   if (may_wait && why.code == errc::table_full) return turn_result::quota_full;
   if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
-  return check_room_for_dead_letter() ? turn_result::refused : turn_result::quota_full;
+  const auto result = !may_retry && turn_->is_declined_with(why) ? turn_result::declined : turn_result::failed;
+  const bool needs_room = may_wait && fate_of(kind, result) == fate::dead_letter;
+  return needs_room && !check_room_for_dead_letter() ? turn_result::quota_full : result;
 }
 
 /// Undoing an object's turn does not restart the engine, because the object has all its state in rows.
 void turn_machine::abort(const error& why, bool may_retry) {
   if (!turn_) return;
-  const auto next = turn_->input ? fate_of(kind_of_turn(), result_of_turn(why, may_retry)) : fate::done;
+  const auto result = turn_->input ? result_of_turn(why, may_retry) : turn_result::failed;
+  const auto next = turn_->input ? fate_of(kind_of_turn(), result) : fate::done;
   const bool is_unreliable = turn_->input && kind_of_turn() == input_kind::unreliable;
   const auto held = next == fate::wait || is_unreliable ? std::nullopt : objects_.key_to_hold(why, may_retry);
   const auto object = objects_.key_of_turn();
@@ -809,9 +838,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
     sender_.outbox()->give_up_requests();
   }
   // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
-  const bool is_declined = undone.has_outcome && input->outcome == request_outcome::failed && !may_retry && !held &&
-                           why.code != errc::table_full && why.code != errc::schema_mismatch && next == fate::reject;
-  if (is_declined && undone.holds_key && !survives(keys_.note_run(input->in, object, now()))) return;
+  const bool is_answer = result == turn_result::declined && input->outcome == request_outcome::failed && !held;
+  if (is_answer && undone.holds_key && !survives(keys_.note_run(input->in, object, now()))) return;
   if (input && input->carrier) {
     input->in = *std::exchange(input->carrier, nullptr);
     input->is_from_sibling = true;
@@ -819,12 +847,12 @@ void turn_machine::abort(const error& why, bool may_retry) {
   if (held)
     hold(*std::move(input), *held, why);
   else if (input)
-    meet(next, *std::move(input), why);
+    meet(next, *std::move(input), result, why);
   flush();
   ready_.wakes = true;
 }
 
-void turn_machine::meet(fate next, turn_input input, const error& why) {
+void turn_machine::meet(fate next, turn_input input, turn_result result, const error& why) {
   switch (next) {
   case fate::done:
     return;
@@ -836,7 +864,8 @@ void turn_machine::meet(fate next, turn_input input, const error& why) {
     return inputs_.put_back(std::move(input));
   case fate::reject:
   case fate::dead_letter:
-    return input.name.empty() ? refuse(input.in, why, input.outcome) : set_aside(std::move(input), why);
+    if (input.name.empty()) return refuse(input.in, why, input.outcome);
+    if (open_with(std::move(input))) reject(result, why);
   }
 }
 
@@ -873,18 +902,14 @@ void turn_machine::hold(turn_input input, const std::string& key, const error& w
     const bool may_wait = kind_of_turn() == input_kind::event || !check_room_for_dead_letter();
     if (may_wait && result_of_turn(held.error(), false) == turn_result::quota_full)
       return wait_for_room(undo_without_handler());
-    return end_without_handler(why);
+    return reject(turn_result::failed, why);
   }
   if (survives(finish_handling())) end_turn();
 }
 
-/// Consumes an input without its handler.
-void turn_machine::set_aside(turn_input input, const error& why) {
-  if (open_with(std::move(input))) end_without_handler(why);
-}
-
-void turn_machine::end_without_handler(const error& why) {
-  keep_input(why);
+/// Ends the open turn without a handler.
+void turn_machine::reject(turn_result result, const error& why) {
+  set_aside(result, why);
   if (const auto& m = turn_->input->in.message; m.kind == message_kind::ask)
     answer_turn(sender_.refusal_for(m, {why.code, "the message was set aside: " + why.detail}, turn_->input->outcome));
   else
@@ -892,14 +917,16 @@ void turn_machine::end_without_handler(const error& why) {
   if (survives(finish_handling())) end_turn();
 }
 
-/// Lists the input of the open turn for the operator. This is the only place that makes an input a dead letter.
-void turn_machine::keep_input(const error& why) {
-  const auto& m = turn_->input->in.message;
-  sender_.dead().note_set_aside(m, why, now());
+/// Lists the input of the open turn for the operator. Each confirmed input that does not take effect comes here, and
+/// the table decides whether `end_turn` keeps it as a dead letter.
+void turn_machine::set_aside(turn_result result, const error& why) {
+  const auto& input = *turn_->input;
+  sender_.dead().note_set_aside(input.in.message, why, now());
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
-  if (fate_of(kind_of_turn(), turn_result::refused) != fate::dead_letter) return;
-  // It stays in its sender's share. If that row cannot be read, `survives` halts the engine.
-  if (!turn_->given_up && m.id != 0) static_cast<void>(state_.change_share(turn_->input->in.peer, kept_cost(m)));
+  if (fate_of(kind_of_turn(), result) != fate::dead_letter) return;
+  // If the row of the share cannot be read, `survives` halts the engine.
+  if (!turn_->given_up)
+    static_cast<void>(state_.change_share(holder_of(input, config_.engine), kept_cost(input.in.message)));
   turn_->given_up = fault_of(why);
 }
 
@@ -943,7 +970,8 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
   HANSE_CHECK(sender_.dead().erase(kept));
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
-    if (kept.is_for_object()) in.message.id = 0;
+    if (kept.is_event()) in.peer = {};
+    if (kept.is_for_object() || kept.is_event()) in.message.id = 0;
     HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_), in));
     inputs_.note_skipped(0);
   } else if (sends_again) {
@@ -980,8 +1008,7 @@ void turn_machine::submit() {
   static_cast<void>(sender_.given().trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
-  ready_.effects.emplace_back(turn_commit{{rows_.next.begin(), rows_.next.end()}});
-  rows_.committing = std::exchange(rows_.next, {});
+  ready_.effects.emplace_back(turn_commit{rows_.begin_commit()});
   commits_.submit();
   if (suspect_ == suspect::counted) suspect_ = suspect::committing;
 }

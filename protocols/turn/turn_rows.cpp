@@ -123,6 +123,21 @@ void turn_rows::remember(std::string&& key, bytes&& value) const {
     known->second = std::move(value);
 }
 
+void turn_rows::create(std::string key, bytes value) {
+  const bool is_in_next = next.contains(key);
+  const auto [row, is_new] = turn.insert_or_assign(std::move(key), std::move(value));
+  if (is_new && !is_in_next) created_.push_back(row->first);
+}
+
+turn_rows::list turn_rows::begin_commit() {
+  for (const auto& key : created_)
+    if (const auto row = next.find(key); row != next.end() && row->second.empty()) next.erase(row);
+  created_.clear();
+  created_before_turn_ = 0;
+  committing = std::exchange(next, {});
+  return {committing.begin(), committing.end()};
+}
+
 void turn_rows::end_commit() {
   for (auto i = committing.begin(); i != committing.end();) {
     if (!is_of_recent_kind(i->first)) {
@@ -157,7 +172,13 @@ expected<turn_rows::list> turn_rows::scan(std::string_view prefix, std::string_v
   return rows;
 }
 
+void turn_rows::undo_turn() {
+  turn.clear();
+  created_.resize(created_before_turn_);
+}
+
 std::size_t turn_rows::end_turn() {
+  created_before_turn_ = created_.size();
   std::size_t size = 0;
   for (const auto& [key, value] : turn) size += key.size() + value.size();
   if (next.empty()) next.swap(turn);

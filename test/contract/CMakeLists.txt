@@ -13,3 +13,10 @@ if(HANSE_UNOPTIMISED)
 endif()
 hanse_contract_test(stories sim ${seeds})
 hanse_contract_test(processes cluster processes)
+
+hanse_add_plugin(contract_fates_engine SOURCES fates.cpp)
+target_link_libraries(contract_fates_engine PRIVATE hanse_build_options)
+hanse_compile_quickly(contract_fates_engine)
+add_test(NAME contract_fates COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../contract/fates_test.py $<TARGET_FILE:contract_fates_engine>)
+set_tests_properties(contract_fates PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)

@@ -13,7 +13,6 @@
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/object_steps.hpp"
-#include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/routing/punctuality.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
@@ -164,13 +163,6 @@ private:
         engine_->abort(readable.error(), false);
         continue;
       }
-      if (const auto admitted = check_event(m); !admitted) {
-        host_.services().counters.drop(admitted.code());
-        host_.services().log(log_level::warning, "event_refused",
-                             {{"peer", to_short_string(m.source)}, {"reason", to_string(admitted.error())}});
-        pass_in_topic(); // a refused event must not fill the place of those that are set aside
-        continue;
-      }
       if (refuse_if_late()) continue;
       json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
       if (m.destination != id_) line["to"] = m.destination;
@@ -193,8 +185,12 @@ private:
       return false;
     }
     engine_->send(internal::fault_post(id_, m, internal::punctuality::refusal()));
-    if (const auto refused = engine_->commit(); !refused) engine_->abort(refused.error(), false);
+    commit_without_program();
     return true;
+  }
+
+  void commit_without_program() {
+    if (const auto done = engine_->commit(); !done) engine_->abort(done.error(), false);
   }
 
   void begin_object_turn() {
@@ -223,7 +219,7 @@ private:
     const auto& m = message_.message;
     const auto gap = internal::read_gap(m);
     const auto terms = terms_.find(m.destination);
-    if (!gap || terms == terms_.end() || terms->second.on_gap.empty()) return pass_in_topic();
+    if (!gap || terms == terms_.end() || terms->second.on_gap.empty()) return commit_without_program();
     const auto& lost = gap->lost;
     json range{
         {"publisher", lost.chain.publisher}, {"epoch", lost.chain.epoch}, {"first", lost.first}, {"last", lost.last}};
@@ -232,20 +228,6 @@ private:
     line["handler"] = terms->second.on_gap;
     line["gap"] = std::move(range);
     give_turn(turn::message, std::move(line));
-  }
-
-  /// Moves on in the topic without the program, by an empty turn.
-  void pass_in_topic() {
-    if (const auto passed = engine_->commit(); !passed) engine_->abort(passed.error(), false);
-  }
-
-  /// Treats an event like a call of its publisher, if the subscription asks for that.
-  expected<unit> check_event(const envelope& m) const {
-    const auto terms = terms_.find(m.destination);
-    if (!access_ || terms == terms_.end() || !terms->second.checks_callers) return ok();
-    const auto decided =
-        internal::gate{host_.id(), access_}.decide_event(m.source, host_.core()->hosts_of(m.source), m.body.view());
-    return decided ? ok() : expected<unit>{decided.why};
   }
 
   expected<unit> take(const json& line) try {
@@ -433,6 +415,7 @@ private:
     for (auto& [topic, change] : std::exchange(changes_, {})) {
       terms_.erase(topic);
       if (change.begins) terms_.emplace(topic, *change.begins);
+      check_events_of(*engine_, topic, change.begins && change.begins->checks_callers);
       if (change.is_resumed && subscriptions_.contains(topic)) continue; // the state is constructed again
       stop_listening(topic);
       if (!change.begins) continue;

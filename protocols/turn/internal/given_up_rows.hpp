@@ -1,5 +1,5 @@
 // How the messages that a durable engine has given up are stored. A row is [time, fault, envelope], and has the
-// sender's node as well if the message is one that the engine had put aside.
+// sender's node as well if the engine had confirmed the message. An event has its topic in that place.
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
@@ -32,6 +32,7 @@ struct dead_letter {
   turn_rows::list rows;
 
   bool is_for_object() const { return message.message.protocol == object_protocol(); }
+  bool is_event() const { return node == message.message.destination; }
 };
 
 /// The given-up messages of a running engine. Functions can fail with the errors of the disk. Not thread-safe.

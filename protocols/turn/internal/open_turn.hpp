@@ -28,6 +28,15 @@ struct open_turn {
   bool lacks_room = false;             ///< in the outbox
   bool is_asker_full = false;          ///< the answer to its stored request alone has no room
   bool is_skipped = false;
+  bool is_handled = false; ///< the host has committed it
+  bool is_chore = false;   ///< it has no input, and is the work of an operator or of the machine
+
+  /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
+  /// of room is no such error, and neither is a stored state that does not fit its type.
+  bool is_declined_with(const error& why) const {
+    const auto of_the_store = input->outcome == request_outcome::failed ? errc::schema_mismatch : errc::rate_limited;
+    return has_outcome && why.code != errc::table_full && why.code != of_the_store;
+  }
 
   /// Whether the message is the answer to the turn's own request.
   bool is_answered_by(const post& p) const {

@@ -12,7 +12,8 @@ enum class input_kind : std::uint8_t {
   numbered,   ///< a durable sender keeps it
   question,   ///< the same, and its asker can deal with an error
   event,      ///< its topic has it
-  postponed,  ///< a request or an event that comes by a timer
+  postponed_request,
+  postponed_event,
   // The engine has the only copy of these:
   timer,     ///< also a continuation, and a postponed one-way message
   skipped,   ///< a one-way message
@@ -21,8 +22,9 @@ enum class input_kind : std::uint8_t {
 
 enum class turn_result : std::uint8_t {
   succeeded,
-  refused, ///< by an error that will come again: that of a handler, of the gate or of the last try
-  threw,
+  declined, ///< by a handler's own error, by the gate, or for want of a handler
+  threw,    ///< and has tries left
+  failed,   ///< in its last try, or with an error that will come again
   outbox_full,
   quota_full,
 };
@@ -37,9 +39,10 @@ enum class fate : std::uint8_t {
 
 /// The fates of one kind of input. The constructor makes the compiler ask for each result.
 struct fates {
-  constexpr fates(fate if_refused, fate if_threw, fate if_outbox_full, fate if_quota_full)
-      : refused(if_refused), threw(if_threw), outbox_full(if_outbox_full), quota_full(if_quota_full) {}
-  fate refused, threw, outbox_full, quota_full;
+  constexpr fates(fate if_declined, fate if_threw, fate if_failed, fate if_outbox_full, fate if_quota_full)
+      : declined(if_declined), threw(if_threw), failed(if_failed), outbox_full(if_outbox_full),
+        quota_full(if_quota_full) {}
+  fate declined, threw, failed, outbox_full, quota_full;
 };
 
 #pragma GCC diagnostic push
@@ -47,16 +50,17 @@ struct fates {
 // clang-format off
 constexpr fates fates_of(input_kind kind) {
   using enum fate;
-  switch (kind) {                   // refused      threw      outbox_full  quota_full
-  case input_kind::unreliable: return {reject,      reject,    reject,      reject};
-  case input_kind::reliable:   return {reject,      try_again, reject,      reject};
-  case input_kind::numbered:   return {reject,      try_again, wait,        wait};
-  case input_kind::question:   return {reject,      try_again, wait,        reject};
-  case input_kind::event:      return {reject,      try_again, wait,        wait};
-  case input_kind::postponed:  return {reject,      try_again, wait,        reject};
-  case input_kind::timer:      return {dead_letter, try_again, wait,        dead_letter};
-  case input_kind::skipped:    return {dead_letter, try_again, dead_letter, dead_letter};
-  case input_kind::forwarded:  return {dead_letter, try_again, wait,        wait};
+  switch (kind) {                          // declined     threw      failed       outbox_full  quota_full
+  case input_kind::unreliable:        return {reject,      reject,    reject,      reject,      reject};
+  case input_kind::reliable:          return {reject,      try_again, reject,      reject,      reject};
+  case input_kind::numbered:          return {reject,      try_again, reject,      wait,        wait};
+  case input_kind::question:          return {reject,      try_again, reject,      wait,        reject};
+  case input_kind::event:             return {reject,      try_again, dead_letter, wait,        wait};
+  case input_kind::postponed_request: return {reject,      try_again, reject,      wait,        reject};
+  case input_kind::postponed_event:   return {reject,      try_again, dead_letter, wait,        dead_letter};
+  case input_kind::timer:             return {dead_letter, try_again, dead_letter, wait,        dead_letter};
+  case input_kind::skipped:           return {dead_letter, try_again, dead_letter, dead_letter, dead_letter};
+  case input_kind::forwarded:         return {dead_letter, try_again, dead_letter, wait,        wait};
   }
   __builtin_unreachable();
 }
@@ -64,8 +68,9 @@ constexpr fates fates_of(input_kind kind) {
 constexpr fate fate_of(input_kind kind, turn_result result) {
   switch (result) {
   case turn_result::succeeded:   return fate::done;
-  case turn_result::refused:     return fates_of(kind).refused;
+  case turn_result::declined:    return fates_of(kind).declined;
   case turn_result::threw:       return fates_of(kind).threw;
+  case turn_result::failed:      return fates_of(kind).failed;
   case turn_result::outbox_full: return fates_of(kind).outbox_full;
   case turn_result::quota_full:  return fates_of(kind).quota_full;
   }

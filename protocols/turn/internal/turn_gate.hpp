@@ -1,4 +1,4 @@
-// Asks the gate about the inputs that the router has not judged just before.
+// Asks the gate about the inputs that the router has not judged just before: stored messages, and events.
 #pragma once
 
 #include "hanse/protocols/routing/gate.hpp"
@@ -12,8 +12,18 @@ class turn_gate {
 public:
   explicit turn_gate(const turn_config& config) : config_(config) {}
 
-  void describe(const engine_entry& entry) { gate_ = {config_.node, entry.access, entry.supervisors, true}; }
+  void describe(const engine_entry& entry, const protocol_id& of_events) {
+    gate_ = {config_.node, entry.access, entry.supervisors, true};
+    protocol_ = of_events;
+  }
   void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
+
+  /// The events of a checked topic need their publisher's right to call. A C++ engine leaves that to its gateway,
+  /// because only the gateway knows which handler an event is for.
+  void check_events(const identity& topic, bool is_checked) {
+    checked_topics_.erase(topic);
+    if (is_checked) checked_topics_.insert(topic);
+  }
 
   /// Whether it cannot judge a stored message yet.
   bool lacks_members() const { return are_domains_loading_ && gate_.access && gate_.access->names_domain(); }
@@ -21,6 +31,9 @@ public:
   /// The rules, or the members of a domain, may have changed since the router has admitted a stored message. Other
   /// messages come from the router or from the engine itself, and meet no rules.
   verdict judge(const inbound& in) const {
+    const auto& e = in.message;
+    if (!in.peer && gate_.access && checked_topics_.contains(e.destination) && e.protocol == protocol_)
+      return gate_.decide_event(e.source, config_.hosts_of(e.source), e.body.view());
     const bool was_stored = in.was_kept && in.peer && !is_object_message(in.message);
     const gate without_rules{};
     return (was_stored ? gate_ : without_rules).decide_at_node([&in] {
@@ -31,6 +44,8 @@ public:
 private:
   const turn_config& config_;
   gate gate_;
+  protocol_id protocol_; ///< of events; a gap has another one
+  std::set<identity> checked_topics_;
   bool are_domains_loading_ = false;
 };
 

@@ -57,8 +57,9 @@ struct turn_input {
   /// The message that the router has delivered.
   const inbound& delivered() const noexcept { return carrier ? *carrier : in; }
 
-  /// Precondition: its turn is open, so that `in` is the message for the handlers of `engine`.
+  /// Precondition of these two: its turn is open, so that `in` is the message for the handlers of `engine`.
   input_kind kind(const identity& engine) const;
+  bool is_event(const identity& engine) const { return !in.peer && in.message.destination != engine; }
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();

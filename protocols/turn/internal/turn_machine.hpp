@@ -47,6 +47,7 @@ public:
 
   void set_time(time_us now) noexcept { now_us_ = now; }
   void set_domains_loading(bool are_loading) noexcept { gate_.set_domains_loading(are_loading); }
+  void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; } ///< then no turn begins
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
@@ -156,6 +157,7 @@ private:
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
+  void refuse_at_gate(const error& why);
   bool is_first_with_its_key();
   expected<unit> finish_handling();
   void end_turn();
@@ -163,13 +165,12 @@ private:
   input_kind kind_of_turn() const { return turn_->input->kind(config_.engine); }
   turn_result result_of_turn(const error& why, bool may_retry) const;
   expected<unit> check_room_for_dead_letter() const;
-  void meet(fate next, turn_input input, const error& why);
+  void meet(fate next, turn_input input, turn_result result, const error& why);
   void wait_for_room(turn_input input);
   turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
-  void set_aside(turn_input input, const error& why);
-  void end_without_handler(const error& why);
-  void keep_input(const error& why);
+  void reject(turn_result result, const error& why);
+  void set_aside(turn_result result, const error& why);
   void answer_turn(post p);
 
   void send_first(post message, std::string_view key);

@@ -104,6 +104,13 @@ public:
 
   /// Moves the changes of `turn` to `next`. Returns their bytes.
   std::size_t end_turn();
+  void undo_turn();
+
+  /// Writes a row that does not exist to the open turn. If it is erased before its commit, the disk never sees it.
+  void create(std::string key, bytes value);
+
+  /// Moves the changes of `next` to `committing`, and returns them.
+  list begin_commit();
 
   /// The changes of `committing` are on the disk now.
   void end_commit();
@@ -123,6 +130,8 @@ private:
   void remember(std::string&& key, bytes&& value) const;
 
   reader committed_;
+  std::vector<std::string> created_; ///< since the last commit began
+  std::size_t created_before_turn_ = 0;
   mutable error failure_;
   /// Small values as they are on the disk. A read from there costs as much as a whole turn.
   mutable std::unordered_map<std::string, bytes, key_hash, std::equal_to<>> recent_;

@@ -57,6 +57,7 @@ struct rig {
 
   void write(turn_commit& commit) {
     const bool fits = std::ranges::all_of(commit.rows, [this](auto& row) { return row.second.size() <= row_size_max; });
+    written_rows += commit.rows.size();
     if (fits)
       for (auto& [key, value] : commit.rows) {
         if (value.empty())
@@ -77,6 +78,26 @@ struct rig {
     m.sent_ms = now_ms;
     const stream_ref position{m.source, id, 1, ++seq};
     machine->push({inbound{std::move(m), nullptr, position}});
+  }
+
+  /// Takes a message that an engine on `node` has sent.
+  void receive(const post& p, const identity& node) {
+    inbound in{.message = p.message, .peer = node, .sender_node = {node, true}};
+    in.message.sent_ms = now_ms;
+    if (p.reliable) {
+      in.delivery = stream_ref{p.message.source, id, 1, ++seq};
+      in.message.stream.emplace().epoch = 1;
+      in.message.stream->seq = seq;
+    }
+    machine->push({std::move(in)});
+  }
+
+  /// Opens the object "k" in the open turn, and closes it after `work`.
+  void use_object(const std::function<void(turn_objects&)>& work, std::optional<bytes> state = {},
+                  const std::string& key = "k") {
+    REQUIRE(machine->moves().open(key).value());
+    work(**machine->objects());
+    REQUIRE((*machine->objects())->close(std::move(state)));
   }
 
   /// Begins the next turn, after the commit that a suspect input needs first.
@@ -135,6 +156,7 @@ struct rig {
   capacity limits;
   turn_rows::changes disk;
   std::size_t row_size_max = SIZE_MAX; ///< a commit with a larger row fails
+  std::size_t written_rows = 0;
   error damage, halted;
   std::deque<post> sent;
   std::vector<errc> results;
@@ -156,6 +178,75 @@ post one_message(rig& from, const rig& to) {
   REQUIRE(from.end_turn());
   REQUIRE(from.sent.size() == 1);
   return std::exchange(from.sent, {}).front();
+}
+
+post reliable_request(const rig& from, const rig& to) {
+  post p;
+  p.message = plain_message(from, to, message_kind::ask);
+  p.reliable = true;
+  return p;
+}
+
+void ask(turn_objects& objects, const identity& asked, std::size_t count) {
+  conversation_plan plan;
+  plan.questions.assign(count, {asked, files, bytes{std::byte{0x90}}});
+  plan.handler = "settle";
+  plan.arguments = {std::byte{0x90}};
+  REQUIRE(objects.ask(std::move(plan)));
+}
+
+/// Gives all keys of `from` to `to`, and delivers what the two tell each other.
+void spread(rig& from, rig& to) {
+  for (auto* r : {&from, &to})
+    REQUIRE(r->machine->run_between_turns([&](turn_machine& m) { return m.moves().change({{from.id}, {to.id}}); }));
+  for (int round = 0; round < 8; ++round)
+    for (auto [a, b] : {std::pair{&from, &to}, {&to, &from}}) {
+      a->pass(1000);
+      for (const auto& p : std::exchange(a->sent, {})) {
+        b->receive(p, a->id);
+        REQUIRE_FALSE(b->machine->begin_next());
+        b->perform();
+        a->settle(p, errc::none);
+      }
+    }
+  REQUIRE(to.machine->moves().spread()->at == key_spread::stage::finished);
+}
+
+/// Opens a turn of `a` for an input of this kind.
+void bring(rig& a, rig& from, input_kind kind) {
+  using enum input_kind;
+  const bool is_event = kind == event || kind == postponed_event;
+  REQUIRE(a.machine->begin());
+  if (is_event) REQUIRE(a.machine->subscribe(from.id, 0));
+  if (kind == timer) REQUIRE(a.machine->set_timer("t", 0, bytes(1)));
+  REQUIRE(a.end_turn());
+  if (kind == unreliable) a.machine->push({inbound{plain_message(from, a)}});
+  if (kind == reliable || kind == postponed_request) a.receive(reliable_request(from, a), from.id);
+  if (kind == numbered || kind == skipped) a.receive(one_message(from, a), from.id);
+  if (is_event) a.machine->push({from.id, from.id, shared_bytes{bytes(1)}, true, 1, 1, a.now_ms});
+  if (kind == question) {
+    REQUIRE(from.machine->begin());
+    from.use_object([&a](turn_objects& objects) { ask(objects, a.id, 1); });
+    REQUIRE(from.end_turn());
+    a.receive(from.sent.back(), from.id);
+  }
+  if (kind == forwarded) {
+    spread(from, a);
+    rig payer{3};
+    from.receive(one_message(payer, from), payer.id);
+    REQUIRE((from.next() && !from.machine->moves().open("k").value() && from.end_turn()));
+    a.receive(from.sent.back(), from.id);
+  }
+  if (kind == skipped) REQUIRE((a.next() && a.machine->skip() && a.end_turn() && a.machine->begin() && a.end_turn()));
+  if (kind == postponed_request || kind == postponed_event) {
+    REQUIRE(a.next());
+    a.use_object([](turn_objects& objects) { REQUIRE(objects.postpone()); });
+    REQUIRE((a.end_turn() && a.machine->begin()));
+    a.use_object([](turn_objects&) {}, bytes(1));
+    REQUIRE(a.end_turn());
+  }
+  REQUIRE(a.next());
+  a.results.clear();
 }
 
 } // namespace
@@ -428,30 +519,20 @@ TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and e
   CHECK(a.count(row_kind::index) == 1);
 }
 
-TEST_CASE("turns: no key moves until the idempotency keys of 0.6 have expired") {
-  rig a{1}, b{2};
-  a.disk[row_key(row_kind::idempotency, as_text(b.id.wire()), as_text(a.id.wire()), sortable(7))] =
-      encode_idempotency_record({{}, a.now_ms + 1000, {message_kind::reply, {}}});
+TEST_CASE("turns: an idempotency key of 0.6 reaches the next engine, where its unanswered request does not run again") {
+  rig a{1}, b{2}, caller{3};
+  auto request = reliable_request(caller, b);
+  request.message.set_idempotency_key(7);
+  a.disk[row_key(row_kind::idempotency, as_text(caller.id.wire()), as_text(a.id.wire()), sortable(7))] =
+      encode_idempotency_record({digest_of_request(request.message), a.now_ms + 60'000, {message_kind::ask, {}}});
   a.boot();
-  CHECK(a.machine->moves().plan({{a.id}, {b.id}}).code() == errc::stale);
-  a.pass(1000);
-  CHECK(a.machine->moves().plan({{a.id}, {b.id}}));
+  spread(a, b);
+  b.receive(request, caller.id);
+  CHECK_FALSE(b.next());
+  CHECK(decode_fault(b.sent.back().message.body.view())->code == errc::in_doubt);
 }
 
 TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
-  const auto bring = [](rig& a, rig& from, input_kind kind) {
-    REQUIRE(a.machine->begin());
-    REQUIRE(a.machine->subscribe(from.id, 0));
-    if (kind == input_kind::timer) REQUIRE(a.machine->set_timer("t", 0, bytes(1)));
-    REQUIRE(a.end_turn());
-    if (kind == input_kind::unreliable) a.machine->push({inbound{plain_message(from, a)}});
-    if (kind == input_kind::reliable || kind == input_kind::skipped) a.receive(plain_message(from, a));
-    if (kind == input_kind::numbered) a.receive(one_message(from, a).message);
-    if (kind == input_kind::event) a.machine->push({from.id, from.id, shared_bytes{bytes(1)}, true, 1, 1, a.now_ms});
-    if (kind == input_kind::skipped)
-      REQUIRE((a.next() && a.machine->skip() && a.end_turn() && a.machine->begin() && a.end_turn()));
-    REQUIRE(a.next());
-  };
   const auto seen_at = [](rig& a) {
     a.perform();
     if (a.next()) return fate::try_again;
@@ -460,21 +541,101 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
     const bool is_repeated = a.count(row_kind::set_aside) == 0 && a.results == std::vector{errc::table_full};
     return is_repeated || a.next() ? fate::wait : fate::reject;
   };
-  for (const auto kind : {input_kind::unreliable, input_kind::reliable, input_kind::numbered, input_kind::event,
-                          input_kind::timer, input_kind::skipped})
-    for (const auto result :
-         {turn_result::refused, turn_result::threw, turn_result::outbox_full, turn_result::quota_full}) {
-      INFO("kind ", static_cast<int>(kind), ", result ", static_cast<int>(result));
-      rig a{1}, from{2};
-      bring(a, from, kind);
+  for (int kind = 0; kind <= static_cast<int>(input_kind::forwarded); ++kind)
+    for (int number = 0; number <= static_cast<int>(turn_result::quota_full); ++number) {
+      INFO("kind ", kind, ", result ", number);
+      const auto result = static_cast<turn_result>(number);
+      rig a{1}, from{2}, absent{4};
+      a.limits.unsent_bytes = a.limits.unsent_reserve_bytes = 100'000;
+      a.boot();
+      bring(a, from, static_cast<input_kind>(kind));
+      if (result == turn_result::succeeded) {
+        REQUIRE(a.end_turn());
+        a.pass(outbox_retry_max_ms);
+        CHECK((!a.next() && a.count(row_kind::set_aside) == 0));
+        continue;
+      }
       if (result == turn_result::outbox_full) {
-        for (int i = 0; i < 150; ++i) a.send(from.id, 900'000);
+        for (int i = 0; i < 3; ++i) a.send(absent.id, 60'000);
         REQUIRE_FALSE(a.end_turn());
       }
+      if (result == turn_result::declined) a.machine->set_outcome(request_outcome::failed);
       a.machine->abort(result == turn_result::quota_full ? errc::table_full : errc::bad_value,
                        result == turn_result::threw);
-      CHECK(seen_at(a) == fate_of(kind, result));
+      CHECK(seen_at(a) == fate_of(static_cast<input_kind>(kind), result));
     }
+}
+
+TEST_CASE("turns: failed events take their topic's share as dead letters, and a further one waits for a retry") {
+  rig a{1}, topic{2};
+  a.quota_bytes = 100'000;
+  a.boot();
+  REQUIRE((a.machine->begin() && a.machine->subscribe(topic.id, 0) && a.end_turn()));
+  for (const std::uint64_t seq : {1, 2}) {
+    a.machine->push({topic.id, topic.id, shared_bytes{bytes(30'000 + seq)}, true, 1, seq, a.now_ms});
+    REQUIRE(a.next());
+    a.machine->abort({errc::engine_error, "a bug"}, false);
+    a.perform();
+  }
+  const auto kept = *scan_given_up(a.rows(), 0, 10);
+  REQUIRE(kept.size() == 1);
+  REQUIRE(a.machine->take_given_up_between_turns(kept[0].number, true));
+  a.pass(outbox_retry_max_ms);
+  for (const std::size_t size : {30'001, 30'002}) {
+    const auto event = a.next();
+    CHECK((event && event->message.destination == topic.id && event->message.body.size() == size));
+    REQUIRE(a.end_turn());
+  }
+  CHECK(a.count(row_kind::given_up) + a.count(row_kind::skipped) + a.count(row_kind::share) == 0);
+}
+
+TEST_CASE("turns: an order that asks two objects writes no row that it erases in the same commit") {
+  const auto rows_per_order = [](std::size_t orders) {
+    rig a{1}, caller{2};
+    std::map<std::string, std::uint64_t> promises;
+    std::size_t counted = 0;
+    const auto handle = [&](const envelope& m) {
+      if (is_object_message(m)) {
+        const auto key = decode_object_message(m.body.view())->key;
+        a.use_object([&](turn_objects& o) { REQUIRE((o.answer(key, promises[key], {}) && o.done())); }, {}, key);
+      } else if (m.source == a.id) {
+        a.use_object([](turn_objects&) {}, bytes(1), "counter " + std::to_string(++counted));
+        auto answer = reply_to(a.id, m, shared_bytes{bytes{std::byte{0x90}}});
+        answer.reliable = true;
+        a.machine->send(std::move(answer));
+      } else {
+        const auto key = std::to_string(m.id);
+        const auto begin_order = [&](turn_objects& o) {
+          promises[key] = *o.promise();
+          ask(o, a.id, 2);
+        };
+        a.use_object(begin_order, bytes(1), key);
+      }
+    };
+    for (auto request = reliable_request(caller, a); request.message.id < 77 + orders; ++request.message.id)
+      a.receive(request, caller.id);
+    for (int round = 0; round < 4; ++round) {
+      while (const auto in = a.machine->begin_next()) {
+        handle(in->message);
+        REQUIRE(a.machine->commit());
+      }
+      a.perform();
+      for (const auto& p : std::exchange(a.sent, {})) {
+        if (!p.reliable) continue;
+        if (p.message.destination == a.id) a.receive(p, a.id);
+        answer outcome;
+        outcome.token = p.token;
+        if (p.message.kind == message_kind::ask) outcome.body = acceptance_of(a.id, p.message).message.body;
+        a.machine->settle({outcome});
+      }
+    }
+    a.pass(lazy_write_ms);
+    REQUIRE(a.count(row_kind::object) == 2 * orders);
+    REQUIRE(a.count(row_kind::unsent) + a.count(row_kind::timer) == 0);
+    return a.written_rows / orders;
+  };
+  CHECK(rows_per_order(1) <= 37);
+  CHECK(rows_per_order(64) <= 26);
 }
 
 TEST_CASE("turns: the marks of a node's former senders make room for its new ones, and what they covered is in doubt") {
