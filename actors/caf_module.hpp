@@ -34,9 +34,6 @@ public:
   /// Returns null if the system has not loaded it.
   static remoting* of(const caf::actor_system& system);
 
-  /// Returns what `node()` is for the handles of a node's actors.
-  static caf::node_id node_id_of(const identity& node);
-
   // --- for node::start and CAF ---
 
   void add_node(const std::shared_ptr<internal::handle_table>& handles);
@@ -57,7 +54,7 @@ public:
 
 private:
   explicit remoting(caf::actor_system& system);
-  caf::strong_actor_ptr handle_of(const caf::node_id& node);
+  caf::strong_actor_ptr representative_of(const caf::node_id& node);
   void report_down(const caf::node_id& node, const caf::error& reason);
 
   caf::actor_system& system_;

@@ -185,8 +185,8 @@ using router_actor = caf::typed_actor<
     // messages that travel by that scheme go to this carrier_actor; null: ends that
     caf::result<void>(add_carrier_atom, std::string, caf::strong_actor_ptr),
     caf::result<void>(service_ended_atom, caf::actor_addr), // or a carrier
-    // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach, and
-    // (engine_ended_atom, identity, error, {exit reason}, may return) when it is gone.
+    // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach.
+    // The handle_table hears when it is gone.
     caf::result<void>(watch_engine_atom, identity),
     caf::result<void>(unwatch_engine_atom, identity),            // no handle needs that watch any more
     caf::result<void>(handle_sent_atom, identity),               // a handle to that engine of this node was sent

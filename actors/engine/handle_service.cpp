@@ -27,13 +27,6 @@ public:
       table_->link_up(content.get_as<identity>(1));
     } else if (content.match_elements<engine_reached_atom, identity>()) {
       table_->reached(content.get_as<identity>(1));
-    } else if (content.match_elements<engine_ended_atom, identity, error, std::vector<bytes>, bool>()) {
-      const auto& why = content.get_as<error>(2);
-      const auto& reason = content.get_as<std::vector<bytes>>(3).front();
-      // Only monitors learn why an engine has ended. An open request may be one that a stranger has had delegated.
-      const auto of_requests = why.code == errc::engine_down ? error{why.code, "the engine is not running"} : why;
-      table_->gone(content.get_as<identity>(1), reason.empty() ? to_caf(why) : decode_error(reason),
-                   to_caf(of_requests), content.get_as<bool>(4), host);
     }
     return true;
   }

@@ -6,9 +6,11 @@
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/transport/router/router_scope.hpp"
 #include "hanse/transport/router/watch_table.hpp"
 
 #include <caf/actor_registry.hpp>
+#include <caf/uri.hpp>
 
 namespace hanse::internal {
 namespace {
@@ -32,14 +34,22 @@ std::optional<bool> is_observed(const caf::strong_actor_ptr& handle) {
   return *count > as_remote(handle).registry_attachments;
 }
 
+bool is_live(const caf::strong_actor_ptr& handle) {
+  return !as_remote(handle).has_ended() && !as_remote(handle).is_ending;
+}
+
 template <class Entry, class F>
 void for_each_live(const Entry& e, F f) {
   for (const auto* group : {&e.shared, &e.with_options})
     for (const auto& [source, handle] : *group)
-      if (!as_remote(handle).has_ended()) f(handle);
+      if (is_live(handle)) f(handle);
 }
 
 } // namespace
+
+bool handle_table::entry::is_current(const caf::strong_actor_ptr& handle) const {
+  return is_live(handle) && (!host || (is_live(host) && handle->id() == id));
+}
 
 handle_table::handle_table(node_core& core)
     : pieces(core.services->capacity().piece_bytes), system_(core.system), core_(core.weak_from_this()),
@@ -71,7 +81,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
     const std::lock_guard guard{mutex_};
     if (const auto known = remotes_.find({address}); is_plain && known != remotes_.end())
       for (auto [i, end] = known->second.shared.equal_range(use); i != end && !handle; ++i)
-        if (!as_remote(i->second).has_ended() && (same_as == 0 || i->second->id() == same_as)) handle = i->second;
+        if (known->second.is_current(i->second) && (same_as == 0 || i->second->id() == same_as)) handle = i->second;
     if (!handle && !make_room(peer, dropped))
       return error{errc::table_full, "too many handles are still in use" + remote_shares_.largest_user_in_words()};
     if (!handle) handle = add({address}, use, options, peer, same_as);
@@ -103,7 +113,7 @@ caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> addre
   const std::lock_guard guard{mutex_};
   if (const auto known = remotes_.find(k); known != remotes_.end())
     for (auto [i, end] = known->second.shared.equal_range(use); i != end; ++i)
-      if (auto& sender = as_remote(i->second); !sender.has_ended() && sender.speak_for(who, gateway)) return i->second;
+      if (known->second.is_current(i->second) && as_remote(i->second).speak_for(who, gateway)) return i->second;
   const auto& peer = who.node ? who.node : who.id;
   if (make_room(peer, dropped) && replaces_middleman_ && is_proven && !address->ref) hosts_[who.id] = peer;
   auto sender = add(k, use, {}, peer);
@@ -128,17 +138,41 @@ void handle_table::note_host(const identity& engine, const identity& node) {
   plan_sweep();
 }
 
-/// An engine whose node is not known stands for that node.
-caf::node_id handle_table::node_id_for(const actor_address& address) const {
-  if (!replaces_middleman_ || !address.at || address.at == services_->self) return system_.node();
+/// Returns none for a local `node()`. An engine whose node is not known stands for that node.
+identity handle_table::host_of(const actor_address& address) const {
+  if (!replaces_middleman_ || address.at == services_->self) return {};
   for (const auto* hosts : {&hosts_, &earlier_hosts_})
-    if (const auto host = hosts->find(address.at); host != hosts->end()) return remoting::node_id_of(host->second);
-  return remoting::node_id_of(address.at);
+    if (const auto host = hosts->find(address.at); host != hosts->end()) return host->second;
+  return address.at;
 }
 
-bool handle_table::has_handles_at(const caf::node_id& node) {
+/// Gives an entry the id and the `node()` of its next representatives.
+void handle_table::identify(const key& k, entry& e, const identity& peer) {
+  const auto own = k.address.at == services_->self ? references_.actor_of(k.address.ref) : nullptr;
+  e.id = own ? own->id() : system_.next_actor_id(); // `own`: a message of this node to itself
+  e.node = system_.node();
+  e.host = nullptr;
+  const key host{{host_of(k.address)}};
+  if (!host.address.at) return;
+  if (host == k) {
+    e.node = caf::make_node_id(*caf::make_uri("hanse:" + to_string(k.address.at) + '/' + std::to_string(e.id)));
+  } else {
+    for (auto* hosts : {&hosts_, &earlier_hosts_}) hosts->erase(host.address.at); // a node has no host
+    if (const auto known = remotes_.find(host); known != remotes_.end() && !known->second.host)
+      for_each_live(known->second, [&e](const auto& handle) { e.host = handle; });
+    if (!e.host) e.host = add(host, {services_->self, {}}, {}, peer);
+    e.node = e.host->node();
+  }
+  references_by_node none;
+  if (!k.address.ref) begin_holding(k.address, e, none); // a watch notices only the restarts after its beginning
+}
+
+caf::strong_actor_ptr handle_table::representative_of(const caf::node_id& node) {
+  caf::strong_actor_ptr found;
   const std::lock_guard guard{mutex_};
-  return std::ranges::any_of(remotes_, [&node](const auto& remote) { return remote.second.node == node; });
+  for (const auto& [k, e] : remotes_)
+    if (!e.host && e.node == node) for_each_live(e, [&found](const auto& handle) { found = handle; });
+  return found;
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
@@ -183,23 +217,21 @@ caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const re
   const bool ends_at_loss = core && !core->durable->find(use.first);
   auto in_effect = options;
   in_effect.reliable |= ends_at_loss;
+  // The node signs the streams of an engine, and the engine's other messages must not pass those that wait.
+  const auto signer = ends_at_loss && k.address.ref ? services_->self : use.first;
   const auto make = [&](const caf::node_id& node, caf::actor_id id, const actor_address& address) {
     return compat::make_proxy_at<remote_actor>(
         system_, node, id, shared_from_this(), address, use.first, in_effect, use.second,
-        in_effect.reliable ? course_between(use.first, address) : nullptr, ends_at_loss);
+        in_effect.reliable ? course_between(signer, address) : nullptr, ends_at_loss);
   };
   if (is_closed_) return make(system_.node(), system_.next_actor_id(), k.address);
   if (!remote_shares_.take(peer)) return make(system_.node(), system_.next_actor_id(), {});
   auto& e = remotes_[k];
-  if (replaces_middleman_ && !k.address.ref) { // a program tells the late `down` of an earlier handle by its address
-    bool is_live = false;
-    for_each_live(e, [&is_live](const auto&) { is_live = true; });
-    if (!is_live) e.id = 0;
-  }
-  if (e.id == 0) e.node = node_id_for(k.address);
-  if (e.id == 0 && k.address.at == services_->self) // a message of this node to itself
-    if (const auto own = references_.actor_of(k.address.ref)) e.id = own->id();
-  if (e.id == 0) e.id = system_.next_actor_id();
+  bool has_current = false;
+  for_each_live(e, [&](const auto& handle) { has_current |= e.is_current(handle); });
+  // A program tells the late `down` of an earlier handle by its address. The actor of a reference has only one life.
+  const bool is_new_life = replaces_middleman_ && !has_current && (!k.address.ref || (e.host && !is_live(e.host)));
+  if (e.id == 0 || is_new_life) identify(k, e, peer);
   auto handle = same_as != 0 ? make(system_.node(), same_as, k.address) : make(e.node, e.id, k.address);
   as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
@@ -227,7 +259,9 @@ std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_act
   const std::lock_guard guard{mutex_};
   if (const auto known = remotes_.find({as_remote(sender).where});
       known != remotes_.end() && known->second.id == sender->id())
-    for_each_live(known->second, [&all](const auto& handle) { all.push_back(handle); });
+    for_each_live(known->second, [&](const auto& handle) {
+      if (!known->second.host || handle->id() == sender->id()) all.push_back(handle);
+    });
   return all.empty() ? handles{sender} : all;
 }
 
@@ -353,25 +387,36 @@ void handle_table::down(const actor_address& address, const caf::error& reason, 
   for (const auto& handle : ending) as_remote(handle).end(reason, {}, host); // its node still answers their requests
 }
 
-void handle_table::gone(const identity& at, const caf::error& reason, const caf::error& why, bool may_return,
-                        compat::host_type* host) {
+void handle_table::gone(const std::vector<engine_gone>& ends, compat::host_type* host) {
+  std::vector<handles> ending;
   std::unique_lock guard{mutex_};
-  places_.erase(at);
-  const bool has_restarted = may_return && why == errc::engine_down;
-  const auto ending = take_ending(at, [has_restarted](entry& e, const auto& handle) {
-    e.is_held = false;
-    auto& remote = as_remote(handle);
-    remote.forget_abilities();
-    // The next `hold` finds out about a reference. A handle that nobody monitors goes on with the new engine.
-    return !has_restarted || (!remote.where.ref && (remote.ends_at_loss || is_observed(handle).value_or(true)));
-  });
+  for (const auto& end : ends) {
+    places_.erase(end.engine);
+    const bool has_restarted = end.may_return && end.why.code == errc::engine_down;
+    ending.push_back(take_ending(end.engine, [has_restarted](entry& e, const auto& handle) {
+      e.is_held = false;
+      auto& remote = as_remote(handle);
+      remote.forget_abilities();
+      // The next `hold` finds out about a reference. A handle that nobody monitors goes on with the new engine.
+      remote.is_ending =
+          !has_restarted || (!remote.where.ref && (remote.ends_at_loss || is_observed(handle).value_or(true)));
+      return remote.is_ending;
+    }));
+  }
   guard.unlock();
-  for (const auto& handle : ending) {
-    auto& remote = as_remote(handle);
-    if (may_return)
-      remote.lose_touch(reason, host);
-    else // the router will learn the outcome of reliable requests
-      remote.end(reason, remote.is_reliable() && !(remote.ends_at_loss && remote.where.ref) ? caf::error{} : why, host);
+  for (std::size_t i = 0; i < ends.size(); ++i) {
+    const auto& [at, why, exit_reason, may_return] = ends[i];
+    const auto reason = exit_reason.empty() ? to_caf(why) : decode_error(exit_reason);
+    // Only monitors learn why an engine has ended. An open request may be one that a stranger has had delegated.
+    const auto of_requests = to_caf(why.code == errc::engine_down ? error{why.code, "the engine is not running"} : why);
+    for (const auto& handle : ending[i]) {
+      auto& remote = as_remote(handle);
+      const bool has_outcomes = remote.is_reliable() && !(remote.ends_at_loss && remote.where.ref); // from the router
+      if (may_return)
+        remote.lose_touch(reason, host);
+      else
+        remote.end(reason, has_outcomes ? caf::error{} : of_requests, host);
+    }
   }
 }
 
@@ -432,6 +477,7 @@ void handle_table::sweep() {
     epoch_ = next_epoch();
     is_sweep_planned_ = false;
     sweep_entries(now, dropped, unreached);
+    for (const auto& handle : unreached) as_remote(handle).is_ending = true;
     references_.sweep(now, dropped);
     sweep_pins(now, dropped);
     earlier_hosts_ = std::exchange(hosts_, {});
@@ -452,19 +498,19 @@ void handle_table::sweep() {
 
 /// Returns whether a representative remains that has not ended.
 bool handle_table::drop_unused(entry& e, handles& dropped) {
-  bool is_live = false;
+  bool has_live = false;
   for (auto* group : {&e.shared, &e.with_options})
     std::erase_if(*group, [&](const auto& listed) {
       const auto& handle = listed.second;
       if (handle->strong_refs > 1 || handle->weak_refs > 1 || is_observed(handle).value_or(true)) {
-        is_live |= !as_remote(handle).has_ended();
+        has_live |= !as_remote(handle).has_ended();
         return false;
       }
       remote_shares_.give_back(as_remote(handle).charged_to);
       dropped.push_back(handle);
       return true;
     });
-  return is_live;
+  return has_live;
 }
 
 void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreached) {

@@ -5,12 +5,9 @@
 #include "hanse/actors/engine/internal/handle_table.hpp"
 
 #include <caf/system_messages.hpp>
-#include <caf/uri.hpp>
 
 namespace hanse {
 namespace {
-
-constexpr std::string_view node_id_scheme = "hanse:";
 
 /// CAF gives out only its own modules.
 struct loaded_remotings {
@@ -50,30 +47,21 @@ void* remoting::subtype_ptr() {
   throw std::logic_error{"this actor system has hanse::remoting in place of CAF's middleman; use hanse::node"};
 }
 
-caf::node_id remoting::node_id_of(const identity& node) {
-  return caf::make_node_id(*caf::make_uri(std::string{node_id_scheme} + to_string(node)));
-}
-
 void remoting::add_node(const std::shared_ptr<internal::handle_table>& handles) {
   const std::lock_guard guard{mutex_};
   std::erase_if(nodes_, [](const auto& table) { return table.expired(); });
   nodes_.push_back(handles);
 }
 
-/// Of several nodes in this system, the one that deals with `node` watches it. Null if none can.
-caf::strong_actor_ptr remoting::handle_of(const caf::node_id& node) {
-  const auto text = to_string(node);
-  const auto id = identity::parse(text.starts_with(node_id_scheme) ? text.substr(node_id_scheme.size()) : "");
+/// Returns null if no node of this system has one that still lives.
+caf::strong_actor_ptr remoting::representative_of(const caf::node_id& node) {
   std::unique_lock guard{mutex_};
   const auto nodes = nodes_;
   guard.unlock();
-  std::shared_ptr<internal::handle_table> watcher;
   for (const auto& own : nodes)
-    if (auto table = own.lock(); table && !table->posts().is_closed() && (!watcher || table->has_handles_at(node)))
-      watcher = std::move(table);
-  if (!id || !watcher) return nullptr;
-  const auto handle = watcher->handle_of({*id}, nullptr, watcher->services().self);
-  return handle ? *handle : nullptr;
+    if (const auto table = own.lock())
+      if (auto handle = table->representative_of(node)) return handle;
+  return nullptr;
 }
 
 void remoting::monitor(const caf::node_id& node, const caf::actor_addr& observer) {
@@ -85,8 +73,8 @@ void remoting::monitor(const caf::node_id& node, const caf::actor_addr& observer
     known->second.push_back(observer);
     if (!is_new) return;
   }
-  const auto handle = handle_of(node);
-  if (!handle) return report_down(node, to_caf(error{errc::unreachable, "no node of this actor system can watch it"}));
+  const auto handle = representative_of(node);
+  if (!handle) return report_down(node, to_caf(error{errc::unreachable, "the node has gone, or has restarted"}));
   compat::on_termination(handle, [this, node](const caf::error& reason) { report_down(node, reason); });
 }
 

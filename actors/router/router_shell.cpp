@@ -8,6 +8,7 @@
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -327,9 +328,7 @@ void router_shell::finish() {
   for (const auto& change : out.peers) tell_services(change);
   for (auto& round : out.earlier) deliver(std::move(round));
   if (!out.deliveries.empty() || !out.answers.empty()) deliver({std::move(out.deliveries), std::move(out.answers)});
-  for (auto& end : out.gone)
-    tell_handles(engine_ended_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)},
-                 end.may_return);
+  if (const auto core = out.gone.empty() ? nullptr : core_.lock()) core->handles->gone(out.gone, self_->context());
   for (const auto& gateway : out.released)
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {

@@ -1,6 +1,11 @@
 // What monitors, reliable handles and streams do when a connection breaks or an engine loses its state.
 #include "handles/subject.hpp"
 
+#include "hanse/actors/caf_module.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
+
+#include <caf/scoped_actor.hpp>
+
 #ifdef HANSE_HAS_ANON_MAIL
 #include <caf/scheduled_actor/flow.hpp>
 #include <caf/stream.hpp>
@@ -33,10 +38,10 @@ namespace handles_test {
 namespace {
 
 struct watched_list : two_sides {
-  explicit watched_list(bool replaces_middleman, const remote_options& options = {})
-      : two_sides(test::seed(), replaces_middleman) {
+  explicit watched_list(bool replaces_middleman, const remote_options& options = {}, std::uint64_t seed = test::seed())
+      : two_sides(seed, replaces_middleman) {
     start();
-    far = w["near"].remote<list_actor>(w.key("list").identity(), options);
+    far = *w["near"].connect<list_actor>(*w["far"].address_of(w.key("list").identity()), options);
     client.run([this](caf::event_based_actor* self) { self->monitor(far); });
     w.run_for(3000);
   }
@@ -45,6 +50,50 @@ struct watched_list : two_sides {
     w.work_for(at);
     REQUIRE(w[at].supervise_engine<list_actor, list_state>(1, {.key = w.key("list")}, &got));
     w.work_for("near");
+  }
+
+  /// Returns a new handle, made as the guide makes it, with a monitor of `watcher`.
+  list_actor connect(const observer& watcher, const std::string& at = "far") {
+    const auto handle = w["near"].connect<list_actor>(*w[at].address_of(w.key("list").identity()));
+    REQUIRE(handle);
+    watcher.run([handle = *handle](caf::event_based_actor* self) { self->monitor(handle); });
+    return *handle;
+  }
+
+  /// Returns a flag that is set when the node of a handle is down. Simulated nodes have no hanse::remoting to ask.
+  std::shared_ptr<bool> monitor_node_of(const list_actor& handle) {
+    const auto node = w["near"].core()->handles->representative_of(handle.node());
+    auto has_fired = std::make_shared<bool>(!node);
+    if (node) compat::on_termination(node, [has_fired](const caf::error&) { *has_fired = true; });
+    return has_fired;
+  }
+
+  /// Breaks the connection, and refuses new ones for a while.
+  void refuse_dials_for(time_ms duration) {
+    cut();
+    for (const auto* name : {"near", "far"}) w.network().crash(name, w.now_ms()); // the node itself goes on
+    w.after(duration, [this] {
+      for (const auto* name : {"near", "far"}) w.network().listen(name);
+    });
+  }
+
+  /// Returns an actor of the server's node that monitors an engine of the client's node.
+  observer serve_a_watcher() {
+    const auto engine = w["near"].host(spawn(seen));
+    REQUIRE(engine);
+    w.work_for("far");
+    auto made = watcher();
+    made.run([handle = w["far"].remote<subject_actor>(engine->id)](auto* self) { self->monitor(handle); });
+    w.work_for("near");
+    w.run_for(3000);
+    return made;
+  }
+
+  void restart_far(time_ms absence = 0) {
+    w.crash("far");
+    w.run_for(absence);
+    w.restart("far");
+    start();
   }
 
   observer near_watcher() {
@@ -65,9 +114,7 @@ TEST_CASE("a monitor fires when a plain engine has lost its state, however soon 
   s.w.run_for(10'000);
   REQUIRE_FALSE(s.client.saw("down"));
   SUBCASE("in a crash") {
-    s.w.crash("far");
-    s.w.restart("far");
-    s.start();
+    s.restart_far();
   }
   SUBCASE("while the connection breaks") {
     s.w.cut_off("far");
@@ -134,6 +181,151 @@ TEST_CASE("in place of the middleman, a handle delivers nothing after its down, 
   CHECK((next != s.far));
   CHECK(s.w.ask<void>(next, caf::put_atom_v, 3));
   CHECK((s.got == std::vector{3}));
+}
+
+TEST_CASE("in place of the middleman, no part of a backlog reaches the successor of an engine") {
+  watched_list s{true};
+  s.w.crash("far");
+  s.w.run_for(500);
+  for (std::int32_t x = 0; x < 600; ++x) s.w.call<void>(s.far, caf::put_atom_v, x);
+  s.w.run_for(500);
+  s.w.restart("far");
+  s.start();
+  s.w.run_for(10'000);
+  CHECK(s.client.saw("down"));
+  CHECK(s.got.size() == 0);
+}
+
+TEST_CASE("in place of the middleman, a cut of 2.5 s loses nothing and fires nothing") {
+  for (std::uint64_t run = 0; run < 10; ++run) {
+    watched_list s{true, {}, test::seed() + run};
+    s.w.run_for(100 * run);
+    const auto node_is_down = s.monitor_node_of(s.far);
+    s.refuse_dials_for(2500);
+    compat::anon_send(s.far, caf::put_atom_v, 1);
+    s.w.run_for(10'000);
+    CHECK_FALSE(s.client.saw("down"));
+    CHECK_FALSE(*node_is_down);
+    CHECK((s.got == std::vector{1}));
+  }
+}
+
+TEST_CASE(
+    "in place of the middleman, a node that stops during a cut delivers its last messages, or fires the monitor") {
+  for (const time_ms cut_ms : {2500, 60'000}) {
+    watched_list s{true};
+    s.refuse_dials_for(cut_ms);
+    compat::anon_send(s.far, caf::put_atom_v, 1);
+    s.w["near"].stop();
+    s.w.run_for(1000);
+    CHECK((s.got == (cut_ms == 2500 ? std::vector{1} : std::vector<std::int32_t>{})));
+    if (s.got.empty()) CHECK(s.client.saw("down"));
+  }
+}
+
+TEST_CASE("in place of the middleman, the monitor of a node fires however late after its restart it is set") {
+  for (const time_ms delay_ms : {0, 50, 1000, 60'000}) {
+    INFO("delay ", delay_ms);
+    watched_list s{true};
+    s.restart_far();
+    s.w.run_for(delay_ms);
+    const auto first_life_is_over = s.monitor_node_of(s.far);
+    s.w.run_for(10'000);
+    CHECK(*first_life_is_over);
+    const auto next = s.connect(s.client);
+    const auto second_life_is_over = s.monitor_node_of(next);
+    s.w.run_for(10'000);
+    CHECK_FALSE(*second_life_is_over);
+    s.restart_far();
+    s.w.run_for(10'000);
+    CHECK(*second_life_is_over);
+  }
+}
+
+TEST_CASE("with hanse::remoting, each life of a node has a node id of its own, whose monitor fires when it is over") {
+  caf::actor_system_config config;
+  config.load<remoting>();
+  caf::actor_system system{config};
+  seeded_random random{test::seed()};
+  const auto node_key = key_pair::generate(random), engine_key = key_pair::generate(random);
+  std::vector<std::int32_t> got;
+  std::unique_ptr<node> server;
+  const auto client = *node::start(system, {});
+  const caf::scoped_actor self{system};
+  const auto call_next_life = [&](std::int32_t x) {
+    server.reset();
+    server = *node::start(system, {.key = node_key, .listen = {"tls://127.0.0.1:0"}});
+    const auto engine = server->spawn_engine<list_actor, list_state>({.key = engine_key}, &got);
+    REQUIRE(client->add(server->ticket()));
+    auto handle = *client->connect<list_actor>(*server->address_of(engine->id));
+    compat::request(self.ptr(), handle, caf::infinite, caf::put_atom_v, x).receive([] {}, [](const caf::error&) {});
+    return handle;
+  };
+  const auto first = call_next_life(1);
+  self->monitor(first);
+  (void)call_next_life(2);
+  self->receive([](const caf::down_msg&) {});
+  const auto second = *client->connect<list_actor>(*server->address_of(engine_key.identity()));
+  self->monitor(second.node());
+  self->monitor(first.node());
+  self->receive([&first](const caf::node_down_msg& down) { CHECK((down.node == first.node())); },
+                caf::after(std::chrono::seconds{10}) >> [] { FAIL_CHECK("the monitor stays silent"); });
+  CHECK((first.node() != second.node()));
+  server.reset();
+  CHECK(std::ranges::count(got, 1) == 1); // the first life may have ended before it acknowledged its request
+}
+
+TEST_CASE("in place of the middleman, a new handle works and gets no down for what has happened before it") {
+  enum { long_absence, new_node_key, quit_and_restart, dropped_handle, break_at_server, pasts };
+  for (std::uint64_t run = 0; run < 6 * pasts; ++run) {
+    const auto past = run % pasts;
+    INFO("seed ", test::seed() + run, ", past ", past);
+    watched_list s{true, {}, test::seed() + run};
+    s.w.network().set_nat("near", true);
+    std::string server = "far";
+    if (past == long_absence) {
+      s.restart_far(30'000 + 170 * run);
+    } else if (past == new_node_key) {
+      s.w.crash("far");
+      s.w.run_for(10'000);
+      server = "successor";
+      s.w.start(server);
+      s.start(server);
+    } else if (past == quit_and_restart) {
+      REQUIRE(s.w["far"].release(s.w.key("list").identity(), false));
+      s.w.run_for(5000);
+      s.restart_far(500);
+    } else if (past == dropped_handle) {
+      s.client.run([far = std::exchange(s.far, nullptr)](caf::event_based_actor* self) { self->demonitor(far); });
+      s.w.run_for(4000);
+      s.restart_far(500);
+    } else {
+      s.serve_a_watcher();
+      s.client.run([far = std::exchange(s.far, nullptr)](caf::event_based_actor* self) { self->demonitor(far); });
+      s.w.run_for(20'000);
+      s.refuse_dials_for(10'000);
+      s.w.run_for(10'001);
+    }
+    const auto watcher = s.near_watcher();
+    const auto next = s.connect(watcher, server);
+    compat::anon_send(next, caf::put_atom_v, 1);
+    s.w.run_for(10'000);
+    CHECK_FALSE(watcher.saw("down"));
+    CHECK((s.got == std::vector{1}));
+  }
+}
+
+TEST_CASE("in place of the middleman, a node that has slept through a break hears of it from the other end") {
+  watched_list s{true};
+  const auto at_server = s.serve_a_watcher();
+  s.w.pause("near", true);
+  s.cut();
+  s.w.run_for(10'000);
+  REQUIRE(at_server.saw("down"));
+  REQUIRE_FALSE(s.client.saw("down"));
+  s.w.pause("near", false);
+  s.w.run_for(10'000);
+  CHECK(s.client.saw("down"));
 }
 
 TEST_CASE("a supervised restart fires a monitor only in place of the middleman") {

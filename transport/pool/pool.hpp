@@ -152,6 +152,9 @@ public:
   /// Expects `peer` to dial this node. For a while, messages to it wait even if it has no address.
   void await_dial(const identity& peer, time_ms now);
 
+  /// Shortens the waits between the dials of `peer` to the least ones until `until`, because a link is needed by then.
+  void hurry(const identity& peer, time_ms until, time_ms now);
+
   /// Closes the link, drops the queue with `why`, and forgets the peer.
   void disconnect(const identity& peer, const error& why, time_ms now, pool_effects& fx);
 
@@ -230,6 +233,7 @@ private:
     link_id retiring = 0;                  // the relayed link from which `current` takes over
     unsigned upgrades = 0;                 // rounds so far
     time_ms upgrade_at = 0;                // 0: none
+    time_ms hurries_until = 0;
   };
   using peer_map = std::map<identity, peer_entry>;
   using peer_ref = peer_map::value_type&;

@@ -50,6 +50,15 @@ void pool::await_dial(const identity& peer, time_ms now) {
   if (select(peer, it->second, now).candidates.empty()) it->second.redial_at = now + config_.await_dial_ms;
 }
 
+void pool::hurry(const identity& peer, time_ms until, time_ms now) {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end()) return;
+  auto& p = it->second;
+  p.hurries_until = until;
+  p.redial_at = std::min(p.redial_at, now + config_.backoff_min_ms);
+  rearm(*it);
+}
+
 void pool::set_permanent(const identity& peer, bool permanent, time_ms now, pool_effects& fx) {
   if (stopped_) return;
   std::erase(for_programs_, peer);
@@ -205,7 +214,7 @@ time_ms pool::longest_wait(const peer_entry& p) const {
 
 // Adds jitter over the upper half of the wait, so that peers that were cut off together do not return together.
 void pool::plan_redial(peer_entry& p, time_ms now) {
-  const auto half = std::max<time_ms>(longest_wait(p) / 2, 1);
+  const auto half = std::max<time_ms>(now < p.hurries_until ? config_.backoff_min_ms : longest_wait(p) / 2, 1);
   ++p.rounds;
   p.redial_at = now + std::max(config_.backoff_min_ms, half + random_.below(half + 1));
 }

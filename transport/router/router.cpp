@@ -133,7 +133,8 @@ void router::follow_directory() {
   for (const auto& rival : std::exchange(scope_.rivals, {})) meet_rival(rival);
   for (const auto& moved : directory_.take_moves()) {
     run<unicast_effects>([&](auto& fx) {
-      if (is_durable(moved.engine)) return unicast_.durable_destination_moved(moved.engine, scope_.now(), fx);
+      if (is_durable(moved.engine) || withdraw_unsent_calls(moved.engine))
+        return unicast_.durable_destination_moved(moved.engine, scope_.now(), fx);
       unicast_.destination_moved(moved.engine, scope_.now(), fx);
     });
     if (directory_.flood().publishes()) // a lookup has found the engine while its old node was dialled
@@ -165,7 +166,7 @@ std::optional<time_ms> router::next_timer() const {
   if (!departed_.empty()) by(departed_.front().until_ms);
   if (!without_engine_.empty()) by(started_ms_ + hosting_patience_ms);
   if (requests_.size() > 0 || watches_.waits() || windows_.holds_any()) by(last_.tended_ms + router_tend_ms);
-  if (last_.wound_down_ms != 0) by(last_.wound_down_ms + stop_patience_ms);
+  if (last_.wound_down_ms != 0) by(stop_deadline());
   if (last_.wound_down_ms != 0 && backlogs_.owes_outcomes()) by(scope_.now() + internal::backlog_poll_ms);
   if (watches_.is_watching()) by(last_.renewed_ms + watch_renewal_ms);
   if (replay_.size() > 0 || !idempotent_.empty()) by(last_.swept_ms + replay_sweep_ms);
@@ -215,7 +216,8 @@ void router::tend() {
   tend_windows();
   for (const auto id : requests_.overdue(now))
     if (!waits_for_link(id)) settle_unheard(id, {errc::timed_out, "no answer before the message expired"});
-  for (const auto& node : watches_.take_lost_nodes(now)) node_is_down(node, "its node is gone");
+  for (const auto& node : watches_.take_lost_nodes(now))
+    for (const auto& engine : watches_.watched_at(node)) lose_touch(engine, "its node is gone");
   for (const auto& [engine, node] : watches_.take_released(now))
     if (node) tell_monitor(node, {.engine = engine, .unwatch = true});
   for (const auto& engine : watches_.take_unwatched(now))
@@ -228,9 +230,14 @@ void router::wind_down() {
   send_held({});
 }
 
+/// In place of the middleman, the last messages outlast a broken connection as any others do.
+time_ms router::stop_deadline() const {
+  return last_.wound_down_ms + stop_patience_ms + (directory_.options().replaces_middleman ? down_after_ms : 0);
+}
+
 bool router::may_stop(bool posts_wait) const {
   if (last_.wound_down_ms == 0) return false;
-  if (scope_.now() >= last_.wound_down_ms + stop_patience_ms) return true;
+  if (scope_.now() >= stop_deadline()) return true;
   return !posts_wait && streams().open == 0 && !backlogs_.owes_outcomes() && without_id_.empty() &&
          without_new_ids_.empty() && undelivered() == 0;
 }

@@ -143,8 +143,8 @@ public:
   /// Begins a clean stop: engines get no more reliable messages or requests to a domain, but may finish those that they
   /// have.
   void wind_down();
-  /// Whether they have finished and nothing is undelivered, or stop_patience_ms have passed. `posts_wait`: the caller
-  /// has more for `posted`.
+  /// Whether they have finished and nothing is undelivered, or stop_patience_ms have passed. hanse::remoting adds
+  /// down_after_ms to that time. `posts_wait`: the caller has more for `posted`.
   bool may_stop(bool posts_wait = false) const;
   std::size_t undelivered() const; ///< one-way messages of programs that wait for a route, a link or an acknowledgement
   void stop();                     ///< answers every post that waits for an answer
@@ -179,8 +179,8 @@ private:
     bool serves_programs = false; ///< it has carried more than the protocols of the node's services
     message_id id_floor = 0;      ///< the peer refuses ids up to this one; all new ids are above it
     std::shared_ptr<const internal::path_gauge> gauge = {};
-    std::uint64_t life = 0;     ///< of the peer
-    bool follows_break = false; ///< this node had taken the peer for gone
+    std::uint64_t life = 0; ///< of the peer
+    link_id first_id = 0;   ///< `id`, or that of the relayed link from which it has taken over
   };
   struct delayed_end {
     std::vector<std::shared_ptr<const envelope>> earlier;
@@ -321,12 +321,15 @@ private:
   identity reporter_of(const identity& watched) const;
   void watch_at(const identity& engine, const identity& node);
   void watch_moved(const identity& engine, const identity& node);
-  bool notice_restart(const identity& node, std::uint64_t life);
+  bool withdraw_unsent_calls(const identity& engine);
+  bool note_link(const identity& engine, const identity& node);
+  bool notice_restart(const identity& node);
+  void hurry_dials(const identity& node);
   void notice_new_adverts();
   void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
   void state_is_lost(const identity& engine, const char* why);
   void give_up_calls_to(const identity& engine, const char* why);
-  void node_is_down(const identity& node, const char* why);
+  void lose_touch(const identity& engine, const char* why);
   void tell_of_break(const identity& node);
   void hear_of_break(const identity& node);
   bool report_delayed_ends();
@@ -340,6 +343,7 @@ private:
   void follow_directory();
   void audit() const;
   void tend();
+  time_ms stop_deadline() const;
   bytes advertise_end(const engine_entry& e);
   bool release_unwritten();
   void perform(unicast_effects&& effects);

@@ -30,15 +30,15 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   pool_.link_up(id, peer, far.life, scope_.now(), fx, far.marks);
   if (pool_.link_of(peer) == id) {
     raise_ids(far.id_floor);
-    link_entry entry{link,      id,      far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last()),
-                     far.gauge, far.life};
+    link_entry entry{link,      id,       far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last()),
+                     far.gauge, far.life, id};
     if (const auto old = links_.find(peer); old != links_.end() && pool_.is_handing_over(peer)) {
       entry.channel = old->second.channel; // a proof that is bound to it may be under way
-      entry.follows_break = old->second.follows_break;
+      entry.first_id = old->second.first_id;
       entry.serves_programs = old->second.serves_programs;
     }
     links_[peer] = std::move(entry);
-    if (notice_restart(peer, far.life) || directory_.options().replaces_middleman)
+    if (notice_restart(peer) || directory_.options().replaces_middleman)
       for (auto& waiting : fx.transmit)
         std::erase_if(waiting.messages,
                       [this](const outbound& m) { return m.message.stream && !unicast_.is_under_way(m.message); });
@@ -97,6 +97,7 @@ void router::keep_link(const identity& peer, const std::string& address) {
     directory_.note_given_address(peer);
   pool_.set_permanent(peer, true, scope_.now(), fx);
   perform(std::move(fx));
+  hurry_dials(peer);
   note_kept_link(peer);
 }
 
@@ -242,7 +243,10 @@ void router::peer_down(const identity& peer) {
   for (const auto& engine : watched)
     if (const auto* advert = directory_.adverts().engine(engine)) watches_.note_version(engine, advert->value.version);
   // The pool closes idle links. Where we watch engines, we need a link, so that we notice when the node is gone.
-  if (!watched.empty()) tell_monitor(peer, {watched.front()});
+  if (!watched.empty()) {
+    tell_monitor(peer, {watched.front()});
+    hurry_dials(peer);
+  }
   for (const auto& lost : {groups_.copies_at(peer), requests_.ending_with_link(peer)})
     for (const auto id : lost) settle(id, failed(0, fault_of({errc::unreachable, "the link to its node broke"})));
   dial_for_answers(peer);

@@ -348,8 +348,11 @@ void router::resolve(envelope&& e, time_ms since_ms) {
       decided && decided->what == route::kind::local; // but not here: it is starting, or has just moved away
   const bool awaits_caller = !decided && e.kind == message_kind::reply && !e.stream &&
                              (decided.code() == errc::no_address || decided.code() == errc::permission_denied);
+  // The advert of an end may be older than a new handle, whose watch will tell.
+  const bool may_run_again = !decided && decided.code() == errc::engine_down &&
+                             directory_.options().replaces_middleman && watches_.is_watched(to);
   const bool waits = is_local ? is_expected(to) || watches_.is_released(to)
-                              : awaits_caller || (!decided && decided.code() == errc::no_route);
+                              : awaits_caller || may_run_again || (!decided && decided.code() == errc::no_route);
   const bool may_be_found = !decided && is_sought(e, decided.error(), since_ms);
   if ((may_be_found || (waits && scope_.now() < since_ms + route_patience_ms)) && !is_probe(e)) {
     if (!scope_.limits.unrouted_messages.is_reached_by(unrouted_.size()))

@@ -7,8 +7,10 @@ namespace hanse {
 bool router::watch(const identity& engine) {
   if (!watches_.is_watching()) last_.renewed_ms = scope_.now();
   if (!watches_.watch(engine)) return false;
-  if (const auto node = reporter_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
-  if (!reporter_of(engine) && engine.kind() == identity_kind::individual)
+  const auto node = reporter_of(engine);
+  if (node && !watches_.is_placed(engine, node)) watch_at(engine, node);
+  if (node && !watches_.was_reached(engine)) note_link(engine, node);
+  if (!node && engine.kind() == identity_kind::individual)
     (void)lookup_->seek({engine, scope_.self, scope_.now() + ttl_default_ms});
   return true;
 }
@@ -31,13 +33,28 @@ void router::watch_at(const identity& engine, const identity& node) {
   if (!directory_.connected(node) && watches_.watched_at(node).empty() && watches_.found(node))
     watches_.lost(node, scope_.now());
   watches_.place(engine, node);
-  if (const auto link = links_.find(node); link != links_.end()) watches_.note_life(engine, link->second.life);
+  note_link(engine, node);
   tell_monitor(node, {engine});
+  hurry_dials(node);
+}
+
+/// Notes the link to the node of a watched engine, if there is one. Returns whether that node has restarted.
+bool router::note_link(const identity& engine, const identity& node) {
+  const auto link = links_.find(node);
+  return link != links_.end() && watches_.note_link(engine, link->second.first_id, link->second.life);
+}
+
+/// The usual backoff could let a monitor fire although its node can be dialled again.
+void router::hurry_dials(const identity& node) {
+  if (directory_.options().replaces_middleman && !links_.contains(node))
+    pool_.hurry(node, scope_.now() + down_after_ms + router_tend_ms, scope_.now());
 }
 
 void router::engine_is_down(const identity& engine, const error& why, bytes exit_reason) {
   watches_.unwatch(engine);
   scope_.out.gone.push_back({engine, why, std::move(exit_reason), why.code == errc::unreachable && is_durable(engine)});
+  if (directory_.options().replaces_middleman) // see `resolve`
+    for (auto& held : std::exchange(unrouted_, {})) resolve_again(std::move(held));
 }
 
 /// Only a durable engine keeps its state in a restart or a move.
@@ -48,15 +65,37 @@ void router::state_is_lost(const identity& engine, const char* why) {
 }
 
 void router::watch_moved(const identity& engine, const identity& node) {
-  if (watches_.was_reached(engine)) state_is_lost(engine, "the engine has started anew on another node");
+  if (watches_.was_reached(engine)) {
+    give_up_calls_to(engine, "the engine has started anew on another node");
+    state_is_lost(engine, "the engine has started anew on another node");
+  }
   if (watches_.is_watched(engine)) watch_at(engine, node);
 }
 
+/// Takes back the calls of a new handle that have waited for the node of an outdated advert. Returns false, and does
+/// nothing, if a call may have reached the engine there.
+bool router::withdraw_unsent_calls(const identity& engine) {
+  if (!directory_.options().replaces_middleman || !watches_.is_watched(engine) || watches_.was_reached(engine))
+    return false;
+  auto calls = requests_.all();
+  std::erase_if(calls, [&](message_id id) {
+    const auto* r = requests_.find(id);
+    return !r->reliable || r->destination != engine;
+  });
+  if (std::ranges::any_of(calls, [this](message_id id) { return requests_.find(id)->may_be_handled; })) return false;
+  for (const auto id : calls) {
+    auto* r = requests_.find(id);
+    pool_.withdraw(r->handed_to, id);
+    r->copies = 0;
+  }
+  return true;
+}
+
 /// Returns whether a watched engine of this node has run in an earlier life.
-bool router::notice_restart(const identity& node, std::uint64_t life) {
+bool router::notice_restart(const identity& node) {
   bool has_restarted = false;
   for (const auto& engine : watches_.watched_at(node)) {
-    if (!watches_.note_life(engine, life)) continue;
+    if (!note_link(engine, node)) continue;
     has_restarted = true;
     give_up_calls_to(engine, "its node has restarted");
     state_is_lost(engine, "its node has restarted");
@@ -79,6 +118,14 @@ void router::give_up_calls_to(const identity& engine, const char* why) {
   if (!directory_.options().replaces_middleman || is_durable(engine)) return;
   const bool is_node = directory_.adverts().node(engine) != nullptr; // its services get messages, too
   const error doubt{errc::in_doubt, std::string{why} + "; the message may have been handled"};
+  // The last call goes first, or else it would leave in place of an earlier one. A request that has its answer is no
+  // longer among `requests_`, but stays in its stream until the acknowledgement comes.
+  const auto is_call = [&](const identity& from, const identity& to) {
+    return !is_node && to == engine && !is_durable(from);
+  };
+  for (auto left = unicast_.last_under_way(is_call); !left.empty(); left = unicast_.last_under_way(is_call))
+    for (const auto& m : left)
+      run<unicast_effects>([&](auto& fx) { unicast_.give_up(m->source, engine, m->id, doubt, scope_.now(), fx); });
   for (const auto id : requests_.all()) {
     const auto* r = requests_.find(id);
     if (!r || !r->reliable || r->destination != engine || is_durable(r->source) || (is_node && !r->delays_stop))
@@ -88,11 +135,9 @@ void router::give_up_calls_to(const identity& engine, const char* why) {
   }
 }
 
-void router::node_is_down(const identity& node, const char* why) {
-  for (const auto& engine : watches_.watched_at(node)) {
-    give_up_calls_to(engine, why);
-    engine_is_down(engine, {errc::unreachable, why});
-  }
+void router::lose_touch(const identity& engine, const char* why) {
+  give_up_calls_to(engine, why);
+  engine_is_down(engine, {errc::unreachable, why});
 }
 
 /// A node that was suspended has not noticed its absence. As with CAF's middleman, both ends must see the break.
@@ -100,14 +145,16 @@ void router::tell_of_break(const identity& node) {
   const auto link = links_.find(node);
   if (link == links_.end() || !watches_.take_break(node, link->second.life) || !directory_.options().replaces_middleman)
     return;
-  link->second.follows_break = true;
   tell_monitor(node, {.engine = scope_.self, .has_restarted = true});
 }
 
+/// The break does not concern a watch that has begun with the present link.
 void router::hear_of_break(const identity& node) {
   const auto link = links_.find(node);
-  if (directory_.options().replaces_middleman && link != links_.end() && !link->second.follows_break)
-    node_is_down(node, "its node has taken this one for gone");
+  if (!directory_.options().replaces_middleman || link == links_.end()) return;
+  const auto present = link->second.first_id;
+  for (const auto& engine : watches_.watched_at(node))
+    if (watches_.was_reached_before(engine, present)) lose_touch(engine, "its node has taken this one for gone");
 }
 
 // --- engines of this node ---

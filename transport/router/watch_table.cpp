@@ -41,13 +41,15 @@ expected<monitor_message> decode_monitor_message(byte_view body) {
 bool watch_table::watch(const identity& engine) {
   if (!watched_.contains(engine) && watched_max_.is_reached_by(watched_.size())) return false;
   watched_.try_emplace(engine);
-  let_go_.erase(engine);
+  if (let_go_.erase(engine) == 0) return true;
+  first_links_.erase(engine); // a restart since the last handle has cost the new one nothing
+  versions_.erase(engine);
   return true;
 }
 
 void watch_table::unwatch(const identity& engine) {
   watched_.erase(engine);
-  lives_.erase(engine);
+  first_links_.erase(engine);
   versions_.erase(engine);
   let_go_.erase(engine);
 }
@@ -84,7 +86,7 @@ std::vector<identity> watch_table::take_lost_nodes(time_ms now) {
     lost_.erase(node);
     const auto watched = watched_at(node);
     const auto reached = std::ranges::find_if(watched, [this](const identity& e) { return was_reached(e); });
-    if (reached != watched.end()) breaks_.emplace_back(node, lives_.at(*reached));
+    if (reached != watched.end()) breaks_.emplace_back(node, first_links_.at(*reached).life);
     if (breaks_.size() > remembered_breaks_max) breaks_.pop_front();
   }
   return gone;

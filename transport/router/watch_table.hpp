@@ -59,11 +59,14 @@ public:
   std::vector<identity> unplaced() const { return watched_at({}); }
   std::vector<identity> watched_at(const identity& node) const;
 
-  /// Notes the life of a watched engine's node. Returns whether the engine was watched in another one.
-  bool note_life(const identity& engine, std::uint64_t life) {
-    return lives_.try_emplace(engine, life).first->second != life;
+  /// Notes a link to a watched engine's node, and that node's life. Returns whether it was watched in another life.
+  bool note_link(const identity& engine, std::uint64_t link, std::uint64_t life) {
+    return first_links_.try_emplace(engine, first_link{link, life}).first->second.life != life;
   }
-  bool was_reached(const identity& engine) const { return lives_.contains(engine); }
+  bool was_reached(const identity& engine) const { return first_links_.contains(engine); }
+  bool was_reached_before(const identity& engine, std::uint64_t link) const {
+    return was_reached(engine) && first_links_.at(engine).id != link;
+  }
 
   /// A broken link may lose the report of an engine's end. An advert above this version then reveals the restart.
   void note_version(const identity& engine, std::uint64_t version) { versions_.try_emplace(engine, version); }
@@ -102,16 +105,20 @@ private:
     monitor_message down;
     internal::gate rules;
   };
+  struct first_link {
+    std::uint64_t id = 0, life = 0;
+  };
   const recent_end* find_end(const identity& engine) const;
 
   internal::limit watched_max_;
-  std::map<identity, identity> watched_;               ///< engine -> the node that reports its end; none: unknown
-  std::map<identity, time_ms> let_go_;                 ///< of watched_ -> when it is unwatched
-  std::map<identity, std::uint64_t> lives_, versions_; ///< of watched_
-  std::map<identity, time_ms> lost_;                   ///< node -> when its link went away
-  std::map<identity, std::set<identity>> watchers_;    ///< engine here -> nodes
-  quota<> shares_;                                     ///< of watchers_
-  std::map<identity, time_ms> leases_;                 ///< engine here -> when it ends
+  std::map<identity, identity> watched_;            ///< engine -> the node that reports its end; none: unknown
+  std::map<identity, time_ms> let_go_;              ///< of watched_ -> when it is unwatched
+  std::map<identity, first_link> first_links_;      ///< of watched_
+  std::map<identity, std::uint64_t> versions_;      ///< of watched_
+  std::map<identity, time_ms> lost_;                ///< node -> when its link went away
+  std::map<identity, std::set<identity>> watchers_; ///< engine here -> nodes
+  quota<> shares_;                                  ///< of watchers_
+  std::map<identity, time_ms> leases_;              ///< engine here -> when it ends
   std::set<identity> released_;
   std::deque<recent_end> recent_ends_;
   std::deque<std::pair<identity, std::uint64_t>> breaks_; ///< the last lost nodes, with their lives

@@ -4,6 +4,9 @@
 // All representatives of one actor have one CAF actor id, so their handles are equal. The table keeps a representative
 // for as long as a handle, an address, a monitor or a link names it. Meanwhile the actor's node keeps the actor alive
 // and reports its end: an engine is watched by the router, and a reference is held by a message to its node.
+//
+// With hanse::remoting, each handle also keeps a representative of its node, which gives it its `node()`. That one ends
+// when the node restarts or is lost, and later handles get another one.
 #pragma once
 
 #include "hanse/actors/base/internal/pieces.hpp"
@@ -13,6 +16,10 @@
 #include "hanse/actors/engine/internal/reference_table.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 #include "hanse/actors/engine/internal/remote_streams.hpp"
+
+namespace hanse {
+struct engine_gone;
+} // namespace hanse
 
 namespace hanse::internal {
 
@@ -53,8 +60,8 @@ public:
   /// Notes where an engine runs, for the handles that are made before the second sweep from now.
   void note_host(const identity& engine, const identity& node);
 
-  /// Whether a handle of this table has this `node()`.
-  bool has_handles_at(const caf::node_id& node);
+  /// Returns the representative of the node that is the `node()` of some handles. Null if it has ended or is unknown.
+  caf::strong_actor_ptr representative_of(const caf::node_id& node);
 
   /// Notes that a local actor calls an engine or node that its program has chosen.
   void note_call(const actor_address& caller, const identity& callee);
@@ -97,9 +104,9 @@ public:
   void hold(const identity& node, std::span<const reference> refs);
   void release(const identity& node, std::span<const reference> refs);
   void down(const actor_address& address, const caf::error& reason, compat::host_type* host);
-  /// An engine, or a node with all of its references, is gone.
-  void gone(const identity& at, const caf::error& reason, const caf::error& why, bool may_return,
-            compat::host_type* host);
+  /// These engines, and these nodes with all of their references, are gone. A handle that a monitor makes meanwhile
+  /// is not affected.
+  void gone(const std::vector<engine_gone>& ends, compat::host_type* host);
   /// Ends the handles with which `node` has sent a reliable message that did not reach the actor.
   void tell_of_refusal(const identity& node, const reference& ref, const error& why);
   void reached(const identity& at);
@@ -134,6 +141,10 @@ private:
     std::multimap<usage, caf::strong_actor_ptr> shared = {}; ///< without options
     std::multimap<usage, caf::strong_actor_ptr> with_options = {};
     bool is_held = false;
+    caf::strong_actor_ptr host = {}; ///< the representative of its node, unless it is that node
+
+    /// Whether it may give out this representative again.
+    bool is_current(const caf::strong_actor_ptr& handle) const;
   };
   /// An engine or a node that the router watches.
   struct place {
@@ -157,7 +168,8 @@ private:
   handles take_ending(const identity& at, Predicate is_affected);
   void tell(call_kind kind, const references_by_node& refs);
   void tell_down(const identity& node, const reference& ref, const caf::error& reason, bool is_reliable = false);
-  caf::node_id node_id_for(const actor_address& address) const;
+  void identify(const key& k, entry& e, const identity& peer);
+  identity host_of(const actor_address& address) const;
   void plan_sweep();
 
   caf::actor_system& system_;

@@ -51,6 +51,9 @@ public:
   /// Calls `done` when the earlier messages of `sender` have been sent or handled, as `point` says.
   void when(progress point, caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done);
 
+  /// Asks the reader's node to end a stream that lacks one of its messages up to `number`. See remote_streams.
+  void check_stream(std::uint64_t reader_flow, std::uint64_t number);
+
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.
   void choose() noexcept { is_chosen_ = true; }
 
@@ -74,6 +77,7 @@ public:
   // The handle_table keeps these under its lock.
   identity charged_to;                  ///< the node whose message has made it
   std::size_t registry_attachments = 0; ///< of CAF's registry, which are no monitors
+  bool is_ending = false;               ///< the table is about to end it
 
 private:
   using callback = std::function<void(const caf::error&, compat::host_type*)>;
@@ -88,6 +92,7 @@ private:
     bool stays_here = false;               ///< a barrier that only waits for the departure of earlier messages
     std::optional<bool> is_reliable = {};  ///< none: as the handle's options say
     std::uint64_t number_in_stream = 0;    ///< see remote_streams
+    bool is_in_stream = false;             ///< it is one of CAF's messages for streams, from either end
   };
   /// An interface of the actor, and a post without kind and body from which its messages are made.
   struct binding {
@@ -123,6 +128,7 @@ private:
   bool add_backlink(caf::abstract_actor* other) override;
   bool remove_backlink(caf::abstract_actor* other) override;
   void follow_stream(outgoing& message, compat::host_type* host);
+  void pace_stream(outgoing& message, std::size_t size);
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
   bool send(outgoing&& message, compat::host_type* host);
@@ -157,7 +163,8 @@ private:
   std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
   std::atomic<bool> is_probing_loss_ = false;
   std::atomic<std::size_t> binding_count_{0};
-  std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
+  std::atomic<std::size_t> stream_bytes_{0}; ///< see `pace_stream`
+  std::atomic<std::int64_t> surplus_{0};     ///< its uses, less its arrivals
 
   std::mutex mutex_; ///< guards the members below
   std::list<binding> bindings_;
