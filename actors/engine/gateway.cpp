@@ -13,6 +13,7 @@
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/protocols/wire/internal/stream_calls.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -24,11 +25,6 @@ using internal::open_request;
 /// While an engine keeps up, the gateway sets a mark only after so many bytes of one-way messages. Smaller: more
 /// marks, and each costs as much as three messages. Larger: an engine that is stuck holds more memory.
 constexpr std::size_t bytes_on_trust_max = 16 * 1024;
-
-bool is_stream_message(const call_header& h) {
-  return h.kind == call_kind::call && h.types && h.types->starts_with("caf::stream_") && h.types->ends_with("_msg") &&
-         h.types->find(';') == std::string::npos;
-}
 
 bool is_error_message(const call_header& h) {
   return h.kind == call_kind::call && h.types && *h.types == compat::type_name<caf::error>();
@@ -225,8 +221,9 @@ private:
                           : is_for_references()   ? table_->actor_of(h.target)
                                                   : engine();
     // A reference leads to an engine if that is the end of a stream. The reference admits the stream's own messages.
-    const auto behind = is_for_references() && receiver && !is_stream_message(h) ? internal::engine_info_of(receiver)
-                                                                                 : internal::local_engine_info{};
+    const auto behind = is_for_references() && receiver && !internal::is_stream_message(h)
+                            ? internal::engine_info_of(receiver)
+                            : internal::local_engine_info{};
     const auto decided =
         who.node ? ask(behind.is_engine() ? *behind.rules : *gate_, h, who) : ask_about_event(who.id, destination);
     if (!decided) to.header = decided.why;
@@ -298,14 +295,24 @@ private:
       auto description = describe(to.handlers->list(), &home_system());
       return requests.finish(a.as_request(), caf::make_message(std::move(description)), host);
     }
-    if (kind == call_kind::probe && a.is_awaited())
-      return requests.finish(a.as_request(), caf::make_message(takes_bursts()), host);
+    if (kind == call_kind::probe && a.is_awaited()) return answer_probe(a, host);
     if (kind == call_kind::call && to.header->form != call_form::with_result &&
         a.in.message.kind == message_kind::tell && !options_.durable)
       return take_one_way_calls(a, host);
     const auto done = kind == call_kind::call ? take_call(a, host) : take_control(to, a.payload, host);
     if (!done) return refuse(a, done.error(), host);
     if (kind != call_kind::call && a.is_awaited()) requests.finish(a.as_request(), {}, host);
+  }
+
+  /// A probe with a number checks a stream; see remote_streams.
+  void answer_probe(const arrival& a, compat::host_type* host) {
+    const auto& h = *a.to.header;
+    if (const auto reader = h.position.number != 0 ? table_->actor_of(h.target) : nullptr) {
+      const auto flow = decode_body<std::uint64_t>(a.payload);
+      if (flow && !table_->streams.check(reader, std::get<0>(*flow), h.position.number, host))
+        return requests.fail(a.as_request(), fault_of({errc::truncated, "a part of the stream was lost"}), host);
+    }
+    requests.finish(a.as_request(), caf::make_message(takes_bursts()), host);
   }
 
   /// A burst has one result, which a mark in the mailbox gives.

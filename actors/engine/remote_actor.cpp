@@ -19,6 +19,9 @@ constexpr std::size_t kept_buffer_max = 256 * 1024; ///< bytes that a thread kee
 constexpr std::size_t kept_plans = 251;             ///< for each thread; a prime, because ids come in strides
 /// A handle with so many unconfirmed messages asks whether its receiver takes bursts. Fewer: more needless questions.
 constexpr std::size_t pending_before_bursts = 64;
+/// The unconfirmed reliable messages of a handle's streams have at most so many bytes, and each counts with the least
+/// size. Both keep them within the queue of the router. Smaller: streams are slower on long paths.
+constexpr std::size_t stream_bytes_max = 2 * 1024 * 1024, stream_message_bytes_min = 16 * 1024;
 constexpr std::array answer_true{std::byte{0x91}, std::byte{0xc3}};
 
 /// As `match_elements`, which calls memcmp.
@@ -154,14 +157,36 @@ void remote_actor::follow_stream(outgoing& message, compat::host_type* host) {
   has_streams_ = true;
   const caf::strong_actor_ptr self{ctrl()};
   message.number_in_stream = table_->streams.sent(step, message.sender, self);
-  message.is_reliable = true;
-  message.done = [this, step](const caf::error& why, compat::host_type* later) {
+  const auto number = message.number_in_stream;
+  const bool is_in_open_stream = number > 1 || step.what == compat::stream_step::kind::accepts;
+  const bool needs_check = is_in_open_stream && !options_.reliable;
+  message.is_in_stream = true;
+  message.is_reliable = !needs_check;
+  message.done = [this, step, number, needs_check](const caf::error& why, compat::host_type* later) {
+    if (!why && needs_check) table_->streams.left(caf::strong_actor_ptr{ctrl()}, step.reader_flow, number);
     if (!why) return;
     if (!has_ended_) table_->warn("stream_broken", where.at, to_string(why));
     table_->streams.fail(step, caf::strong_actor_ptr{ctrl()}, why, later);
   };
   if (is_gone() && step.what == compat::stream_step::kind::accepts)
     table_->streams.lose(self, to_caf(error{errc::engine_down, "the other end has gone"}), host);
+}
+
+/// The check is unreliable, so that it stays behind the messages that it counts. It is repeated until it has an answer.
+void remote_actor::check_stream(std::uint64_t reader_flow, std::uint64_t number) {
+  const auto done = [this, reader_flow, number](const caf::error& why, compat::host_type* host) {
+    const caf::strong_actor_ptr self{ctrl()};
+    if (why && (is_gone() || why == errc::truncated || why == errc::permission_denied))
+      table_->streams.fail({compat::stream_step::kind::carries, reader_flow}, self, why, host);
+    else if (why)
+      table_->streams.left(self, reader_flow, number);
+  };
+  transmit({.kind = call_kind::probe,
+            .content = caf::make_message(reader_flow),
+            .done = done,
+            .is_reliable = false,
+            .number_in_stream = number},
+           nullptr);
 }
 
 void remote_actor::take_exit(const caf::exit_msg& exit, compat::host_type* host) {
@@ -296,8 +321,9 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   scope.knows_references = course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
   thread_local bytes buffer;
-  auto arguments = message.kind == call_kind::call ? hanse::encode_message(message.content, std::exchange(buffer, {}))
-                                                   : expected<bytes>{bytes{}};
+  const bool has_arguments = message.kind == call_kind::call || message.number_in_stream != 0;
+  auto arguments =
+      has_arguments ? hanse::encode_message(message.content, std::exchange(buffer, {})) : expected<bytes>{bytes{}};
   if (message.kind == call_kind::exit) arguments = encode_error(message.content.get_as<caf::error>(0));
   if (!arguments) {
     fail(std::move(message), to_caf(arguments.error()), host);
@@ -310,6 +336,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   const auto& how = plan_for(message, std::move(scope.passed), form_of(message, arguments->size()));
   if (how.handler && !where.ref) name_if_ambiguous(*arguments, *how.handler, how.by->interface.handlers);
   message.content = {};
+  if (message.is_in_stream && *message.is_reliable) pace_stream(message, arguments->size());
   if (how.encoded_header.size() + arguments->size() > body_size_max) {
     send_large(std::move(message), how, std::move(*arguments), host);
     return true;
@@ -317,6 +344,17 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   const bool is_posted = post_whole(std::move(message), how, *arguments, host);
   if (arguments->capacity() <= kept_buffer_max) buffer = std::move(*arguments);
   return is_posted;
+}
+
+/// A reader may demand more than the router would queue. Later messages then wait for the outcome of this one.
+void remote_actor::pace_stream(outgoing& message, std::size_t size) {
+  const auto cost = std::max(size, stream_message_bytes_min);
+  const auto key = (stream_bytes_ += cost) >= stream_bytes_max ? std::optional{block_lane(message)} : std::nullopt;
+  message.done = [this, cost, key, done = std::move(message.done)](const caf::error& why, compat::host_type* host) {
+    stream_bytes_ -= cost;
+    done(why, host);
+    if (key) resume_lane(*key, host);
+  };
 }
 
 /// A handle that has ended still sends one-way messages to its engine. So even an error waits until they have left.
@@ -450,7 +488,7 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
     return table_->posts().add(
         {how.by->burst_key, how.by->pattern, how.encoded_header, arguments, ctrl(), ends_at_loss}, *departures_, host);
   const bool is_reliable = message.is_reliable.value_or(options_.reliable);
-  const bool has_outcome = !is_tell || is_reliable || options_.reports_failures;
+  const bool has_outcome = !is_tell || is_reliable || options_.reports_failures || message.done;
   if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
     return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host,
                                departures_.get());
@@ -469,6 +507,7 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
     p.message.ttl_ms = static_cast<std::uint32_t>(end - std::min(end - 1, table_->services().now_ms()));
   const bool holds_call = message.kind == call_kind::probe && !message.is_reliable.has_value(); // see probe_first
   p.delays_stop = is_tell || holds_call || message.kind == call_kind::exit;
+  p.ends_with_link = !is_tell && message.number_in_stream != 0; // see check_stream
   bool is_flood = false;
   if (has_outcome) {
     std::unique_lock guard{mutex_};

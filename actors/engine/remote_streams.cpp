@@ -13,6 +13,10 @@ caf::message abort_of_stream(std::uint64_t reader_flow, const caf::error& why) {
   return compat::end_of_stream({step_kind::opens, reader_flow}, why);
 }
 
+caf::message abort_at_hole(std::uint64_t reader_flow) {
+  return abort_of_stream(reader_flow, to_caf(error{errc::truncated, "a part of the stream was lost on its way"}));
+}
+
 } // namespace
 
 std::uint64_t remote_streams::sent(const compat::stream_step& step, const caf::strong_actor_ptr& sender,
@@ -38,11 +42,26 @@ void remote_streams::received(caf::message& content, std::uint64_t number, caf::
   if (end == ends_.end()) return;
   end->second.silent_ms = 0;
   const bool follows_hole = number != 0 && number != ++end->second.last_number && step.what != step_kind::aborts;
-  if (follows_hole)
-    content = abort_of_stream(
-        step.reader_flow,
-        to_caf(error{errc::truncated, "a part of the stream could not be delivered; see the log of its source"}));
+  if (follows_hole) content = abort_at_hole(step.reader_flow);
   if (follows_hole || step.what >= step_kind::ends) ends_.erase(end);
+}
+
+void remote_streams::left(const caf::strong_actor_ptr& far, std::uint64_t reader_flow, std::uint64_t number) {
+  const std::lock_guard guard{mutex_};
+  auto& [reader, last] = unchecked_[{remote_actor::of(far)->serial, reader_flow}];
+  reader = caf::weak_actor_ptr{far.get()};
+  last = std::max(last, number);
+}
+
+bool remote_streams::check(const caf::strong_actor_ptr& reader, std::uint64_t reader_flow, std::uint64_t number,
+                           compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  const auto end = ends_.find({reader->id(), reader_flow});
+  if (end == ends_.end() || end->second.last_number >= number) return true;
+  ends_.erase(end);
+  guard.unlock();
+  compat::deliver(reader, nullptr, caf::make_message_id(), abort_at_hole(reader_flow), host);
+  return false;
 }
 
 /// `is_meant` runs under the lock.
@@ -96,7 +115,10 @@ void remote_streams::sweep(time_ms now) {
             nullptr);
   std::unique_lock guard{mutex_};
   const auto untold = std::exchange(untold_, {});
+  const auto unchecked = std::exchange(unchecked_, {});
   guard.unlock();
+  for (const auto& [key, last] : unchecked)
+    if (const auto far = last.first.lock()) remote_actor::of(far)->check_stream(key.second, last.second);
   for (const auto& [key, reader] : untold)
     if (const auto far = reader.first.lock())
       compat::deliver(far, nullptr, caf::make_message_id(), abort_of_stream(key.second, reader.second), nullptr);

@@ -4,6 +4,7 @@
 #include "hanse/protocols/unicast/internal/reliable_receiver.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/wire/internal/stream_calls.hpp"
 
 #include <algorithm>
 
@@ -24,6 +25,13 @@ constexpr std::size_t copied_body_max =
 std::uint8_t open_cost(const envelope& m) {
   static_assert(1 + body_size_max / open_unit <= UINT8_MAX);
   return static_cast<std::uint8_t>(1 + m.body.size() / open_unit);
+}
+
+/// Whether the message steers or carries a CAF stream. Its receiver is a reference, which does not survive a crash.
+bool is_for_stream_end(const envelope& m) {
+  if (m.kind != message_kind::tell || m.protocol.name != actors_protocol().name) return false;
+  const auto call = read_call(m.body.view());
+  return call && call->header.target && is_stream_message(call->header);
 }
 
 /// Whether `epoch` is later than any that a sender can have begun. The epoch directly after the known one is always
@@ -295,11 +303,15 @@ bool reliable_receiver::step(in_stream& s, envelope& m, time_ms now, unicast_eff
 }
 
 /// Whether a message may be delivered before its mark is durable. An answer may, because a crash ends its request, so
-/// that nobody takes a second copy. It must not overtake what came before it.
+/// that nobody takes a second copy. So may a message of a CAF stream, which later unreliable ones would overtake.
+/// Neither must overtake what came before it.
 bool reliable_receiver::may_precede_mark(const in_stream& s, const envelope& m) {
-  if (m.kind != message_kind::reply && m.kind != message_kind::fault) return false;
+  const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
+  // In place of the middleman, the messages around a CAF stream are reliable, and wait for their marks.
+  if (!is_answer && !(config_.orders_across_streams && is_for_stream_end(m))) return false;
+  const bool follows_nothing = !is_answer && s.needed_next == 1 && s.old_open.empty();
   // `handled` can release a held message while its caller has not performed all earlier deliveries.
-  if (s.state(s.next) == in_state::held || s.awaits_mark()) return false;
+  if (s.state(s.next) == in_state::held || (s.awaits_mark() && !follows_nothing)) return false;
   return std::ranges::none_of(m.stream->deps, [&](const causal_dep& d) {
     const auto* earlier = d.destination == m.destination ? find({d.source, d.destination}) : nullptr;
     return earlier && earlier->awaits_mark();
@@ -310,8 +322,11 @@ void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast
   assert_that(m.stream->epoch == s.epoch && m.stream->seq == s.next, "a stream releases its messages in order");
   assert_that(s.in_window(s.next), "a stream releases only what fits its window");
   pasts_.absorb(m.destination, m.stream->deps, now);
+  // An answer says more than the ack of its request, and travels faster alone.
+  const bool is_exchange = m.kind == message_kind::reply || (m.kind == message_kind::ask && !s.has_durable_engine);
+  const bool follows_urgent = !s.may_delay_ack && s.settled + 1 < s.next;
   s.may_delay_ack =
-      !config_.orders_across_streams && m.kind == message_kind::reply && m.stream->deps.empty() && open_cost(m) == 1;
+      !config_.orders_across_streams && is_exchange && !follows_urgent && m.stream->deps.empty() && open_cost(m) == 1;
   const bool waits = !s.has_durable_engine && !may_precede_mark(s, m);
   s.set_state(s.next, waits ? in_state::marking : in_state::delivered);
   s.cost(s.next) = open_.take(open_share(s), open_cost(m), s.from.established) ? open_cost(m) : 0;

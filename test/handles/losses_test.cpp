@@ -7,6 +7,7 @@
 #include <caf/scoped_actor.hpp>
 
 #ifdef HANSE_HAS_ANON_MAIL
+#include <caf/flow/multicaster.hpp>
 #include <caf/scheduled_actor/flow.hpp>
 #include <caf/stream.hpp>
 #endif
@@ -360,10 +361,26 @@ source_actor::behavior_type numbers(source_actor::pointer self) {
   }};
 }
 
+using feed_actor = caf::typed_actor<caf::result<caf::stream>(caf::open_atom),
+                                    caf::result<void>(caf::put_atom, std::int32_t, std::int32_t)>;
+
+/// Emits so many texts of a size on request, each in a batch of its own. Then it tells the sender how many they were.
+feed_actor::behavior_type feed(feed_actor::pointer self) {
+  const auto items = std::make_shared<caf::flow::multicaster<std::string>>(self);
+  return {[items](caf::open_atom) { return items->as_observable().to_stream("feed", std::chrono::seconds{1}, 1); },
+          [self, items](caf::put_atom, std::int32_t count, std::int32_t size) {
+            for (std::int32_t i = 0; i < count; ++i) items->push(std::string(static_cast<std::size_t>(size), 'x'));
+            self->run_delayed(std::chrono::milliseconds{1}, [self, count, to = self->current_sender()] {
+              compat::send(self, caf::actor_cast<sink_actor>(to), count);
+            });
+          }};
+}
+
 } // namespace
 } // namespace handles_test
 
 HANSE_PROTOCOL(handles_test::source_actor, "source/1.0")
+HANSE_PROTOCOL(handles_test::feed_actor, "feed/1.0")
 
 namespace handles_test {
 
@@ -376,7 +393,8 @@ TEST_CASE("a stream is complete and in order, or ends with an error") {
     seeded_random random{seed};
     std::int64_t count = 0;
     std::optional<caf::error> end;
-    two_sides s{seed, random.below(2) == 0};
+    const bool replaces_middleman = random.below(2) == 0;
+    two_sides s{seed, replaces_middleman};
     s.w.work_for("far");
     const source_actor source = s.w.actors().spawn(numbers);
     s.spawned.push_back(source.address());
@@ -401,8 +419,77 @@ TEST_CASE("a stream is complete and in order, or ends with an error") {
     s.w.restart("far");
     REQUIRE(s.w.run_until([&] { return end.has_value(); }, 90'000));
     CHECK((*end || count == 200));
-    if (mishap == cut) CHECK(count == 200);
+    if (mishap == cut && replaces_middleman) CHECK(count == 200);
   }
+}
+
+namespace {
+
+/// A reader with a large buffer. It writes down the items among its other messages.
+struct fed_reader : two_sides {
+  explicit fed_reader(bool replaces_middleman, std::uint64_t seed = test::seed())
+      : two_sides(seed, replaces_middleman) {
+    w.work_for("far");
+    const feed_actor source = w.actors().spawn(feed);
+    spawned.push_back(source.address());
+    far = w["near"].remote<feed_actor>(w["far"].host(source)->id);
+    w.work_for("near");
+    reader.emplace(watcher());
+    reader->run([this, items = *w.ask<caf::stream>(far, caf::open_atom_v)](caf::event_based_actor* self) {
+      self->observe_as<std::string>(items, 10'000, 1)
+          .do_on_error([this](const caf::error& why) { end = why; })
+          .for_each([seen = reader->seen](const std::string&) { seen->emplace_back("item"); });
+    });
+    w.run_for(3000);
+  }
+
+  void ask_for(std::int32_t count, std::int32_t size) {
+    reader->run([=, this](caf::event_based_actor* self) { compat::send(self, far, caf::put_atom_v, count, size); });
+  }
+
+  std::ptrdiff_t items() const { return std::ranges::count(*reader->seen, "item"); }
+
+  feed_actor far;
+  std::optional<observer> reader;
+  caf::error end;
+};
+
+} // namespace
+
+TEST_CASE("a stream takes as much as its reader demands, and a later message of its source does not overtake it") {
+  for (const bool replaces_middleman : {false, true})
+    for (const std::int32_t count : {3, 100, 5000}) {
+      const std::int32_t size = count == 100 ? 100'000 : 10;
+      INFO("in place of the middleman: ", replaces_middleman, ", items ", count);
+      fed_reader s{replaces_middleman};
+      s.ask_for(count, size);
+      s.w.run_for(20'000);
+      CHECK_FALSE(s.end);
+      CHECK(s.items() == count);
+      REQUIRE(std::ssize(*s.reader->seen) > 0);
+      if (size == 10) CHECK(s.reader->seen->back() != "item"); // a link lets small messages pass large ones
+    }
+}
+
+TEST_CASE("a cut ends an unreliable stream only if it has cost an item, even if no other follows") {
+  std::size_t broken = 0;
+  for (std::uint64_t run = 0; run < 30; ++run) {
+    INFO("seed ", test::seed() + run);
+    fed_reader s{false, test::seed() + run};
+    s.ask_for(1, 10);
+    s.w.run_for(20 + 3 * run);
+    s.cut();
+    s.w.run_for(20'000);
+    if (s.end) {
+      CHECK(s.items() == 0);
+      ++broken;
+    }
+    s.ask_for(1, 10);
+    const auto had_ended = static_cast<bool>(s.end);
+    s.w.run_for(5000);
+    CHECK(static_cast<bool>(s.end) == had_ended); // a hole would show now
+  }
+  CHECK(broken > 0);
 }
 #endif
 

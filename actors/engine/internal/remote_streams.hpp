@@ -1,6 +1,9 @@
-// The streams of CAF 1.x between actors here and on other nodes. CAF expects that no message of a stream is lost, so
-// these messages are reliable. If one fails all the same, or one end is lost, both ends are told. A source numbers its
-// messages, so that its reader never gets one that follows a hole.
+// The streams of CAF 1.x between actors here and on other nodes. CAF expects that no message of a stream is lost. So
+// if one fails, or one end is lost, both ends are told.
+//
+// A source's messages travel as any others through the same handle do, which keeps their order and their flow control.
+// They have numbers, so that the reader never gets one that follows a hole. If they are unreliable, a check follows
+// them at the next sweep, which reveals a hole at the end. The few messages of a reader are always reliable.
 #pragma once
 
 #include "hanse/actors/caf_private/stream_messages.hpp"
@@ -20,6 +23,13 @@ public:
   /// Notes a message of another node to `receiver`. Replaces it with the end of its stream if it follows a hole.
   void received(caf::message& content, std::uint64_t number, caf::actor_id receiver);
 
+  /// Notes that the unreliable messages of a source have left up to `number`, so that they need a check.
+  void left(const caf::strong_actor_ptr& far, std::uint64_t reader_flow, std::uint64_t number);
+
+  /// Ends the stream of a local reader if one of its messages up to `number` has not come. Returns false then.
+  bool check(const caf::strong_actor_ptr& reader, std::uint64_t reader_flow, std::uint64_t number,
+             compat::host_type* host);
+
   /// Ends the stream of a message that has not reached `far`.
   void fail(const compat::stream_step& step, const caf::strong_actor_ptr& far, const caf::error& why,
             compat::host_type* host);
@@ -27,7 +37,8 @@ public:
   /// Ends the streams with `far`, which has ended for `reason`.
   void lose(const caf::strong_actor_ptr& far, const caf::error& reason, compat::host_type* host);
 
-  /// Tells readers of the streams that have broken, and forgets the streams of local actors that are gone.
+  /// Sends the checks, tells readers of the streams that have broken, and forgets the streams of local actors that are
+  /// gone.
   void sweep(time_ms now);
 
 private:
@@ -47,6 +58,7 @@ private:
   std::map<stream_key, local_end> ends_;
   std::map<stream_key, std::pair<caf::weak_actor_ptr, caf::error>>
       untold_; ///< remote readers, and why their streams broke
+  std::map<stream_key, std::pair<caf::weak_actor_ptr, std::uint64_t>> unchecked_; ///< of `left`
 };
 
 } // namespace hanse::internal
