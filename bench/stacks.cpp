@@ -1,5 +1,5 @@
 // Hanse and CAF's own remoting, as a user's program runs them: through the public API. The same typed
-// actor serves both, and the thin link. Only the client's handle differs.
+// actor serves both, and the thin link. Only the client's handle and the type of the payload differ.
 #include "bench/stacks.hpp"
 #include "bench/stealing.hpp"
 #include "bench/thin_link.hpp"
@@ -24,7 +24,9 @@
 
 namespace bench {
 struct sync_atom;
-using sink_actor = caf::typed_actor<caf::result<void>(caf::byte_buffer), caf::result<uint64_t>(sync_atom)>;
+template <class Payload>
+using sink_of = caf::typed_actor<caf::result<void>(Payload), caf::result<uint64_t>(sync_atom)>;
+using sink_actor = sink_of<caf::byte_buffer>;
 } // namespace bench
 
 CAF_BEGIN_TYPE_ID_BLOCK(bench, caf::first_custom_type_id)
@@ -40,13 +42,16 @@ namespace {
 
 std::atomic<std::uint64_t> sunk_messages = 0;
 
-struct sink_engine {
-  explicit sink_engine(sink_actor::pointer) {}
-  sink_actor::behavior_type make_behavior() {
-    return {[](const caf::byte_buffer&) { sunk_messages.fetch_add(1, std::memory_order_relaxed); },
+template <class Payload>
+struct counter {
+  explicit counter(typename sink_of<Payload>::pointer) {}
+  typename sink_of<Payload>::behavior_type make_behavior() {
+    return {[](const Payload&) { sunk_messages.fetch_add(1, std::memory_order_relaxed); },
             [](sync_atom) { return sunk_messages.load(); }};
   }
 };
+
+using sink_engine = counter<caf::byte_buffer>;
 
 /// Returns how many engines a workload needs. The last of them answers `client::count`.
 std::size_t sinks_for(const process& self) {
@@ -61,6 +66,7 @@ void request_failed(const caf::error& why) {
 enum class pacing { when_sent, blocking, call };
 
 /// Sends a flood to its sinks in turn.
+template <class Payload>
 struct flooder {
   void send_burst() {
     for (std::uint64_t i = 0; i < traffic.messages; ++i) self->send(sinks[i % sinks.size()], payload);
@@ -78,23 +84,24 @@ struct flooder {
     if (++answered == traffic.bursts) done->release();
   }
 
-  std::vector<sink_actor> sinks;
+  std::vector<sink_of<Payload>> sinks;
   flood traffic;
   pacing paced_by;
   semaphore* done;
-  caf::byte_buffer payload = caf::byte_buffer(traffic.size);
+  Payload payload = Payload(traffic.size, typename Payload::value_type{'x'});
   caf::event_based_actor* self = nullptr;
   std::uint64_t sent = 0, answered = 0;
 };
 
 /// Runs the client's workload and ends the process, since nothing needs to shut down.
-[[noreturn]] void run_on(caf::actor_system& system, std::vector<sink_actor> sinks, const std::string& workload,
+template <class Payload = caf::byte_buffer>
+[[noreturn]] void run_on(caf::actor_system& system, std::vector<sink_of<Payload>> sinks, const std::string& workload,
                          pacing paced_by) {
   const auto other = sinks.back();
   sinks.pop_back();
   semaphore done;
   const auto send = [&](const flood& traffic) {
-    flooder state{sinks, traffic, workload == "local" ? pacing::call : paced_by, &done};
+    flooder<Payload> state{sinks, traffic, workload == "local" ? pacing::call : paced_by, &done};
     const auto sender = system.spawn([&state](caf::event_based_actor* self) -> caf::behavior {
       state.self = self;
       for (std::uint64_t i = 0; i < state.traffic.under_way; ++i) state.send_burst();
@@ -233,6 +240,7 @@ void run_caf(const process& self, const char* policy) {
   caf::init_global_meta_objects<caf::id_block::bench>();
   caf::actor_system_config config;
   config.load<caf::io::middleman>().load<caf::openssl::manager>().set("caf.scheduler.policy", policy);
+  if (std::string_view{policy} == "sharing") config.set("caf.middleman.workers", 0); // it is faster without them
   // Without a certificate, the module uses an old anonymous cipher. The client trusts the server's, and shows the same.
   std::istringstream address{self.address};
   auto keys = self.is_server ? make_certificate().string() : std::string{};
@@ -241,7 +249,8 @@ void run_caf(const process& self, const char* policy) {
                     "--caf.openssl.cafile=" + keys + "/cert.pem"}))
     fail("CAF does not take the options for TLS");
   caf::actor_system system{config};
-  const auto spawn_sink = [&] { return sink_actor{system.spawn<sink_actor::stateful_impl<sink_engine>>()}; };
+  using text_sink = sink_of<std::string>; // CAF copies a string whole, but a byte_buffer byte by byte
+  const auto spawn_sink = [&] { return text_sink{system.spawn<text_sink::stateful_impl<counter<std::string>>>()}; };
   if (self.is_server) {
     const auto maker = system.spawn(
         [&] { return caf::behavior{[&](sync_atom) { return caf::actor_cast<caf::actor>(spawn_sink()); }}; });
@@ -251,13 +260,13 @@ void run_caf(const process& self, const char* policy) {
   std::uint16_t port = 0; // only one, because the module hangs after a second connection to a node
   address >> port;
   const auto maker = value_or_fail(caf::openssl::remote_actor(system, "127.0.0.1", port));
-  std::vector<sink_actor> sinks;
+  std::vector<text_sink> sinks;
   const auto add = [&](const caf::actor& far) {
-    sinks.push_back(self.workload == "local" ? spawn_sink() : caf::actor_cast<sink_actor>(far));
+    sinks.push_back(self.workload == "local" ? spawn_sink() : caf::actor_cast<text_sink>(far));
   };
   for (const caf::scoped_actor asker{system}; sinks.size() < sinks_for(self);)
     asker->request(maker, caf::infinite, sync_atom_v).receive(add, request_failed);
-  run_on(system, sinks, self.workload, pacing::call);
+  run_on<std::string>(system, sinks, self.workload, pacing::call);
 }
 #endif
 

@@ -101,7 +101,8 @@ void run_hanse(const process& self, settings which);
 /// Runs the same actors with the same settings over a thin_link. In `local`, they are plain CAF actors.
 void run_thin(const process& self);
 
-/// Runs CAF's middleman over TLS, with this policy of its scheduler. It needs `scripts/bootstrap --caf-io`.
+/// Runs CAF's middleman over TLS, with this policy of its scheduler. With `sharing`, its own thread deserialises the
+/// messages. It needs `scripts/bootstrap --caf-io`.
 void run_caf(const process& self, const char* policy);
 
 /// Runs NATS over TLS. Its server is a third process.
