@@ -316,6 +316,19 @@ TEST_CASE("in place of the middleman, a new handle works and gets no down for wh
   }
 }
 
+TEST_CASE("in place of the middleman, a message that an outdated advert of an end has cost fires the monitor") {
+  watched_list s{true};
+  REQUIRE(s.w["far"].release(s.w.key("list").identity(), false));
+  s.w.run_for(5000);
+  s.refuse_dials_for(2500);
+  s.start();
+  s.w.run_for(100);
+  const auto watcher = s.near_watcher();
+  compat::anon_send(s.connect(watcher), caf::put_atom_v, 1);
+  s.w.run_for(10'000);
+  CHECK((watcher.saw("down") || s.got == std::vector{1}));
+}
+
 TEST_CASE("in place of the middleman, a node that has slept through a break hears of it from the other end") {
   watched_list s{true};
   const auto at_server = s.serve_a_watcher();

@@ -349,8 +349,9 @@ void router::resolve(envelope&& e, time_ms since_ms) {
   const bool awaits_caller = !decided && e.kind == message_kind::reply && !e.stream &&
                              (decided.code() == errc::no_address || decided.code() == errc::permission_denied);
   // The advert of an end may be older than a new handle, whose watch will tell.
-  const bool may_run_again = !decided && decided.code() == errc::engine_down &&
-                             directory_.options().replaces_middleman && watches_.is_watched(to);
+  const bool is_told_of_end =
+      !decided && decided.code() == errc::engine_down && directory_.options().replaces_middleman;
+  const bool may_run_again = is_told_of_end && watches_.is_watched(to);
   const bool waits = is_local ? is_expected(to) || watches_.is_released(to)
                               : awaits_caller || may_run_again || (!decided && decided.code() == errc::no_route);
   const bool may_be_found = !decided && is_sought(e, decided.error(), since_ms);
@@ -359,8 +360,10 @@ void router::resolve(envelope&& e, time_ms since_ms) {
       return unrouted_.push_back({std::move(e), since_ms});
     return refuse(e, {errc::queue_full, "too many messages wait for a route"});
   }
-  if (!decided) return refuse(e, decided.error());
-  forward(std::move(e), *decided);
+  if (decided) return forward(std::move(e), *decided);
+  refuse(e, decided.error());
+  // A handle leaves the report of an end to its watch, which would find nothing wrong if the engine runs again.
+  if (is_told_of_end && e.stream && !is_durable(e.source)) engine_is_down(to, decided.error());
 }
 
 /// Sends a message that has waited for a route. A reliable one may have ended meanwhile.
