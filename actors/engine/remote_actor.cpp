@@ -20,7 +20,7 @@ constexpr std::size_t kept_plans = 251;             ///< for each thread; a prim
 /// A handle with so many unconfirmed messages asks whether its receiver takes bursts. Fewer: more needless questions.
 constexpr std::size_t pending_before_bursts = 64;
 /// The unconfirmed reliable messages of a handle's streams have at most so many bytes, and each counts with the least
-/// size. Both keep them within the queue of the router. Smaller: streams are slower on long paths.
+/// size. Both keep them within the router's window. Smaller: streams are slower on long paths.
 constexpr std::size_t stream_bytes_max = 2 * 1024 * 1024, stream_message_bytes_min = 16 * 1024;
 constexpr std::array answer_true{std::byte{0x91}, std::byte{0xc3}};
 
@@ -346,7 +346,8 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   return is_posted;
 }
 
-/// A reader may demand more than the router would queue. Later messages then wait for the outcome of this one.
+/// A reader may demand more than the router sends at once. Later messages then wait here for the outcome of this one,
+/// so that they keep their order and cannot fill the router's queue.
 void remote_actor::pace_stream(outgoing& message, std::size_t size) {
   const auto cost = std::max(size, stream_message_bytes_min);
   const auto key = (stream_bytes_ += cost) >= stream_bytes_max ? std::optional{block_lane(message)} : std::nullopt;
