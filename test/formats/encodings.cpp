@@ -152,6 +152,8 @@ void add_topics(collection& out) {
 
   out.add("topic_keeping/sample", sign(topic_keeping{id(1), now_ms, id(4), id(3), true, true}, key(1)).wire);
   const topic_cursor cursor{id(3), now_ms, {{chain, 9}}, {{id(1), 4}}};
+  const replica_record record{id(1), now_ms, id(4), id(3), 5, 6, {{chain, 2, 9}}, std::vector{id(2)}};
+  out.add("replica_record/sample", sign(record, key(1)).wire);
   const internal::log_page page{{{{chain, 1, 1}, parcel.wire}}, {{{chain, 2, 9}, gap_reason::expired, now_ms}}};
   const std::pair<const char*, internal::log_message> of_logs[] = {
       {"ask", internal::log_ask{{2, 7}, cursor, 65'536, 0, true, {chain}}},

@@ -121,6 +121,7 @@ std::vector<target> decoders() {
       {"value_message", reads_canonical<internal::decode_value_message>},
       {"value_entry", [](byte_view in) { static_cast<void>(internal::read_entry({}, in)); }},
       {"topic_keeping", reads<decode_topic_keeping>},
+      {"replica_record", reads<decode_replica_record>},
       {"hello", reads<decode_hello>},
       {"bye", reads<decode_bye>},
       {"address", [](byte_view in) { static_cast<void>(parse_transport_address(as_text(in))); }},

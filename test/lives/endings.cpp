@@ -133,8 +133,7 @@ void expired_large_event(fleet& f) {
   const auto number = publish_one(f, founder, 300'000);
   f.w.expect(f.stored_at(founder).contains(number), "a keeper has a large event");
   f.w.run_for(10'000);
-  f.w.expect(!f.stored_at(founder).contains(number) && blocks() == before,
-             "a large body ends with its event");
+  f.w.expect(!f.stored_at(founder).contains(number) && blocks() == before, "a large body ends with its event");
 }
 
 struct ending {

@@ -45,7 +45,7 @@ private:
 
   log_context& context_;
   log_fetch fetch_{context_, reader};
-  std::vector<log_obstacle> holes_;          ///< ascending
+  std::vector<log_obstacle> holes_;         ///< ascending
   std::map<identity, topic_cursor> passed_; ///< how far each log was read, until it is in `searched_`
   std::set<identity> searched_;
   std::set<identity> changed_; ///< logs that have got events while they were searched

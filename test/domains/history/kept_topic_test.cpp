@@ -26,6 +26,8 @@ struct logger {
   std::size_t rows_read = 0, faults = 0;
   std::vector<std::string> warnings = {};
   std::function<void(log_answer&)> lies = {};
+  std::vector<chain_range> recorded_holes = {};
+  std::optional<std::vector<identity>> linked = {};
 };
 
 struct reading {
@@ -42,6 +44,7 @@ struct log_fixture {
   std::size_t bytes_sent = 0;
   std::deque<logger> nodes;
   std::set<identity> away, banned, not_believed;
+  time_ms erased_ms = 0;
 
   logger& add(std::optional<topic_retention> keeps = topic_retention{}) {
     auto& n = nodes.emplace_back(logger{fake_identity(100 + nodes.size()), keeps});
@@ -70,8 +73,10 @@ struct log_fixture {
 
   void introduce() {
     for (auto& n : nodes) {
-      log_company company{.retention = n.keeps, .has_joined = true};
+      log_company company{.retention = n.keeps, .has_joined = true, .erased_ms = erased_ms};
       for (const auto& other : nodes) {
+        if (other.keeps)
+          company.facts[&other == &n ? identity{} : other.id] = {*other.keeps, other.recorded_holes, other.linked};
         if (&other != &n && other.keeps) company.keepers[other.id] = true;
         if (&other != &n && !away.contains(other.id) && !away.contains(n.id)) company.near.push_back(other.id);
       }
@@ -368,6 +373,69 @@ TEST_CASE_FIXTURE(log_fixture, "a log goes on beyond events that only an absent 
   set_away(laptop, false);
   run_for(3000);
   CHECK(newcomer.log->log().totals().events == 2);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a reader waits for an absent keeper, unless facts or its own timeout say otherwise") {
+  auto &server = add(), &laptop = add();
+  set_away(laptop, true);
+  const chain_range lost{{fake_identity(50), 1}, 1, 3};
+  server.log->import(gap_entry(lost, gap_reason::lost, now), now);
+  run_for(1000);
+  say(server, "new");
+  CHECK(read_all(server, 60'000).events.empty());
+  time_ms timeout_ms = 0;
+  texts wanted{"new"};
+  SUBCASE("its record has the hole") {
+    laptop.recorded_holes = {lost};
+  }
+  SUBCASE("its record has only a part of the hole") {
+    laptop.recorded_holes = {{lost.chain, 1, 2}};
+    wanted.clear();
+  }
+  SUBCASE("its retention ends sooner") {
+    laptop.keeps->age_ms = 30'000;
+  }
+  SUBCASE("the server has had only files of it") {
+    server.linked.emplace();
+  }
+  SUBCASE("the server reads files, but has had a link with it") {
+    server.linked = {laptop.id};
+    wanted.clear();
+  }
+  SUBCASE("the reader has a timeout") {
+    timeout_ms = 5000;
+  }
+  introduce();
+  server.log->subscribe(first_reader, topic_cursor{the_topic}, timeout_ms);
+  CHECK(read_on(server, 10'000).events == wanted);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "erased events leave each log, and a clock that is behind loses no new one") {
+  auto &keeper = add(), &tail = add(std::nullopt);
+  set_away(tail, true);
+  for (auto* n : {&keeper, &tail}) say(*n, "old");
+  erased_ms = now + 60'000;
+  set_away(tail, false);
+  say(tail, "new");
+  run_for(5000);
+  for (auto* n : {&keeper, &tail}) {
+    CHECK(n->log->log().totals().events == 1);
+    CHECK(read_all(*n).events == texts{"new"});
+  }
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper takes over the second log that release 0.6 was filling") {
+  auto& keeper = add();
+  say(keeper, "one");
+  run_for(1000);
+  auto label = keeper.log->log().label();
+  label.kind = log_kind::growing;
+  const auto row = write_of(label);
+  keeper.rows[row.key] = row.value.value_or(bytes{});
+  restart(keeper);
+  run_for(1000);
+  CHECK(keeper.log->labels().size() == 1);
+  CHECK(read_all(keeper).events == texts{"one"});
 }
 
 TEST_CASE_FIXTURE(log_fixture, "an event comes after more concurrent ones than it can name") {
