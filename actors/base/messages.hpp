@@ -5,9 +5,9 @@
 #include "hanse/actors/base/block_messages.hpp"
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/domains/domain_node.hpp"
-#include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/membership/membership_protocol.hpp"
 #include "hanse/domains/membership/value_index.hpp"
+#include "hanse/domains/released/topic_archive.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/transport/router/directory.hpp"
 

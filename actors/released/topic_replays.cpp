@@ -1,5 +1,5 @@
 // Reads history from the archive of an older node, for subscribers that want more events than the topic's nodes have in
-// memory. domains/history/archive_reader.hpp makes the decisions.
+// memory. domains/released/archive_reader.hpp makes the decisions.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/domains/history/event_content.hpp"

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hanse/actors/topics/topic_shell.hpp"
-#include "hanse/domains/history/archive_reader.hpp"
+#include "hanse/domains/released/archive_reader.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
 namespace hanse {

@@ -79,7 +79,7 @@ struct topic_pass {
   parcel_place where;
 };
 
-/// A message from the host of the topic's archive at `from` to the host of ours (domains/history/topic_archive.hpp).
+/// A message from the host of the topic's archive at `from` to the host of ours (domains/released/topic_archive.hpp).
 struct topic_archive_body {
   identity topic, from;
   bytes body;

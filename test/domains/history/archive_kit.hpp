@@ -1,7 +1,7 @@
 // Signed events for the tests of archives: one publisher's chain, each event in a parcel of its own.
 #pragma once
 
-#include "hanse/domains/history/archive_reader.hpp"
+#include "hanse/domains/released/archive_reader.hpp"
 #include "protocols/topics/event_signing.hpp"
 
 namespace hanse::test {

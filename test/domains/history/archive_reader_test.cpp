@@ -1,6 +1,6 @@
 // How a node reads the archive of a topic: which events it delivers, which it leaves to the multicast, and in which
 // order. Random runs let a node join at any moment and read another node's archive at any later moment.
-#include "hanse/domains/history/archive_reader.hpp"
+#include "hanse/domains/released/archive_reader.hpp"
 
 #include "domains/history/archive_kit.hpp"
 #include "kit/network_fixture.hpp"

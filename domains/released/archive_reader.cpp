@@ -1,4 +1,4 @@
-#include "hanse/domains/history/archive_reader.hpp"
+#include "hanse/domains/released/archive_reader.hpp"
 
 #include "hanse/crypto/signatures/batch_0_1.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"

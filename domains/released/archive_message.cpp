@@ -1,5 +1,5 @@
 // Codec for the messages and segments of topic archives. Layout: docs/reference/topics.md.
-#include "hanse/domains/history/topic_archive.hpp"
+#include "hanse/domains/released/topic_archive.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

@@ -1,4 +1,4 @@
-#include "hanse/domains/history/topic_archive.hpp"
+#include "hanse/domains/released/topic_archive.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

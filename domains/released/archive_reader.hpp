@@ -6,7 +6,7 @@
 // of delivery. A chain without a mark is either over, so that all its events come before, or new.
 #pragma once
 
-#include "hanse/domains/history/topic_archive.hpp"
+#include "hanse/domains/released/topic_archive.hpp"
 
 #include <functional>
 
