@@ -41,8 +41,8 @@ time_ms topics::ended_ms(const identity& topic) const {
   return last_keeping == 0 ? last_end : erased > last_keeping ? erased : 0;
 }
 
-/// Returns the latest end of the topic's keeping that no other keeper contradicts. A keeper without a record does if it
-/// was keeping at that time, or with `needs_records`.
+/// Returns the latest end of the topic's keeping that no keeper contradicts. A keeper whose record does not answer that
+/// end yet contradicts it if it was keeping at that time, or with `needs_records`.
 time_ms topics::erased_by_ending(const identity& topic, bool needs_records) const {
   const auto records = replica_records(topic);
   auto latest = ended_ms(topic);
@@ -50,7 +50,7 @@ time_ms topics::erased_by_ending(const identity& topic, bool needs_records) cons
   auto agreed = latest;
   for (const auto& k : keepings(topic)) {
     if (!k.keeps) continue;
-    if (const auto r = records.find(k.by); r != records.end())
+    if (const auto r = records.find(k.by); r != records.end() && (needs_records || r->second.at_ms > latest))
       agreed = std::min(agreed, r->second.erased_ms);
     else if (needs_records || k.at_ms <= latest)
       agreed = 0;
@@ -96,11 +96,11 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   after.holes.resize(std::min(after.holes.size(), replica_holes_max));
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
   const auto keeps = [this](const topic_keeping& k) { return k.keeps && k.by == impl_->self_; };
-  const auto erases = [](const auto& r) { return r.second.erased_ms != 0; };
-  const bool must_object =
-      own == records.end() && std::ranges::any_of(records, erases) && std::ranges::any_of(keepings(topic), keeps);
-  if (after == before && !must_object) return ok();
-  after.at_ms = std::max({now, before.at_ms + 1, after.erased_ms, after.removed_ms});
+  time_ms claimed_ms = 0; // a keeper that does not follow an erasure has to say so afterwards
+  if (std::ranges::any_of(keepings(topic), keeps))
+    for (const auto& [member, r] : records) claimed_ms = std::max(claimed_ms, r.erased_ms);
+  if (after == before && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
+  after.at_ms = std::max({now, before.at_ms + 1, claimed_ms + 1, after.erased_ms, after.removed_ms});
   const auto record = sign(after, key);
   if (!impl_->store_replica_record(record)) return error{errc::table_full, "the keepers of topics"};
   out.emplace_back(topic_review{topic, record});
