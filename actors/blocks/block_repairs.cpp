@@ -53,7 +53,8 @@ void block_shell::check_replicas(const std::function<bool(const identity&)>& is_
   for (auto& [domain, e] : entries_) {
     if (failed_ || !e.machine || !e.knows_members) continue;
     const auto holders = checked(disk_->own->holders(lineage_of(domain)));
-    for (const auto& holder : holders.value_or(std::set<identity>{})) {
+    if (!holders) return;
+    for (const auto& holder : *holders) {
       if (!e.members.contains(holder))
         static_cast<void>(checked(disk_->own->drop_holder(lineage_of(domain), holder, {})));
       else if (is_asked(holder))

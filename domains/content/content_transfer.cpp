@@ -238,8 +238,8 @@ expected<unit> content_replication::pump(time_ms now, block_effects& out) {
     if (alive() >= wanted_ || nobody_left_) return ok();
     nobody_left_ = true;
     auto candidates = exchange_.candidates(now);
-    std::ranges::stable_partition(candidates,
-                                  [this](const identity& node) { return std::ranges::count(preferred_, node) != 0; });
+    std::stable_partition(candidates.begin(), candidates.end(),
+                          [this](const identity& node) { return std::ranges::count(preferred_, node) != 0; });
     for (const auto& node : candidates) {
       if (alive() >= wanted_) break;
       if (!tried_.insert(node).second) continue;

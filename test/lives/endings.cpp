@@ -39,9 +39,10 @@ numbers history_at(fleet& f, const site& at) {
 void leave_it_to_the_founder(fleet& f) {
   f.keep(founder_of(f), {});
   f.calm_down();
-  for (auto* at : f.members())
+  for (auto* at : f.members()) {
     if (at != &founder_of(f) && at->keeps) f.end_keeping(*at);
-  f.calm_down();
+    f.calm_down();
+  }
 }
 
 /// A node that has the events misses the erasure, and also that the topic was without them.
@@ -55,6 +56,7 @@ void erase_behind_a_node(fleet& f, const std::function<void(hanse::node_topics&)
   const numbers fresh{publish_one(f, absent)};
   f.w.run_for(news_ms);
   for (auto* at : {&founder, &absent}) {
+    f.note_state(*at);
     f.w.expect(f.stored_at(*at) == fresh, "no disk has an erased event");
     f.w.expect(history_at(f, *at) == fresh, "no erased event returns");
   }

@@ -93,6 +93,7 @@ public:
 
   /// Waits until all promises hold. Fails the test if they do not within ten minutes.
   void await_promises();
+  void note_state(const site& at);
 
   // --- for the actors ---
 
@@ -120,7 +121,6 @@ private:
   void replace_disk(site& at, const hanse::test::disk_tables& tables);
   reading reading_of_clerk(const site& at);
   std::optional<breach> first_breach();
-  void note_state(const site& at);
 
   std::string ticket_;
   std::vector<caf::actor> publishers_;

@@ -383,10 +383,10 @@ void lost_replica(step& s) {
     c.restart(holder);
   }
   c.await("content gets its replicas back", [&] { return !holders().empty(); });
-  c.w.crash(owner.name);
+  c.w.cut_off(owner.name);
   const auto got = c.at(*holders().front()).blocks->get(c.domain(), kept.capability, kept.content.size());
   c.w.expect(got && *got == kept.content, "a repaired replica is whole");
-  c.restart(owner);
+  c.w.heal();
   c.done(c.at(owner).blocks->remove(c.domain(), kept.capability), "a member removes a file");
 }
 
