@@ -116,6 +116,11 @@ struct domain_report : membership_status {
   /// The expelled members that were not replaced. The replicas of their content end.
   std::vector<identity> expelled_outright = {};
   std::vector<identity> departed_voluntarily = {}; ///< those of `departed` that have withdrawn themselves
+  time_ms founded_ms = 0;                          ///< when the history that this node knows begins; 0: unknown
+
+  /// Whether that history began recently, and long after the advert was signed. An introducer that has lost its disk
+  /// starts such a history.
+  bool has_started_late(time_ms now) const noexcept;
 
   /// The domain that the adverts of its topics name.
   const identity& origin() const noexcept { return predecessors.empty() ? domain : predecessors.back(); }

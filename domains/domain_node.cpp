@@ -481,8 +481,9 @@ expected<std::vector<bytes>> domain_node::news_for(const identity& domain, byte_
 
 expected<news_count> domain_node::take_news(const identity& domain, const identity& author, byte_view item, time_ms now,
                                             domain_effects& out) {
-  HANSE_TRY(auto* lattice, find_lattice(domain));
-  return lattice->take_news(author, item, now, taking<membership_effects>{*this, now, out, find_entry(domain)});
+  auto* e = find_active(domain); // it may still be entering, as after `follow_by_file`
+  if (e == nullptr || e->lattice() == nullptr) return find_lattice(domain).error();
+  return e->lattice()->take_news(author, item, now, taking<membership_effects>{*this, now, out, e});
 }
 
 void domain_node::take_archives(bool can) {

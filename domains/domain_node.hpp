@@ -107,6 +107,15 @@ public:
   expected<news_count> take_news(const identity& domain, const identity& author, byte_view item, time_ms now,
                                  domain_effects& out);
 
+  /// Returns the advert of a successor, and then those of its predecessors. Empty if the domain has inherited nothing.
+  std::vector<bytes> lineage(const identity& domain) const;
+
+  /// Enters a successor without an introducer, if its `lineage` leads there from a domain of this node. Whether the
+  /// node is a member there follows from the blocks that `take_news` brings. When the node has all blocks and values,
+  /// call `assume_current`.
+  /// Errors: `not_found` (the node does not follow, or has followed already), and those of the adverts and of `enter`.
+  expected<unit> follow_by_file(const std::vector<bytes>& adverts, time_ms now, domain_effects& out);
+
   /// Whether the host can fetch the content that `domain_archive` asks for.
   void take_archives(bool can);
   void archive_came(const identity& domain, std::optional<shared_bytes> data, time_ms now, domain_effects& out);

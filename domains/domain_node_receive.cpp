@@ -16,6 +16,11 @@ error forked_error(bool is_own) {
                                 "restored. Stop the copy; `hanse domain promote` then clears the mark"};
 }
 
+error late_start_error() {
+  return {errc::in_doubt, "its history begins long after its advert was signed. If an introducer has lost its disk, "
+                          "start an older member before anybody writes, or the write replaces that member's value"};
+}
+
 domain_event event(std::string_view name, const identity& domain, const identity& node, error why) {
   return {name, domain, node, std::move(why)};
 }
@@ -142,6 +147,9 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
   if (is_other_lineage)
     out.push_back(
         domain_change{e.domain, config_changed{e.membership->advert_version(), e.lattice()->map().newest_advert()}});
+  if (is_complete && !was_complete)
+    if (const auto r = summary(e.domain); r && r->has_started_late(now))
+      out.push_back(event("domain_started_late", e.domain, self_, late_start_error()));
   if (is_other_lineage || was_complete != is_complete) {
     is_other_view = true;
     for (const auto& domain : e.predecessors) // programs move here now, and must find what they have written

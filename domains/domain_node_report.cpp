@@ -12,6 +12,14 @@ std::string_view to_string(domain_role r) noexcept {
   return at < names.size() ? names[at] : "unknown";
 }
 
+bool domain_report::has_started_late(time_ms now) const noexcept {
+  constexpr time_ms hour_ms = 3'600'000;
+  constexpr time_ms recent_ms = hour_ms * 24 * 30; // larger: a domain that was only published late warns for longer
+  constexpr std::uint64_t dated_version_min = 1'000'000'000'000; // smaller versions are counted by their owners
+  const bool is_late = version >= dated_version_min && founded_ms > version && founded_ms - version > hour_ms;
+  return role == domain_role::member && is_late && now < founded_ms + recent_ms;
+}
+
 /// For the router: the members if this node is one, otherwise the introducers.
 domain_members domain_node::own_view(const entry& e) const {
   domain_members m;
@@ -162,6 +170,8 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   r.departed = e->membership->departed();
   r.departed_voluntarily = e->membership->departed_voluntarily();
   if (e->role == domain_role::member) r.lacks = e->membership->lacks();
+  if (const auto* lattice = e->lattice(); lattice != nullptr && lattice->advert_version() != 0)
+    r.founded_ms = lattice->map().founded_ms();
   r.predecessors = e->predecessors;
   if (const auto* heir = heir_of(domain)) r.heir = heir->domain;
   r.level = e->membership->level_of(self_);

@@ -40,6 +40,48 @@ void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
   }
 }
 
+std::vector<bytes> domain_node::lineage(const identity& domain) const {
+  const auto* e = find_active(domain);
+  if (e == nullptr || e->predecessors.empty()) return {};
+  auto adverts = e->inherited_adverts;
+  adverts.insert(adverts.begin(), adverts_.find(domain)->wire);
+  return adverts;
+}
+
+expected<unit> domain_node::follow_by_file(const std::vector<bytes>& adverts, time_ms now, domain_effects& out) {
+  if (adverts.empty()) return errc::not_found;
+  HANSE_TRY(const auto next, decode_domain_advert(adverts.front()));
+  const auto& domain = next.value.domain;
+  auto* e = find_entry(domain);
+  const bool is_on_its_way = e == nullptr || (e->membership ? e->role == domain_role::member && !e->is_complete
+                                                            : e->role == domain_role::joining);
+  if (!is_on_its_way) return errc::not_found;
+
+  std::map<identity, signed_domain_advert> by_successor;
+  for (const auto& wire : std::span{adverts}.subspan(1)) {
+    HANSE_TRY(const auto advert, decode_domain_advert(wire));
+    by_successor.insert_or_assign(advert.value.successor, advert);
+  }
+  auto link = by_successor.extract(domain);
+  while (link && find_active(link.mapped().value.domain) == nullptr)
+    link = by_successor.extract(link.mapped().value.domain);
+  if (!link) return errc::not_found;
+  const auto& old = *find_active(link.mapped().value.domain);
+  const auto* heir = heir_of(old.domain);
+  if (old.role != domain_role::member || (heir != nullptr && heir != e)) return errc::not_found;
+  (void)publish(link.mapped(), now, out); // fails if this version or a newer one is known, which then decides
+  if (adverts_.find(old.domain)->value.successor != link.key()) return errc::not_found;
+
+  if (e == nullptr) HANSE_CHECK(enter({next, old.keys, old.key_file, {}}, now, out));
+  e = find_entry(domain);
+  if (e->role == domain_role::member) return ok();
+  HANSE_CHECK(open_membership(*e, true));
+  requester_.cancel(domain);
+  set_role(*e, domain_role::member, {}, out);
+  activate(*e, now, out);
+  return ok();
+}
+
 /// Verifies the recorded adverts of predecessors. Returns whether they have changed.
 bool domain_node::trace_lineage(entry& e) const {
   auto adverts = e.lattice() != nullptr ? e.lattice()->map().inherited_adverts() : std::vector<bytes>{};
@@ -69,13 +111,14 @@ identity domain_node::present_of(const identity& domain) const {
   return heir != nullptr && heir->is_complete ? heir->domain : domain;
 }
 
-/// Calls to a domain that has an heir also go to the heir's members. The domain's own members stay in the view, because
-/// some of them may not have followed yet.
+/// Calls to a domain that has an heir go to the heir's members only, because the heir decides who is trusted. They
+/// include the members that it has inherited and that have not followed yet.
 domain_members domain_node::with_heir(domain_members own) const {
   const auto present = present_of(own.domain);
   if (present == own.domain) return own;
   const auto heir = own_view(*find_entry(present));
-  const auto add = [known = own.members](std::vector<identity>& to, const std::vector<identity>& more) {
+  const auto add = [&heir, known = own.members](std::vector<identity>& to, const std::vector<identity>& more) {
+    std::erase_if(to, [&heir](const identity& node) { return !heir.contains(node); });
     std::ranges::set_difference(more, known, std::back_inserter(to));
     std::ranges::sort(to);
   };

@@ -254,11 +254,12 @@ using domain_actor = caf::typed_actor<
     // domain, one roster; the sender is a topic_actor, and gets check_domains_atom when an overlay changes
     caf::result<void>(set_roster_atom, identity, std::vector<bytes>),
     caf::result<void>(ask_to_dial_atom, identity), // a distant member, which this node fails to dial
-    // files with news: the holdings of a domain; what a node with other holdings lacks; takes items of a writer, and
-    // returns the two numbers of news_count when they are durable
+    // files with news: the holdings of a domain, and then its lineage; what a node with other holdings lacks; takes
+    // items of a writer, and returns the two numbers of news_count when they are durable
     caf::result<std::vector<bytes>>(load_atom, identity),
     caf::result<std::vector<bytes>>(load_atom, identity, std::vector<bytes>),
     caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
+    caf::result<void>(enter_atom, std::vector<bytes>), // domain_node::follow_by_file
     caf::result<void>(use_blocks_atom,
                       caf::strong_actor_ptr),         // a block_actor, which stores the archives
     caf::result<void>(fetch_archive_atom, identity)>; // fetch the archive that is needed in that domain

@@ -207,7 +207,9 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](load_atom, const identity& domain) {
         return when_ready<std::vector<bytes>>([this, domain]() -> expected<std::vector<bytes>> {
           HANSE_TRY(auto holdings, node().holdings(domain));
-          return std::vector<bytes>{std::move(holdings)};
+          auto items = node().lineage(domain);
+          items.insert(items.begin(), std::move(holdings));
+          return items;
         });
       },
       [this](load_atom, const identity& domain, const std::vector<bytes>& holdings) {
@@ -217,6 +219,9 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       },
       [this](learn_atom, const identity& domain, const identity& author, const std::vector<bytes>& items) {
         return take_news(domain, author, items);
+      },
+      [this](enter_atom, const std::vector<bytes>& lineage) {
+        return act([&](auto& out) { return node().follow_by_file(lineage, now(), out); });
       },
       [this](use_blocks_atom, const caf::strong_actor_ptr& blocks) {
         blocks_ = caf::actor_cast<caf::weak_actor_ptr>(blocks);
@@ -426,7 +431,8 @@ void domain_shell::tell(const std::function<void(const domain_listener_actor&)>&
 
 void domain_shell::log(const domain_event& e) {
   if (e.why.code != errc::none) core_->services->counters.drop(e.why.code);
-  core_->services->log(e.name == "forked" ? log_level::warning : log_level::info, e.name,
+  const bool warns = e.name == "forked" || e.name == "domain_started_late";
+  core_->services->log(warns ? log_level::warning : log_level::info, e.name,
                        {{"domain", to_short_string(e.domain)},
                         {"node", to_short_string(e.node)},
                         {"reason", e.why.code == errc::none ? "" : to_string(e.why)}});

@@ -52,9 +52,11 @@ void await_members(const operation& op, const identity& domain, std::size_t memb
     if (!r->lacks.empty()) return wait("this node is admitted, but still lacks " + r->lacks);
     if (r->level == level_none || r->members < members)
       return wait("this node knows " + std::to_string(r->members) + " of " + std::to_string(members) + " members");
+    const auto heir = std::ranges::find(all, r->heir, &domain_report::domain);
+    const auto in_topics = (heir == all.end() ? r : heir)->members; // topics go on among the members of an heir
     op.ask<std::uint64_t>(op.actors().topics, std::tuple{count_members_atom_v, domain},
                           [=, known = r->members](auto seen) {
-                            if (seen < known) return wait("the node's topics do not know all members yet");
+                            if (seen < in_topics) return wait("the node's topics do not know all members yet");
                             check_blocks(known);
                           });
   });
@@ -185,15 +187,21 @@ entrance joining(std::string ticket, join_options options) {
 entrance opening(std::string name) {
   return [name = std::move(name)](const operation& op, const opened_domain& done) {
     op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{list_summaries_atom_v}, [=](const auto& all) {
+      const auto has_passed_on = [&all](const domain_report& r) {
+        const auto heir = std::ranges::find(all, r.heir, &domain_report::domain);
+        return heir != all.end() && (heir->lacks.empty() || r.role != domain_role::member);
+      };
       std::vector<identity> found;
       for (const auto& r : all)
         if ((r.role == domain_role::member || r.role == domain_role::joining) &&
-            ((r.name == name && !r.heir) || to_string(r.domain) == name))
+            ((r.name == name && !has_passed_on(r)) || to_string(r.domain) == name))
           found.push_back(r.domain);
       for (const auto& r : all) // a program goes on in the successor, whatever that is called
-        if (r.heir && r.name == name && std::ranges::find(found, r.heir) == found.end()) found.push_back(r.heir);
-      for (const auto& r : all) // but not before that has inherited
-        if (!r.heir && r.name == name && r.role == domain_role::member) std::erase(found, r.successor);
+        if (has_passed_on(r) && r.name == name && std::ranges::find(found, r.heir) == found.end())
+          found.push_back(r.heir);
+      for (const auto& r : all) // but not before this node has all that the successor has inherited
+        if (!has_passed_on(r) && r.name == name && r.role == domain_role::member)
+          std::erase(found, r.heir ? r.heir : r.successor);
       if (found.empty())
         return op.fail({errc::not_found, "this node is in no domain called " + name + "; create or join it"});
       if (found.size() > 1)

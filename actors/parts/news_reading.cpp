@@ -29,6 +29,7 @@ public:
     }
     finish_content();
     if (!file_.writer()) return error{errc::bad_type, "it is damaged or cut short, and no part of it is sound"};
+    HANSE_CHECK(finish_following(!file_.is_cut_short()));
     if (!replica_records_.empty() && file_.writer() != core_.services->self && check_writer()) take_replica_records();
     result_.domain = file_.domain();
     result_.writer = file_.writer();
@@ -43,6 +44,7 @@ public:
            " s ahead of this node's clock; correct the wrong clock, or read the file again after that time");
     if (core_.level_of(file_.domain(), file_.writer()) != level_none)
       for (const auto& cursor : held_) compare_with(cursor);
+    HANSE_CHECK(look_for_successor());
     return result_;
   }
 
@@ -82,6 +84,54 @@ private:
       note(std::string{"its writer has events that it has left out"} + earlier_advice);
   }
 
+  /// Waits until this node is in the file's domain, unless the file leads it there from a predecessor.
+  expected<unit> open_domain(const internal::news_part& holdings) {
+    if (holdings.items.size() > 1) {
+      const std::vector<bytes> lineage(holdings.items.begin() + 1, holdings.items.end());
+      HANSE_TRY(const auto advert, decode_domain_advert(lineage.front()));
+      if (advert.value.domain != file_.domain()) return error{errc::bad_value, "it has the advert of another domain"};
+      auto followed = ask<unit>(parts_.domains->handle(), enter_atom_v, lineage);
+      is_following_ = followed.has_value();
+      if (followed.code() != errc::not_found) return followed;
+    }
+    const auto opened = parts_.node->domain(to_string(file_.domain()));
+    if (opened) return ok();
+    HANSE_TRY(const auto all, parts_.domains->summaries());
+    const auto leads_there = [this](const domain_report& r) {
+      return r.role == domain_role::member && r.successor == file_.domain();
+    };
+    if (holdings.items.size() > 1 || std::ranges::none_of(all, leads_there)) return opened.error();
+    return error{opened.code(), "this node has not followed to that successor yet; it needs a file that a release "
+                                "after 0.6 has written without --answers"};
+  }
+
+  /// Lets a node that follows by this file go on in the successor, if it has got all members and values.
+  expected<unit> finish_following(bool has_read_state) {
+    if (!std::exchange(is_following_, false)) return ok();
+    const std::string needs = "this node needs all members and values to follow to the successor, but ";
+    if (!has_read_state || file_.damaged_parts() > 0)
+      return error{errc::truncated, needs + "the file is damaged or cut short; copy it again"};
+    if (ahead_ms_ > 0)
+      return error{errc::bad_value, needs + "some are dated ahead of its clock; correct the wrong clock"};
+    const auto is_member = [this](const identity& node) { return core_.level_of(file_.domain(), node) != level_none; };
+    if (!left_.empty() || !is_member(file_.writer()) || !is_member(core_.services->self))
+      return error{errc::permission_denied, needs + "the file lacks some; let another member write one"};
+    return parts_.domains->assume_current(file_.domain());
+  }
+
+  /// The files of a predecessor lack what members write in its successor.
+  expected<unit> look_for_successor() {
+    HANSE_TRY(const auto all, parts_.domains->summaries());
+    const auto own = std::ranges::find(all, file_.domain(), &domain_report::domain);
+    if (own == all.end() || !own->successor) return ok();
+    const auto successor = own->heir ? own->heir : own->successor;
+    const auto next = std::ranges::find(all, successor, &domain_report::domain);
+    if (next == all.end() || next->role != domain_role::member || !next->lacks.empty())
+      note("its domain has a successor, whose values it lacks; read a file of `hanse domain export " +
+           to_string(successor) + "`, or let this node reach an introducer");
+    return ok();
+  }
+
   /// The blocks of the file come first, because they may admit its writer.
   expected<unit> check_writer() {
     if (std::exchange(knows_writer_, true)) return ok();
@@ -93,7 +143,7 @@ private:
 
   expected<unit> take(const internal::news_part& part) {
     using internal::news_kind;
-    if (part.kind == news_kind::held_state) HANSE_CHECK(parts_.node->domain(to_string(file_.domain())));
+    if (part.kind == news_kind::held_state) HANSE_CHECK(open_domain(part));
     if (part.kind == news_kind::held_events && !part.items.empty() && held_.size() < compared_topics_max)
       if (auto cursor = parse_topic_cursor(as_text(part.items.front()))) held_.push_back(*std::move(cursor));
     if (part.kind == news_kind::held_statements)
@@ -104,6 +154,7 @@ private:
       return offer(parts_.domains->handle(), file_.domain(), part.items, result_.changes,
                    std::string{"changes of members and values need earlier ones"} + earlier_advice);
     if (part.kind < news_kind::state || file_.writer() == core_.services->self) return ok();
+    HANSE_CHECK(finish_following(true));
     HANSE_CHECK(check_writer());
     take_replica_records();
     if (part.kind == news_kind::statements)
@@ -183,6 +234,7 @@ private:
   std::vector<bytes> replica_records_; ///< they wait until the file's blocks have admitted their members
   time_ms ahead_ms_ = 0;
   bool knows_writer_ = false;
+  bool is_following_ = false; ///< the file has led this node into a successor, whose state it still lacks
   digest root_;
   std::uint64_t put_ = 0, put_blocks_ = 0;
 };

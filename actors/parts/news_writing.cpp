@@ -29,7 +29,9 @@ bytes hash_of_statement(byte_view body) {
 }
 
 /// Reads only the first parts, which say what the other site has. If one is damaged, our file leaves out less.
-expected<site_holdings> read_holdings(const node_core& core, const news_request& request) {
+/// A file of a predecessor says nothing about the members and values of this domain, but its topics go on here.
+expected<site_holdings> read_holdings(const node_core& core, const news_request& request,
+                                      const std::vector<identity>& lineage) {
   site_holdings held;
   if (!request.answers) return held;
   internal::news_reader reader{*core.key, request.answers};
@@ -37,12 +39,12 @@ expected<site_holdings> read_holdings(const node_core& core, const news_request&
     const auto next = reader.next();
     if (!next) return error{next.code(), "the file that it should answer: " + next.error().detail};
     const auto& part = *next;
-    if (part && reader.domain() != request.domain)
+    if (part && std::ranges::count(lineage, reader.domain()) == 0)
       return error{errc::bad_value, "the file that it should answer belongs to another domain"};
     if (part && reader.writer() == core.services->self)
       return error{errc::bad_value, "this node has written the file that it should answer; give one of the other site"};
     if (!part || part->kind > news_kind::held_events) return held;
-    if (part->kind == news_kind::held_state) held.state = part->items;
+    if (part->kind == news_kind::held_state && reader.domain() == request.domain) held.state = part->items;
     if (part->kind == news_kind::held_statements) held.statements.insert(part->items.begin(), part->items.end());
     if (part->kind == news_kind::held_events) held.cursors[part->subject] = part->items;
   }
@@ -55,10 +57,13 @@ public:
         file_(domain, *core_.key, core_.services->random(), sink) {}
 
   expected<news_written> run(const news_request& request) {
-    HANSE_TRY(const auto theirs, read_holdings(core_, request));
+    HANSE_TRY(const auto report, parts_.domains->report(domain_));
+    auto lineage = report.predecessors;
+    lineage.push_back(domain_);
+    HANSE_TRY(const auto theirs, read_holdings(core_, request, lineage));
     HANSE_TRY(const auto state, ask(parts_.domains->handle(), domain_, theirs.state));
     HANSE_CHECK(begin());
-    HANSE_TRY(const auto statements, add_holdings());
+    HANSE_TRY(const auto statements, add_holdings(lineage, theirs));
     for (const auto& item : state) HANSE_CHECK(file_.add({news_kind::state, {}, {item}}));
     HANSE_CHECK(add_statements(statements, theirs));
     for (const auto& topic : kept_) HANSE_CHECK(add_events(topic, theirs));
@@ -77,18 +82,17 @@ private:
   expected<unit> begin() {
     HANSE_TRY(const auto members, parts_.domains->members(domain_));
     std::vector<identity> readers;
-    std::transform(members.begin(), members.end(), std::back_inserter(readers), [](auto& m) { return m.view.member; });
+    for (const auto& m : members) // the file of a predecessor has events of its heir, so the heir's levels count
+      if (core_.level_of(domain_, m.view.member) != level_none) readers.push_back(m.view.member);
     result_.readers = readers.size();
     return file_.begin(readers);
   }
 
   /// Returns the statements about topics.
-  expected<item_list> add_holdings() {
-    HANSE_TRY(const auto state, ask(parts_.domains->handle(), domain_));
+  expected<item_list> add_holdings(const std::vector<identity>& lineage, const site_holdings& theirs) {
+    HANSE_TRY(auto state, ask(parts_.domains->handle(), domain_));
+    if (!theirs.state.empty()) state.resize(1); // a reader may follow by the adverts only if the file has everything
     HANSE_CHECK(file_.add({news_kind::held_state, {}, state}));
-    HANSE_TRY(const auto report, parts_.domains->report(domain_));
-    auto lineage = report.predecessors;
-    lineage.push_back(domain_);
     item_list statements, hashes;
     for (const auto& domain : lineage) {
       HANSE_TRY(const auto more, ask(parts_.topics->handle(), domain));

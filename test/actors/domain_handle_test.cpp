@@ -2,6 +2,7 @@
 #include "actors/two_nodes.hpp"
 #include "kit/seeds.hpp"
 
+#include "hanse/actors/domain_news.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/hanse.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
@@ -38,6 +39,39 @@ struct small_lab {
     w.crash(name);
     w.restart(name);
     return must(w[name].domain("lab"));
+  }
+  /// Gives the domain a new owner at node a, and returns the handle of the successor.
+  domain_handle change_owner() {
+    auto last = must(parse_domain_ticket(a->ticket())).value;
+    auto next = last;
+    const auto owner = w.key("next owner");
+    last.successor = next.domain = owner.identity();
+    ++last.version;
+    next.stack.membership.parameters["predecessor"] = to_string(last.domain);
+    auto successor = must(w["a"].join(to_ticket(sign(next, owner)), {.psk = secret}));
+    must(must(w["a"].parts()).domains->publish(sign(last, w["a"].owner_key("lab"))));
+    w.run_for(60'000);
+    return successor;
+  }
+  static content_source source_of(byte_view rest) {
+    return [rest](std::span<std::byte> into) mutable -> expected<std::size_t> {
+      const auto size = std::min(into.size(), rest.size());
+      std::copy_n(rest.begin(), size, into.begin());
+      rest = rest.subspan(size);
+      return size;
+    };
+  }
+  bytes write_file(const std::string& name, const identity& domain, const bytes& answered = {}) {
+    bytes file;
+    const news_request request{domain, answered.empty() ? content_source{} : source_of(answered)};
+    must(write_news(must(w[name].parts()), request, [&file](byte_view more) {
+      append(file, more);
+      return ok();
+    }));
+    return file;
+  }
+  expected<news_read> read_file(const std::string& name, byte_view file) {
+    return read_news(must(w[name].parts()), source_of(file));
   }
   std::vector<std::string> heard;
   std::vector<value_change> changes;
@@ -120,23 +154,14 @@ TEST_CASE_FIXTURE(small_lab, "one node: joining needs the right key, and creatin
 
 TEST_CASE_FIXTURE(small_lab, "one node: engines and handles go on in the successor when the old domain is empty") {
   must(w["b"].spawn_engine<calculator_actor, calculator_engine>({.serves = {a->id()}}));
-  auto last = must(parse_domain_ticket(a->ticket())).value;
-  auto next = last;
-  const auto owner = w.key("next owner");
-  last.successor = next.domain = owner.identity();
-  ++last.version;
-  next.stack.membership.parameters["predecessor"] = to_string(last.domain);
-  const auto ticket = to_ticket(sign(next, owner));
-  must(w["a"].join(ticket, {.psk = secret}));
-  must(must(w["a"].parts()).domains->publish(sign(last, w["a"].owner_key("lab"))));
-  w.run_for(60'000);
+  const auto next = change_owner();
   must(b->leave());
   must(a->leave());
-  const auto c = must(w["c"].join(ticket, {.psk = secret}));
+  const auto c = must(w["c"].join(next.ticket(), {.psk = secret}));
   w.run_for(10'000);
 
   for (const auto* caller : {"a", "b", "c"})
-    for (const auto& domain : {last.domain, next.domain}) {
+    for (const auto& domain : {a->id(), next.id()}) {
       const auto sum = w.ask<std::int32_t>(w[caller].remote<calculator_actor>(domain), calc::add_atom_v, 1, 2);
       CHECK_MESSAGE(sum, caller, ": ", (sum ? "" : to_string(sum.error())));
     }
@@ -144,6 +169,56 @@ TEST_CASE_FIXTURE(small_lab, "one node: engines and handles go on in the success
   CHECK(must(a->members()).size() == 3);
   CHECK(must(c.get(must(a->put(to_bytes("a film"))))) == to_bytes("a film"));
   CHECK(must(b->get(must(c.put(to_bytes("a song"))))) == to_bytes("a song"));
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: the predecessor's calls and files skip a member that the successor expels") {
+  must(w["b"].spawn_engine<calculator_actor, calculator_engine>({.serves = {a->id()}}));
+  const auto next = change_owner();
+  const auto call = [this] {
+    return w.ask<std::int32_t>(w["a"].remote<calculator_actor>(a->id()), calc::add_atom_v, 1, 2);
+  };
+  CHECK(call());
+  CHECK(read_file("b", write_file("a", a->id())));
+
+  must(must(w["a"].parts()).domains->expel(next.id(), w["b"].id()));
+  w.run_for(1000);
+  CHECK_FALSE(call());
+  CHECK(read_file("b", write_file("a", a->id())).code() == errc::permission_denied);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: a member that gets only files follows to the successor by a file") {
+  w.cut_off("b");
+  must(b->set("wind", "west"));
+  const auto from_ship = write_file("b", b->id());
+  const auto next = change_owner();
+  must(a->set("state", "closed"));
+  const auto file = write_file("a", next.id(), from_ship);
+
+  SUBCASE("at once") {}
+  SUBCASE("after a file of the predecessor, which names the way") {
+    const auto old = must(read_file("b", write_file("a", a->id())));
+    REQUIRE(old.problems.size() == 1);
+    CHECK(old.problems.front().find(to_string(next.id())) != std::string::npos);
+  }
+  SUBCASE("after a copy that is cut short, and a restart") {
+    CHECK(read_file("b", byte_view{file}.first(file.size() - 600)).code() == errc::truncated);
+    w.run_for(1000);
+    b.emplace(restarted("b"));
+    CHECK(must(b->get("wind")) == "west");
+  }
+  CHECK(must(read_file("b", file)).problems.empty());
+  CHECK(must(b->get("state")) == "closed");
+  CHECK(must(b->get("wind")) == "west");
+  CHECK(read_file("c", file).code() == errc::permission_denied);
+
+  w.run_for(1000);
+  const auto ship = restarted("b");
+  CHECK(ship.id() == next.id());
+  w.run_for(15'000);
+  must(ship.set("course", "north"));
+  CHECK(must(read_file("a", write_file("b", next.id(), file))).problems.empty());
+  CHECK(must(a->get("wind")) == "west");
+  CHECK(must(a->get("course")) == "north");
 }
 
 TEST_CASE_FIXTURE(small_lab, "one node: a value survives a crash right after it was set") {

@@ -6,6 +6,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import time
 
 from scenario_kit import HANSE, Case, main, skip
 
@@ -16,7 +17,7 @@ class LastingDomains(Case):
     def run_as(self, program, name):
         return self.run_node(name, before=["sh", "-c", 'shift; exec "$0" "$@"', program])  # replaces today's program
 
-    def found_lab(self, program, *members):
+    def found_lab(self, program, *members, options=()):
         """Starts the introducer gate and the members, and sets a value at each."""
         self.nodes = {}
         for name in ("gate", *members):
@@ -26,7 +27,7 @@ class LastingDomains(Case):
             self.nodes[name] = self.run_as(program, name)
         self.call(program, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(program, "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",
-                  "--introducer", self.nodes["gate"].ready["ticket"])
+                  "--introducer", self.nodes["gate"].ready["ticket"], *options)
         self.on("gate", "domain", "publish", "lab.json")
         for name in members:
             self.on(name, "domain", "join", "lab.json")
@@ -91,6 +92,20 @@ class LastingDomains(Case):
         self.until(lambda: "ann" in self.on("gate", "peers"))
         self.on("gate", "domain", "publish", "lab.json")
         self.until(lambda: self.keys_at("gate") == ["ann"], seconds=30)  # members compare by themselves each minute
+
+    def test_an_introducer_with_an_empty_disk_and_its_newcomer_warn_and_name_the_way_out(self):
+        two_hours_ago_ms = int(time.time() - 7200) * 1000
+        self.found_lab(HANSE, "ann", options=("--version-number", str(two_hours_ago_ms)))
+        self.on("ann", "domain", "export", "lab", "--out", "ann.news")
+        self.stop("ann")
+        self.stop("gate")
+        shutil.rmtree("gate/data")
+        self.nodes["gate"] = self.run_as(HANSE, "gate")
+        self.assertRegex(self.on("gate", "domain", "publish", "lab.json"), "(?s)knows no earlier members.*domain import")
+        self.node("bob")
+        self.assertRegex(self.on("bob", "domain", "join", "lab.json"), "(?s)may have lost its disk.*domain import")
+        self.on("gate", "domain", "import", "ann.news")
+        self.until(lambda: self.keys_at("bob") == ["ann"], seconds=30)
 
 
 if not os.access(PREVIOUS, os.X_OK):

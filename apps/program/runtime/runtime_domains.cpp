@@ -24,12 +24,13 @@ json json_of(const join_report& j) {
           {"tries", tries}};
 }
 
-json json_of(const domain_report& r) {
+json json_of(const domain_report& r, time_ms now) {
   auto j = HANSE_MEMBERS(r, domain, name, version, instance, introduces, may_write, members, introducers, forked,
-                         blocks, pending, lacks, predecessors, early_values);
+                         blocks, pending, lacks, predecessors, early_values, founded_ms);
   j.update({{"role", to_string(r.role)},
             {"why", to_json(r.why)},
             {"origin", r.origin()},
+            {"started_late", r.has_started_late(now)},
             {"heir", r.heir ? json(r.heir) : json(nullptr)},
             {"auth", to_string(r.auth)},
             {"level", r.level == level_none ? json(nullptr) : json(r.level)},
@@ -66,7 +67,7 @@ expected<enrolment> read_enrolment(control_request& r, const std::string& instan
 
 control_result domain_status_of(const node_parts& n, const identity& domain) {
   HANSE_TRY(const auto report, n.domains->report(domain));
-  return json_of(report);
+  return json_of(report, n.node->services().now_ms());
 }
 
 control_result domain_enter(const node_parts& n, control_request& r) {
@@ -132,7 +133,7 @@ control_result domain_status(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto one, name.empty() ? identity{} : resolve_domain(n, name));
   auto list = json::array();
   for (const auto& report : all)
-    if (!one || report.domain == one) list.push_back(json_of(report));
+    if (!one || report.domain == one) list.push_back(json_of(report, n.node->services().now_ms()));
   if (one && !list.empty())
     if (const auto advert = n.domains->advert(one)) list.front()["ticket"] = to_ticket(*advert);
   if (one && list.empty())

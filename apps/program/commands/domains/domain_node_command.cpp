@@ -50,6 +50,8 @@ void print_status(command_context& c, const json& d) {
   if (d.contains("heir") && d["heir"].is_string()) line("succeeded by", field(d, "heir"));
   if (role.starts_with("member")) {
     line("lacks", d.value("lacks", ""));
+    if (d.value("started_late", false))
+      line("started", clock_text(d["founded_ms"]) + ", long after its configuration was signed");
     for (const auto* key : {"members", "blocks"}) line(key, field(d, key));
     line("state", field(d, "state").substr(0, 16));
     const auto cp = d.value("checkpoint", json::object());
@@ -66,6 +68,19 @@ void print_status(command_context& c, const json& d) {
   line("asks", field(d["join"], "asks"));
   for (const auto& t : d["join"].value("tries", json::array()))
     line("passed over", field(t, "introducer") + ": " + field(t, "why"));
+}
+
+/// Prints the status of a domain that the node has just entered, and warns if the domain may have lost its history.
+/// An introducer cannot tell its first start from one after the loss of its disk, so it always says so.
+void print_entered(command_context& c, const json& d) {
+  c.print(d, [&] { print_status(c, d); });
+  const bool is_empty = d.value("introduces", false) && field(d, "role") == "member" && d.value("blocks", 0U) <= 1;
+  if (c.json || (!is_empty && !d.value("started_late", false))) return;
+  c.err << (is_empty ? "hanse: this node knows no earlier members, which is right if the domain is new.\n"
+                     : "hanse: the domain was started long after its configuration was signed. Its introducer may "
+                       "have lost its disk.\n")
+        << "       If the domain has run before, a write now replaces the value that the absent members have.\n"
+           "       So first start one of them, or `hanse domain import` one of their files at the introducer.\n";
 }
 
 void print_roles(command_context& c, const json& answer) {
@@ -127,7 +142,7 @@ void await_role(command_context& c, json now, const std::string& domain, millise
   const auto role = field(now, "role");
   if (const auto lacks = now.value("lacks", ""); !lacks.empty())
     return c.fail("join the domain", {errc::timed_out, "this node is admitted, but still lacks " + lacks});
-  if (role == "member") return c.print(now, [&] { print_status(c, now); });
+  if (role == "member") return print_entered(c, now);
   error why{errc::timed_out,
             "no introducer has admitted this node yet; it keeps asking, as `hanse domain status` shows"};
   if (now.contains("join") && now["join"].is_object())
@@ -149,7 +164,7 @@ void enter(command_context& c, const enter_options& o) {
   if (!o.instance.empty()) request["instance"] = o.instance;
   auto answer = c.ask(o.publishes ? "publish the domain" : "join the domain", request);
   if (!answer) return;
-  if (o.publishes) return c.print(*answer, [&] { print_status(c, *answer); });
+  if (o.publishes) return print_entered(c, *answer);
   await_role(c, *answer, field(*answer, "domain"), timeout);
 }
 
