@@ -46,6 +46,8 @@ block_actor::behavior_type block_shell::make_behavior() {
         ask();
         constexpr std::chrono::seconds starting_time{3}; // a node links before it has loaded its domains
         self_->run_delayed(starting_time, ask);
+        if (disk_->own->has_ledger()) // after a quick restart, a node refuses messages for some more seconds
+          for (const auto wait : {4 * starting_time, 16 * starting_time}) self_->run_delayed(wait, ask);
       },
       [this](link_down_atom, const identity& peer) {
         for (auto& [domain, e] : entries_) {

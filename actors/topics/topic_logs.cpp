@@ -12,6 +12,14 @@ namespace hanse {
 using internal::kept_topic;
 using internal::live_origin;
 
+namespace {
+
+/// How long an unused log stays open after it was offered. One keeper's confirmation ends the offer, but a new keeper
+/// may still want the events that the others have dropped.
+constexpr time_ms offer_min_ms = 10'000;
+
+} // namespace
+
 // --- the disk ---
 
 internal::log_disk topic_shell::logs::disk() const {
@@ -100,10 +108,17 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
     return ok();
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
+  const auto erased_ms = shell_.machine().erased_ms(topic);
   topics_effects out;
   HANSE_CHECK(
       shell_.machine().keep(topic, after, shell_.memory_.outlives_node, false, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
+  // The last keeper erases up to the latest event that it has had. Its own clock could reach into later events.
+  if (const auto* kept = after ? nullptr : touch(topic)) {
+    HANSE_TRY(const auto latest_ms, kept->log().latest_date());
+    const auto until_ms = std::clamp<time_ms>(std::max(erased_ms, latest_ms), 1, shell_.now() + clock_skew_max_ms);
+    update_record(topic, [until_ms](replica_record& r) { r.erased_ms = r.erased_ms != 0 ? until_ms : 0; });
+  }
   return review(topic);
 }
 
@@ -242,6 +257,7 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   log.machine->set_company(std::move(company), shell_.now());
   if (!is_offered) {
     log.machine->offer_to_keepers(shell_.now());
+    if (log.machine->log().totals().events != 0) log.offers_until_ms = shell_.now() + offer_min_ms;
     offered_to_[topic] = std::move(statements);
   }
   machine.rely_on_log(topic, [this, topic](const chain_key& chain) {
@@ -469,7 +485,8 @@ void topic_shell::logs::flush() {
     record_holes(topic, log);
     if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
     const auto& rows = log.machine->log();
-    const bool awaits_keeper = rows.unsafe_own_events() != 0 || log.machine->is_offering();
+    const bool awaits_keeper =
+        rows.unsafe_own_events() != 0 || log.machine->is_offering() || shell_.now() < log.offers_until_ms;
     const bool is_needed =
         log.is_used || awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
     if ((!log.is_kept || !is_needed) && log.machine->is_idle() && !log.run) close(topic);

@@ -71,7 +71,7 @@ private:
     std::optional<live_run> run = {};
     std::vector<std::function<void()>> after_next_commit = {};
     std::optional<std::pair<bool, std::vector<chain_range>>> recorded = {}; ///< whether it was healing, and its holes
-    time_ms due_ms = UINT64_MAX;
+    time_ms due_ms = UINT64_MAX, offers_until_ms = 0;
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
     bool has_told_heads = false;         ///< to the multicast
     bool has_taken_unlogged = false;     ///< and the shell forgets them after the commit

@@ -170,6 +170,21 @@ expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(c
   return std::pair{before, found};
 }
 
+expected<time_ms> topic_log::latest_date() const {
+  time_ms latest = 0;
+  for (const auto& [key, c] : chains_) {
+    auto date_ms = c.top.stored_ms; // unless its last event is here to say
+    if (c.stored == c.top.last && c.stored > c.stored_floor) {
+      HANSE_TRY(const auto keys, keys_from(key, c.stored, 1));
+      HANSE_TRY(auto last, read_entry(key, keys.front()));
+      if (const auto entry = last.gap ? errc::not_found : open_entry(label_.topic, std::move(last.packed)))
+        date_ms = (*entry)->events.back().published_ms;
+    }
+    latest = std::max(latest, date_ms);
+  }
+  return latest;
+}
+
 expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms) const {
   topic_cursor cursor{label_.topic, since_ms};
   for (const auto& [key, c] : chains_) {

@@ -97,12 +97,15 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
     k.at_ms = std::max(now, earlier.at_ms + 1);
     k.gets_files = k.keeps && (gets_files || earlier.gets_files);
   }
-  auto inherited_ms = erased_by_ending(topic, false);
-  if (inherited_ms > now + clock_skew_max_ms) inherited_ms = 0; // a wrong clock must not erase the events to come
+  const auto inherited_ms = erased_by_ending(topic, false);
+  const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic));
   const auto follow_keeping = [&](replica_record& r) {
-    if (k.keeps && !has_kept) r.erased_ms = inherited_ms;
+    if (k.keeps && !has_kept) {
+      r.erased_ms = inherited_ms;
+      r.removed_ms = removed_ms;
+    }
     if (k.keeps) return;
-    if (has_kept && !has_other_keeper) r.erased_ms = now;
+    if (has_kept) r.erased_ms = has_other_keeper ? 0 : now;
     r.holes.clear();
     r.linked.reset();
   };

@@ -183,6 +183,7 @@ void topics::impl::send_roster(const identity& domain, domain_state& d, const id
   auto& m = d.members.at(to);
   m.sent = d.version;
   m.sent_ms = now;
+  m.lacks_digests = false;
   const auto known = m.version.value_or(0);
   auto listed = own_topics(domain);
   for (const auto kind : internal::statement_kinds)
@@ -259,7 +260,7 @@ expected<unit> topics::impl::receive_ack(const identity& from, msgpack_reader& i
   if (!d) return error{errc::permission_denied, "not a member of the domain"};
   compare_catalogue(domain, *d, from, catalogue, now, out);
   auto& m = d->members[from];
-  if (version != d->version || m.acked == version) return ok();
+  if (version != d->version || m.acked == version || m.lacks_digests) return ok();
   m.acked = version;
   m.send_at = m.is_distant ? UINT64_MAX : now + config_.roster_refresh_ms;
   m.retry_ms = config_.roster_retry_ms;

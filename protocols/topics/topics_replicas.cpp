@@ -28,25 +28,35 @@ std::map<identity, replica_record> topics::replica_records(const identity& topic
   return valid;
 }
 
-// The statement of a keeper that has gone still says that it has not ended its keeping.
+// Only the last keeper knows that it is the last. Other nodes may never have heard of one that has gone since.
 time_ms topics::ended_ms(const identity& topic) const {
   const auto valid = keepings(topic);
   if (valid.empty() || std::ranges::any_of(valid, &topic_keeping::keeps)) return 0;
-  time_ms last_end = 0, last_keeping = 0, erased = 0;
+  const auto records = replica_records(topic);
+  time_ms last_end = 0, last_keeping = 0;
   for (const auto& [member, k] : impl_->keepings_.at({valid.front().domain, topic})) {
-    auto& last = k.value.keeps ? last_keeping : last_end;
-    last = std::max(last, k.value.at_ms);
+    if (k.value.keeps) last_keeping = std::max(last_keeping, k.value.at_ms);
+    if (const auto r = records.find(member); !k.value.keeps && r != records.end() && r->second.erased_ms != 0)
+      last_end = std::max(last_end, k.value.at_ms);
   }
-  for (const auto& [member, r] : replica_records(topic)) erased = std::max(erased, r.erased_ms);
-  return last_keeping == 0 ? last_end : erased > last_keeping ? erased : 0;
+  return last_end > last_keeping ? last_end : 0;
 }
 
-/// Returns the latest end of the topic's keeping that no keeper contradicts. A keeper whose record does not answer that
-/// end yet contradicts it if it was keeping at that time, or with `needs_records`.
+/// Also counts the records of expelled members, which only the nodes have that heard them in time.
+time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_record::*date) const {
+  const auto advert = adverts_.find(topic);
+  const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
+  time_ms latest = 0;
+  if (all != replicas_.end())
+    for (const auto& [member, r] : all->second) latest = std::max(latest, r.value.*date);
+  return latest;
+}
+
+/// Returns the latest erasure by an ending that no keeper contradicts. A keeper whose record does not answer that
+/// erasure yet contradicts it if it was keeping at that date, or with `needs_records`.
 time_ms topics::erased_by_ending(const identity& topic, bool needs_records) const {
   const auto records = replica_records(topic);
-  auto latest = ended_ms(topic);
-  for (const auto& [member, r] : records) latest = std::max(latest, r.erased_ms);
+  const auto latest = impl_->latest_in_records(topic, &replica_record::erased_ms);
   auto agreed = latest;
   for (const auto& k : keepings(topic)) {
     if (!k.keeps) continue;
@@ -58,15 +68,25 @@ time_ms topics::erased_by_ending(const identity& topic, bool needs_records) cons
   return agreed;
 }
 
-time_ms topics::erased_ms(const identity& topic) const {
-  const auto* advert = find(topic);
-  const auto d = advert != nullptr ? impl_->domains_.find(advert->value.domain) : impl_->domains_.end();
-  if (d == impl_->domains_.end()) return 0;
-  const auto& view = d->second.view;
-  auto until = erased_by_ending(topic, true);
-  for (const auto& [member, r] : replica_records(topic))
-    if (view.level_of && view.level_of(member) <= view.remove_level_max) until = std::max(until, r.removed_ms);
+/// A removal counts from a member that may remove topics. Keepers repeat it, so that it outlasts that member.
+time_ms topics::impl::erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const {
+  const auto advert = adverts_.find(topic);
+  const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
+  if (all == replicas_.end() || !domains_.contains(all->first.first)) return 0;
+  auto until = latest_in_records(topic, &replica_record::removed_ms);
+  for (const auto& k : keepings) {
+    const auto r = all->second.find(k.by);
+    if (k.keeps) until = std::min(until, r != all->second.end() ? r->second.value.removed_ms : 0);
+  }
+  const auto& view = domains_.at(all->first.first).view;
+  for (const auto& [member, r] : all->second)
+    if (member == self_ || (view.level_of && view.level_of(member) <= view.remove_level_max))
+      until = std::max(until, r.value.removed_ms);
   return until;
+}
+
+time_ms topics::erased_ms(const identity& topic) const {
+  return std::max(erased_by_ending(topic, true), impl_->erased_by_removal(topic, keepings(topic)));
 }
 
 // --- the record of this node ---
@@ -91,14 +111,16 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   const auto own = records.find(impl_->self_);
   const auto before = own != records.end() ? own->second : replica_record{impl_->self_, 0, d->first, topic};
   auto after = before;
-  if (after.erased_ms != 0) after.erased_ms = std::min(after.erased_ms, erased_by_ending(topic, false));
+  const auto statements = keepings(topic);
+  const bool keeps = std::ranges::any_of(statements, [this](const auto& k) { return k.keeps && k.by == impl_->self_; });
+  if (const auto agreed = erased_by_ending(topic, false); agreed < after.erased_ms)
+    after.erased_ms = keeps ? agreed : 0;
+  if (keeps) after.removed_ms = impl_->erased_by_removal(topic, statements);
   change(after);
   after.holes.resize(std::min(after.holes.size(), replica_holes_max));
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
-  const auto keeps = [this](const topic_keeping& k) { return k.keeps && k.by == impl_->self_; };
-  time_ms claimed_ms = 0; // a keeper that does not follow an erasure has to say so afterwards
-  if (std::ranges::any_of(keepings(topic), keeps))
-    for (const auto& [member, r] : records) claimed_ms = std::max(claimed_ms, r.erased_ms);
+  // A keeper that does not follow an erasure has to say so afterwards.
+  const auto claimed_ms = keeps ? impl_->latest_in_records(topic, &replica_record::erased_ms) : 0;
   if (after == before && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
   after.at_ms = std::max({now, before.at_ms + 1, claimed_ms + 1, after.erased_ms, after.removed_ms});
   const auto record = sign(after, key);

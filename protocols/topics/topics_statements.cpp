@@ -100,6 +100,7 @@ void topics::impl::tell_digests(domain_state& d, bool only_in_overlay, time_ms n
   for (auto& [id, m] : d.members) {
     if (m.is_distant || (only_in_overlay && !d.view.overlay.contains(id))) continue;
     m.acked = 0;
+    m.lacks_digests = true;
     tell_roster(d, m, std::min(m.send_at, std::max(now, m.sent_ms + statements_pause_ms)));
   }
 }

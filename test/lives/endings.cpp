@@ -95,6 +95,27 @@ void departed_keeper(fleet& f) {
   f.w.expect(history_at(f, founder).contains(number), "the departure of a keeper erases nothing");
 }
 
+/// The next keeper has heard that the founder has ended, but never of the keeper that has gone since.
+void keeper_behind_a_departure(fleet& f) {
+  if (f.members().size() < 3) return;
+  auto &founder = founder_of(f), &next = *f.members().at(1), &last = *f.members().back();
+  leave_it_to_the_founder(f);
+  const auto number = publish_one(f, founder);
+  f.w.run_for(news_ms);
+  f.kill(next);
+  f.keep(last, {});
+  f.w.run_for(news_ms);
+  f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false).has_value(), "a keeper hands over");
+  founder.keeps.reset();
+  f.w.run_for(news_ms);
+  f.expel(last);
+  f.repair(next);
+  f.w.run_for(news_ms);
+  f.keep(next, {});
+  f.w.run_for(news_ms);
+  f.w.expect(history_at(f, next).contains(number), "the departure of a keeper erases nothing");
+}
+
 void expiry_behind_a_keeper(fleet& f) {
   constexpr time_ms age_ms = 60'000;
   auto &founder = founder_of(f), &laptop = *f.members().back();
@@ -143,17 +164,18 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 6> endings{{{"removed_topic", removed_topic},
+constexpr std::array<ending, 7> endings{{{"removed_topic", removed_topic},
                                          {"ended_keeping", ended_keeping},
                                          {"departed_keeper", departed_keeper},
                                          {"expiry_behind_a_keeper", expiry_behind_a_keeper},
                                          {"loss_behind_a_keeper", loss_behind_a_keeper},
-                                         {"expired_large_event", expired_large_event}}};
+                                         {"expired_large_event", expired_large_event},
+                                         {"keeper_behind_a_departure", keeper_behind_a_departure}}};
 
 } // namespace
 
 void draw_ending(fleet& f, hanse::seeded_random& random) {
-  const auto drawn = random.below(2 * endings.size());
+  const auto drawn = random.below(12);
   if (drawn < endings.size() && f.topics.size() == 1 && f.w.number_fault(endings.at(drawn).name))
     endings.at(drawn).perform(f);
 }

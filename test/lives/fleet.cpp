@@ -111,6 +111,7 @@ void fleet::slow_down_clerk(site& at, time_ms handling_ms) {
 }
 
 void fleet::add_reader(reader wanted) {
+  look_at_keepers();
   wanted.got.name = "reader " + std::to_string(readers.size());
   subscribe(readers.emplace_back(std::move(wanted)));
 }
@@ -249,6 +250,14 @@ void fleet::carry_file(site& from, site& to, bool is_answer) {
   const auto file = write(from, is_answer ? source_of(question) : hanse::content_source{});
   w.work_for(to.name);
   done(w, hanse::read_news(*w[to.name].parts(), source_of(file)), "a keeper reads a file");
+}
+
+void fleet::look_at_keepers() {
+  for (auto& at : sites) {
+    const auto stored = at.keeps ? stored_at(at) : numbers{};
+    std::erase_if(at.seen_ms, [&stored](const auto& seen) { return !stored.contains(seen.first); });
+    for (const auto number : stored) at.seen_ms.try_emplace(number, w.wall_ms());
+  }
 }
 
 numbers fleet::stored_at(const site& at) {
@@ -461,9 +470,10 @@ std::optional<breach> fleet::first_breach() {
   std::vector<keeper_log> keepers;
   std::vector<reading> all;
   numbers held;
+  look_at_keepers();
   for (auto* at : members()) {
     read_commits(*at);
-    if (at->keeps) keepers.push_back({at->name, at->known_ms, stored_at(*at), at->least});
+    if (at->keeps) keepers.push_back({at->name, at->known_ms, stored_at(*at), at->least, at->seen_ms});
     held.merge(stored_at(*at));
     if (at->clerk) all.push_back(reading_of_clerk(*at));
   }

@@ -67,9 +67,12 @@ private:
         if (e.may_repeat) continue; // a keeper may have its other copy
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
         if (e.may_vanish) continue; // no keeper had it for a while, and one may have got it from a tail since
-        for (const auto& keeper : keepers_)
-          require(x.at_ms <= keeper.known_ms || !keeper.events.contains(number) || exceeds(e, keeper.least),
-                  "no gap covers an event that a living keeper has", x, which + " at " + keeper.node);
+        for (const auto& keeper : keepers_) {
+          const auto seen = keeper.seen_ms.find(number); // it may have filled a hole after the gap
+          const bool had_it = seen != keeper.seen_ms.end() && seen->second < x.at_ms && keeper.known_ms < x.at_ms;
+          require(!had_it || exceeds(e, keeper.least), "no gap covers an event that a living keeper has", x,
+                  which + " at " + keeper.node);
+        }
       }
     }
     const auto is_excuse = [this](std::uint64_t number) { return may_be_gone(past_.events[number]); };

@@ -144,6 +144,9 @@ public:
   /// Returns how far the chains that have grown since `since_ms` were stored before `at_ms`, where the log still knows.
   expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms) const;
 
+  /// Returns the date of the latest event that the log has or has had, or 0.
+  expected<time_ms> latest_date() const;
+
   bool has_gaps() const;
   const log_totals& totals() const noexcept { return totals_; }
   std::uint64_t bytes_of(const identity& publisher) const;

@@ -112,6 +112,7 @@ struct roster_entry {
   // delivery of our roster to it
   std::uint64_t sent = 0;
   std::uint64_t acked = 0;
+  bool lacks_digests = false; ///< they have changed since it was sent, although its version has not
   time_ms send_at = 0;
   time_ms sent_ms = 0;
   std::uint32_t retry_ms = 0;
@@ -225,6 +226,8 @@ public:
 
   // topics_replicas.cpp
   bool is_valid(const replica_record& record) const;
+  time_ms latest_in_records(const identity& topic, time_ms replica_record::*date) const;
+  time_ms erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const;
   bool store_replica_record(signed_replica_record record);
   std::vector<byte_view> valid_replica_records(const identity& domain) const;
   expected<internal::statement_fate> take_replica_record(const identity& domain, byte_view wire, time_ms now,
