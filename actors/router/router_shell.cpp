@@ -259,8 +259,13 @@ void router_shell::follow(const engine_entry& e) {
   const std::weak_ptr<void> hosting = hostings_[e.id] = std::make_shared<unit>();
   const auto core = e.is_durable ? core_.lock() : nullptr;
   const std::weak_ptr<durable_engine> durable = core ? core->durable->find(e.id) : nullptr;
-  const auto on_end = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, hosting,
+  const auto name = e.is_leased ? std::nullopt : std::optional{e.name}; // an actor behind a handle is no engine
+  const auto on_end = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, name, hosting,
                        durable](const caf::error& reason) {
+    if (const auto alive = name && internal::is_fault(reason) ? router.lock() : nullptr)
+      internal::run_in(alive, [this, engine = name->empty() ? to_short_string(id) : *name, text = to_string(reason)] {
+        if (!is_stopping_) services_->log(log_level::error, "engine_failed", {{"engine", engine}, {"reason", text}});
+      });
     const error why{errc::engine_down, "the engine has ended" + (reason ? ": " + to_string(reason) : std::string{})};
     const auto remove = [this, router, id, hosting, why, encoded = internal::encode_error(reason)] {
       if (const auto alive = router.lock())

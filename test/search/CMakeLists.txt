@@ -10,7 +10,9 @@ if(HANSE_PYTHON3)
                                          $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
   add_test(NAME sim_verdicts COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/verdicts.py
                                      $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
-  set_tests_properties(sim_planted_bugs sim_verdicts PROPERTIES LABELS sim TIMEOUT 600)
+  add_test(NAME sim_failed_runs COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/failed_runs.py
+                                        $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
+  set_tests_properties(sim_planted_bugs sim_verdicts sim_failed_runs PROPERTIES LABELS sim TIMEOUT 600)
 endif()
 if(HANSE_UNOPTIMISED) # these give each verdict, and need no long search
   set(cases_of_drawn_flaws -k none -k answer -k judge -k missing_module)

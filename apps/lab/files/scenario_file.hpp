@@ -81,6 +81,7 @@ struct scenario_file {
 
   std::vector<std::string> sometimes = {}; ///< events that a search has to see in at least one seed
   undone_turn_rule undone_turns = undone_turn_rule::noted;
+  bool engines_may_fail = false; ///< otherwise, a run fails if an engine on a correct node ends with an error
   bool attacks_may_miss = false; ///< otherwise, a run is inconclusive if an attack of `schedule` hits no message
 
   std::vector<sim::action> actions = {}; ///< what this run performs: `schedule`, or that of the seed
@@ -100,6 +101,9 @@ struct scenario_file {
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
   std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
 };
+
+/// Returns the problem of a run in which an engine has ended with an error.
+std::string failed_engine_in_words(const std::string& node, const std::string& engine, const std::string& reason);
 
 /// Returns whether the run has faults, at planned times or after events.
 bool has_faults(const scenario_file& f);

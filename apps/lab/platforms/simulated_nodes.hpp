@@ -53,7 +53,7 @@ public:
   /// Errors: `bad_value`, `cancelled`.
   virtual expected<sim::counts> conclude_work(step_scope& scope) = 0;
 
-  /// Returns the first failure of a Python program or of a turn. `check_alive` has only its error.
+  /// Returns the first failure of an engine, a Python program or a turn. `check_alive` has only its error.
   virtual const std::optional<check_verdict>& engine_verdict() const = 0;
 
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once

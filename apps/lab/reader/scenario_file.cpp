@@ -448,6 +448,7 @@ void read_common(object_reader& in, scenario_file& f) {
   f.sometimes = in.texts("sometimes");
   if (const auto rule = in.choice("undone_turns", {"noted", "fail", "expected"}); rule != "noted")
     f.undone_turns = rule == "fail" ? undone_turn_rule::fail : undone_turn_rule::expected;
+  f.engines_may_fail = in.flag("engines_may_fail");
   f.attacks_may_miss = in.flag("attacks_may_miss");
   if (in.has("seed")) f.seed = in.number("seed", 0, wire_number_max, 1);
   const auto network = in.choice("network", {"loopback", "namespaces", "auto"});
@@ -674,6 +675,11 @@ expected<scenario_file> load_scenario(const std::filesystem::path& file, scenari
                                       std::uint32_t nodes) {
   HANSE_TRY(const auto text, read_text_file(file, scenario_size_max));
   return parse_scenario(text, file, runner, variables, seed, nodes);
+}
+
+std::string failed_engine_in_words(const std::string& node, const std::string& engine, const std::string& reason) {
+  return "the engine " + node + '/' + engine + " has ended with an error: " + reason +
+         R"(; if that is intended, write "engines_may_fail": true)";
 }
 
 bool has_faults(const scenario_file& f) {

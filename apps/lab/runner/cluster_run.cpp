@@ -7,6 +7,9 @@
 #include "hanse/lab/plan/misdeeds.hpp"
 
 #include <algorithm>
+#include <fstream>
+#include <iomanip>
+#include <sstream>
 
 namespace hanse::app {
 namespace {
@@ -184,6 +187,48 @@ void judge_processes(cluster& nodes, const stop_event& abort, run_report& report
   doubt_idle_attacks(nodes.plan(), heard->attack_hits, report);
 }
 
+/// Returns whether the run makes a node lie, or makes its disk fail. Its engines then promise nothing.
+bool is_excused(const scenario_file& plan, const run_history& history, const std::string& node) {
+  const auto lies = [&](const sim::action& a) {
+    return (a.what == sim::action_kind::faulty || a.what == sim::action_kind::byzantine) &&
+           sim::node_name(plan.scenario, a.a) == node;
+  };
+  const auto breaks_disk = [&](const fault_span& f) { return f.place == node && f.kind.starts_with("disk_"); };
+  return std::ranges::any_of(plan.actions, lies) || std::ranges::any_of(history.faults, breaks_disk);
+}
+
+/// Returns the first engine that has ended with an error according to the log of a process, in words.
+std::optional<std::string> failed_engine_in_log(const std::string& node, const std::filesystem::path& log) {
+  constexpr std::string_view mark = " level=error event=engine_failed engine=";
+  std::ifstream lines{log};
+  for (std::string line; std::getline(lines, line);) {
+    const auto at = line.find(mark);
+    if (at == line.npos || line.find(" event=engine_event ") < at) continue; // an engine event may quote anything
+    std::istringstream fields{line.substr(at + mark.size())};
+    std::string engine, key, reason;
+    std::getline(fields >> std::quoted(engine), key, '=') >> std::quoted(reason);
+    return printable(failed_engine_in_words(node, engine, reason));
+  }
+  return std::nullopt;
+}
+
+/// Fails a run in which an engine has failed, unless a step has reported that.
+void judge_engines(cluster& nodes, run_report& report) {
+  if (report.interrupted) return;
+  std::optional<std::string> problem;
+  if (const auto* simulation = nodes.simulation()) {
+    if (report.ok && simulation->engine_verdict()) problem = simulation->engine_verdict()->detail;
+  } else if (!nodes.plan().engines_may_fail) {
+    for (const auto& n : report.nodes)
+      if (!problem && !is_excused(nodes.plan(), report.history, n.name))
+        problem = failed_engine_in_log(n.name, nodes.directory() / n.name / "node.log");
+  }
+  if (!problem) return;
+  report.ok = false;
+  report.problem = *problem + (report.problem.empty() ? "" : "; " + report.problem);
+  report.problem_kind = verdict_kind::failed;
+}
+
 /// Puts a lost host in place of what its loss has caused.
 void blame_lost_host(platform& machines, run_report& report) {
   const auto reached = machines.check_hosts();
@@ -298,6 +343,7 @@ void cluster_run::conclude(run_report& report) {
   report.early_checks = early_checks_;
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
+  judge_engines(cluster_, report);
   demand_evidence(report);
   blame_lost_host(cluster_.platform(), report);
   if (!report.kept) {

@@ -389,6 +389,7 @@ private:
       o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
         if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
         if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
+        if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
         fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
         write(level, event, fields);
       };
@@ -449,6 +450,16 @@ private:
           failed_at("a turn of " + fields[0].second,
                     {errc::engine_down, "a turn of " + node + '/' + fields[0].second + " was undone: " + reason +
                                             R"(; if that is intended, write "undone_turns": "expected")"}));
+  }
+
+  /// The first field names the engine, and the second the reason. A node stops its durable engines if its disk fails.
+  void note_failed_engine(const std::string& node, const log_fields& fields) {
+    if (plan_.engines_may_fail || is_closing_ || is_twin(node) || world_.faulty().is_faulty(node) ||
+        driver_.has_failed_disk(hosts_.at(node).index))
+      return;
+    const auto& engine = fields[0].second;
+    fail_for_engine(
+        failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, fields[1].second)}));
   }
 
   program_place place_of_programs(const std::string& name, const host& h) {
@@ -624,7 +635,7 @@ private:
   std::set<std::string> shaped_, slowed_; ///< the nodes whose links or disks a step has changed
   run_journal* journal_ = nullptr;
   expected<unit> restarted_ = ok();                       ///< the first error of a start after a fault
-  std::optional<check_verdict> engine_verdict_;           ///< the first failure of a program, or of a turn
+  std::optional<check_verdict> engine_verdict_;           ///< the first failure of an engine, a program or a turn
   sim::counts undone_turns_;                              ///< by reason
   const stop_event* abort_ = nullptr;                     ///< of the run
   std::optional<sim::real_value_signatures> real_values_; ///< because programs verify them
