@@ -92,6 +92,26 @@ class Searches(ShardCase):
             Path("shard-1-of-2.json").write_text(damaged)
             self.assertIn("is damaged", self.call(HANSE, "sim", "merge", ".", status=1))
 
+    def test_a_merge_refuses_the_result_of_a_shard_that_could_not_start_again(self):
+        for number in 0, 1:
+            self.shard(number)
+        for mistake in ["search", "t.json"], ["search", "s.json", "--sedes", "1"], ["search", "s.json", "--seeds", "x"], ["compare", "t.json"]:
+            self.summary("merge", ".")
+            self.assertNotIn("ended", self.call(HANSE, "sim", *mistake, "--shards", "2", "--shard", "1", status=None))
+            self.assertIn("shard-1-of-2.json is stale", self.call(HANSE, "sim", "merge", ".", status=1))
+            self.assertIn("had ended before", self.call(HANSE, "sim", "search", "s.json", "--seeds", "1", "--shards", "2", "--shard", "1"))
+
+    def test_a_merge_refuses_results_whose_scenario_has_changed(self):
+        for number in 0, 1:
+            self.shard(number, "--out", "results")
+        Path("s.json").write_text("// a comment\n" + Path("s.json").read_text())
+        self.assertIn("s.json has changed", self.call(HANSE, "sim", "merge", "results", status=1))
+        shutil.copytree("results", "archive/results")
+        self.summary("merge", "archive")
+        for number in 0, 1:
+            self.shard(number, "--out", "results")
+        self.summary("merge", "results")
+
     def test_a_shard_begins_anew_when_its_data_or_a_module_on_the_path_has_changed(self):
         Path("lib").mkdir()
         self.env["PYTHONPATH"] = "lib"
@@ -144,6 +164,9 @@ class Experiments(ShardCase):
         self.summary(*self.WORDS, "--shards", "5", "--shard", "4", "--out", "parts")
         self.assertEqual(self.summary("merge", "parts")["figures"], whole["figures"])
         self.assertEqual(tables("parts"), tables("whole"))
+
+    def test_the_scenario_may_come_from_a_pipe(self):
+        self.call(HANSE, "sim", "compare", "/dev/stdin", "--repeat", "1", input=json.dumps(calls()))
 
     def test_a_run_that_fails_in_a_shard_fails_the_merge(self):
         Path("s.json").write_text(json.dumps(calls(failed_max=0) | {"links": [{"latency_ms": 1}]}))

@@ -58,4 +58,28 @@ class FailedEngines(SimCase):
             self.run_scenario("sim", relays("throws", PAUSE, call, {**ending, "node": "front"}, {"do": "wait", "duration_ms": 1000}))
 
 
+def kill_runs(count):
+    """Lets the bug "is_killed" end so many runs by SIGKILL."""
+    Path("kills").mkdir(exist_ok=True)
+    for number in range(count):
+        Path("kills", str(number)).touch()
+
+
+class KilledRuns(SimCase):
+    SHARD = "--shards", "1", "--shard", "0"
+
+    def test_a_run_that_the_machine_kills_is_made_again(self):
+        kill_runs(1)
+        self.assertIn("no failure", self.sim("search", relays("is_killed"), "--seeds", "2", status=0))
+        self.assertEqual(list(Path("kills").iterdir()), [])
+
+    def test_a_shard_whose_run_is_killed_twice_blames_no_engine_and_tries_again(self):
+        kill_runs(2)
+        words = "search", relays("is_killed"), "--seeds", "2", *self.SHARD
+        self.assertIn("COULD NOT RUN: the machine has ended the run", self.sim(*words, status=1))
+        self.assertIn("COULD NOT RUN", self.call(HANSE, "sim", "merge", ".", status=1))
+        self.sim(*words, status=0)
+        self.call(HANSE, "sim", "merge", ".")
+
+
 main()

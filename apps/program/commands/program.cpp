@@ -5,6 +5,7 @@
 #include "hanse/program/commands/arguments.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/commands/interface_command.hpp"
+#include "hanse/program/commands/sim/shards.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -80,6 +81,9 @@ void run_command(CLI::App& program, command_context& c, int argc, const char* co
     program.parse(words);
   } catch (const CLI::ParseError& e) {
     // CLI11 tells requests for help from mistakes by the exit code 0.
+    if (e.get_exit_code() != 0)
+      for (const auto* group : program.get_subcommands())
+        for (const auto* command : group->get_subcommands()) begin_shards(*command);
     const auto unknown = e.get_exit_code() == 0 ? "" : unknown_command(program, argc, argv);
     if (!unknown.empty()) return c.usage_error(unknown);
     c.exit_code = program.exit(e, c.out, c.err) == 0 ? exit_ok : exit_usage;

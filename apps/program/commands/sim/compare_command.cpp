@@ -305,6 +305,7 @@ void compare_whole(command_context& c, const compare_arguments& a, const std::ve
 }
 
 void compare_variants(command_context& c, const CLI::App& command, compare_arguments a) {
+  begin_shards(command);
   if (!choose_shard(c, a)) return;
   if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
   a.quiet = true;

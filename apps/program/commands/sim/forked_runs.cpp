@@ -40,6 +40,11 @@ bool is_blocked_process(pid_t pid) {
   return name_end == status.npos || status.compare(name_end, 3, ") S") == 0;
 }
 
+/// Returns whether a signal is one by which the system or a user ends a process, whatever its code does.
+bool comes_from_machine(int signal) {
+  return signal == SIGKILL || signal == SIGTERM || signal == SIGQUIT || signal == SIGXCPU || signal == SIGXFSZ;
+}
+
 /// The tasks of a simulation take turns, so they can share one heap. With a heap that grows in large steps, a short run
 /// takes about a tenth less time.
 void tune_heap() {
@@ -83,7 +88,7 @@ expected<unit> forked_runs::run_all(const std::function<work()>& next, const std
     while (done && runs_.size() < jobs_ && !abort_.is_set()) {
       const auto job = next();
       if (!job) break;
-      done = start(started++, job);
+      done = start(started++, job, false);
     }
     auto ended = done ? await_one() : std::nullopt;
     if (!ended) break;
@@ -98,7 +103,7 @@ void forked_runs::kill_all() {
   while (!runs_.empty()) finish(runs_.begin(), errc::cancelled);
 }
 
-expected<unit> forked_runs::start(std::uint64_t number, const work& job) {
+expected<unit> forked_runs::start(std::uint64_t number, const work& job, bool is_repeated) {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return io_failure("a pipe", errno);
   unique_fd reading{ends[0]};
@@ -117,7 +122,7 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job) {
     ::rmdir(directory.c_str());
     return why;
   }
-  runs_.push_back({number, pid, std::move(reading), directory, steady_now()});
+  runs_.push_back({number, pid, std::move(reading), directory, steady_now(), job, is_repeated});
   return ok();
 }
 
@@ -137,8 +142,15 @@ std::optional<std::pair<std::uint64_t, forked_runs::result>> forked_runs::await_
       }
       char buffer[65536];
       const auto size = ::read(r->output.get(), buffer, sizeof buffer);
-      if (size <= 0) return finish(r, ok());
-      r->text.append(buffer, static_cast<std::size_t>(size));
+      if (size > 0) {
+        r->text.append(buffer, static_cast<std::size_t>(size));
+        continue;
+      }
+      const auto again = r->is_repeated ? work{} : std::move(r->job);
+      auto ended = finish(r, ok());
+      if (ended.second || ended.second.code() != errc::cancelled || !again || !start(ended.first, again, true))
+        return ended;
+      break; // `entries` no longer fits the runs
     }
   }
   return std::nullopt;
@@ -176,6 +188,9 @@ std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>
   else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
     out.second = error{errc::timed_out, "the run did not end: it computed while virtual time stood still; "
                                         "HANSE_STEP_SECONDS sets this limit"};
+  else if (WIFSIGNALED(status) && comes_from_machine(WTERMSIG(status)))
+    out.second = error{errc::cancelled, std::string{"the machine has ended the run: "} + ::strsignal(WTERMSIG(status)) +
+                                            "; check its limits of memory and time, and repeat the command"};
   else if (WIFSIGNALED(status))
     out.second = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status))};
   else if (WEXITSTATUS(status) != 0 || ended->text.empty())

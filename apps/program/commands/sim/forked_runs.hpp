@@ -13,7 +13,8 @@ public:
   using milliseconds = std::chrono::milliseconds;
   using work = std::function<nlohmann::json()>;
 
-  /// What the work has returned. Errors: `engine_down` (the process died), `timed_out`.
+  /// What the work has returned. Errors: `engine_down` (the process died), `timed_out`, and `cancelled` if the machine
+  /// has ended the process twice, which says nothing about the work.
   using result = expected<nlohmann::json>;
 
   /// `jobs` 0 means one for each usable core. `idle` is called a few times a second while `run_all` waits.
@@ -46,11 +47,13 @@ private:
     unique_fd output;
     std::filesystem::path directory;
     steady_time looked_at;
+    work job;
+    bool is_repeated = false;
     milliseconds blocked_for{0};
     std::string text = {};
   };
 
-  expected<unit> start(std::uint64_t number, const work& job);
+  expected<unit> start(std::uint64_t number, const work& job, bool is_repeated);
   std::optional<std::pair<std::uint64_t, result>> await_one();
   expected<unit> check_times(run& r) const;
   void kill_all();

@@ -50,19 +50,28 @@ std::string difference_of(const json& one, const json& other) {
   return is_same ? "" : "the scenario, the options or the version of Hanse";
 }
 
+/// Orders the results of a shard that ran twice. Any verdict replaces `could_not_run`.
+int weight_of(const json& result) {
+  const auto kind = verdict_in(result);
+  return kind == verdict_kind::could_not_run ? -1 : static_cast<int>(kind);
+}
+
 expected<shard_results> read_shard_results(const std::vector<std::string>& directories) {
   HANSE_TRY(const auto files, find_shard_results(directories));
   shard_results results;
+  auto are_fresh = ok(); // a difference between the shards says more, so it is reported first
   for (const auto& file : files) {
     HANSE_TRY(auto result, read_shard_result(file));
     const auto& other = results.empty() ? result : results.begin()->second;
     if (const auto difference = difference_of(result, other); !difference.empty())
       return error{errc::bad_value, file.string() + " and " + files.begin()->string() + " differ in " + difference +
                                         "; run the older shard again, or remove its file"};
+    if (are_fresh) are_fresh = check_fresh(file, result);
     const auto number = result["shard"].get<std::uint32_t>();
     const auto [known, is_new] = results.try_emplace(number, result);
-    if (!is_new && verdict_in(result) > verdict_in(known->second)) known->second = std::move(result); // it ran twice
+    if (!is_new && weight_of(result) > weight_of(known->second)) known->second = std::move(result);
   }
+  HANSE_CHECK(are_fresh);
   return results;
 }
 

@@ -42,6 +42,7 @@ bool is_counted(const sim::counts::value_type& kind) {
 
 /// Returns the first difference between a run and its repetition, or null if there is none.
 json difference_between(const trial& first, const trial& again) {
+  if (again.has_died && again.kind == verdict_kind::could_not_run) return {};
   const auto ending = [](const trial& t) { return t.kind == verdict_kind::passed ? "the run passes" : t.problem; };
   const auto sides = [](const std::string& one, const std::string& other) -> json {
     const auto common = static_cast<std::size_t>(std::ranges::mismatch(one, other).in1 - one.begin());
@@ -516,6 +517,7 @@ void search_in_shards(command_context& c, const CLI::App& command, const search_
 }
 
 void search_scenario(command_context& c, const CLI::App& command, search_arguments a) {
+  begin_shards(command);
   if (!choose_shard(c, a)) return;
   auto plan = read_scenario(c, a, scenario_runner::simulator);
   if (!plan) return;

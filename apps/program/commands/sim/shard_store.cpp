@@ -43,40 +43,66 @@ bool is_result(const fs::path& file, const fs::path& out) {
          std::ranges::count(stems, file.stem().native()) > 0 && fs::equivalent(file.parent_path(), out, missing);
 }
 
+/// Returns whether the same command would try a run of this shard again.
+bool lacks_runs(const json& result) {
+  const auto could_not_run = [](const json& j) {
+    return field(j, "verdict") == verdict_form_of(verdict_kind::could_not_run).name;
+  };
+  return could_not_run(result) || (result.contains("runs") && std::ranges::any_of(result["runs"], could_not_run));
+}
+
+fs::path runs_file_of(const fs::path& result_file) {
+  return result_file.string() + 'l';
+}
+
 } // namespace
 
-expected<json> hash_work(const shared_work& work, const fs::path& out) {
+expected<work_hashes> hash_work(const shared_work& work, const fs::path& out) {
   auto files = files_on_python_path();
   files.insert(work.used.all.begin(), work.used.all.end());
   std::error_code no_current_folder; // then no file lies within it
   const auto here = fs::current_path(no_current_folder);
   std::map<std::string, std::multiset<std::string>> contents;
+  std::error_code unreadable; // opening the store reports it
+  const auto results = fs::weakly_canonical(here / out, unreadable);
+  auto sources = json::object();
+  const auto add_source = [&](const fs::path& file, const file_digest& content) {
+    sources[(here / file).lexically_relative(results).string()] = to_hex(content.hash.view());
+  };
+  for (const auto& input : work.inputs) {
+    if (!fs::is_regular_file(input, unreadable)) continue; // a pipe cannot be read again
+    HANSE_TRY(const auto content, hash_file(input));
+    add_source(input, content);
+  }
   for (const auto& file : files) {
     if (is_result(file, out)) continue;
     HANSE_TRY(const auto content, hash_file(file));
+    add_source(file, content);
     const auto name = file.lexically_relative(here); // the paths of other files may differ between machines
     contents[printable(name.empty() || *name.begin() == ".." ? file.filename().string() : name.string())].insert(
         to_hex(content.hash.view()));
   }
-  return json{{"settings", hash_of_json({HANSE_VERSION, work.command, work.settings})}, {"files", contents}};
+  return work_hashes{{{"settings", hash_of_json({HANSE_VERSION, work.command, work.settings})}, {"files", contents}},
+                     sources};
 }
 
-expected<shard_store> shard_store::open(const shard_arguments& a, const std::string& command, const json& work) {
+expected<shard_store> shard_store::open(const shard_arguments& a, const std::string& command,
+                                        const work_hashes& hashes) {
   std::error_code failed, unknown; // if the program's time is unknown, its version stands for it
   fs::create_directories(a.out, failed);
   if (failed) return io_failure(a.out, failed.value());
   shard_store s;
-  s.setup_ = hash_of_json({work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
+  s.setup_ = hash_of_json({hashes.work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
   s.runs_file_ = fs::path{a.out} / (command + "-progress.jsonl");
   if (a.shard) {
-    s.heading_ = {{"command", command}, {"work", work}, {"setup", s.setup_}, {"shard", *a.shard}, {"shards", a.shards}};
+    s.heading_ = {{"command", command}, {"work", hashes.work}, {"sources", hashes.sources},
+                  {"setup", s.setup_},  {"shard", *a.shard},   {"shards", a.shards}};
     s.result_file_ =
         fs::path{a.out} / ("shard-" + std::to_string(*a.shard) + "-of-" + std::to_string(a.shards) + ".json");
-    s.runs_file_ = s.result_file_.string() + 'l';
+    s.runs_file_ = runs_file_of(s.result_file_);
     if (auto earlier = read_shard_result(s.result_file_);
-        earlier && field(*earlier, "setup") == s.setup_ &&
-        field(*earlier, "verdict") != verdict_form_of(verdict_kind::could_not_run).name) {
-      s.result_ = *std::move(earlier);
+        earlier && field(*earlier, "setup") == s.setup_ && !lacks_runs(*earlier)) {
+      HANSE_CHECK(s.end(*std::move(earlier))); // a comment in the scenario may have changed its sources
       return s;
     }
     HANSE_CHECK(remove_if_there(s.result_file_)); // or a merge would take it for the new one
@@ -113,16 +139,43 @@ expected<unit> shard_store::add(json run) {
 }
 
 expected<unit> shard_store::end(json result) {
+  const bool goes_on = lacks_runs(result);
   if (!result_file_.empty()) {
     result.update(heading_);
     HANSE_CHECK(runner_ ? relay({{"result", result}}) : replace_file(result_file_, to_line(result) + '\n'));
     result_ = std::move(result);
   }
-  return remove_if_there(runs_file_);
+  return goes_on ? ok() : remove_if_there(runs_file_);
 }
 
 bool is_shard_result(const fs::path& file) {
   return ::fnmatch("shard-[0-9]*-of-*[0-9].json", file.filename().c_str(), 0) == 0;
+}
+
+// A shard has a file of runs only until it has ended, so that file is the mark.
+void suspend_results(const fs::path& out, const std::optional<std::string>& shard) {
+  std::error_code missing; // then there are no results
+  for (fs::directory_iterator i{out, missing}, end; !missing && i != end; i.increment(missing))
+    if (is_shard_result(i->path()) && (!shard || i->path().filename().string().starts_with("shard-" + *shard + '-')))
+      (void)open_file(runs_file_of(i->path()), O_WRONLY | O_CREAT,
+                      0644); // the shard reports a folder that it cannot write
+}
+
+expected<unit> check_fresh(const fs::path& file, const json& result) {
+  const auto stale = [&](const std::string& why) {
+    return error{errc::bad_value, file.string() + " is stale, because " + why + "; run that shard again"};
+  };
+  std::error_code missing;
+  const auto sources = result.value("sources", json{}); // release 0.6 has stored none
+  for (const auto& [name, hash] : sources.items()) {
+    const auto source = fs::canonical(file.parent_path() / name, missing);
+    if (missing || !fs::is_regular_file(source, missing)) continue;
+    if (const auto now = hash_file(source); now && hash != to_hex(now->hash.view()))
+      return stale(printable(source.string()) + " has changed");
+  }
+  if (fs::exists(runs_file_of(file), missing) && !lacks_runs(result))
+    return stale("its shard has been started again, and has not ended");
+  return ok();
 }
 
 expected<json> read_shard_result(const fs::path& file) {

@@ -32,18 +32,25 @@ inline constexpr std::size_t shard_result_size_max = 1 << 30;
 inline constexpr std::size_t shard_depth_max = 2 * json_depth_max; ///< a result contains scenarios
 inline constexpr std::uint32_t shards_max = 10'000;
 
-/// Returns a JSON object with the hash of the work's settings in "settings", and the hash of each file in "files". It
-/// is the same on every machine, and leaves out the results in the folder `out`. Errors: those of `hash_file`.
-expected<nlohmann::json> hash_work(const shared_work& work, const std::filesystem::path& out);
+/// What a result is a result of.
+struct work_hashes {
+  nlohmann::json
+      work; ///< the hash of the settings in "settings", and those of the used files in "files", on any machine
+  nlohmann::json sources; ///< the hashes of these files and of the inputs, by their paths from the results' folder
+};
+
+/// Leaves out the results in the folder `out`. Errors: those of `hash_file`.
+expected<work_hashes> hash_work(const shared_work& work, const std::filesystem::path& out);
 
 /// Owns shard-I-of-N.jsonl, which has a line for each run, and shard-I-of-N.json, which replaces it at the end. Work
 /// that is not divided has COMMAND-progress.jsonl. Ignores what another work or another build of the program has left.
 class shard_store {
 public:
-  /// Creates the directory `a.out`. `work` is from `hash_work`. Errors: those of `open_file`.
-  static expected<shard_store> open(const shard_arguments& a, const std::string& command, const nlohmann::json& work);
+  /// Creates the directory `a.out`. Errors: those of `open_file`.
+  static expected<shard_store> open(const shard_arguments& a, const std::string& command, const work_hashes& hashes);
 
-  /// Returns what `end` was given, with the keys "command", "work", "shard" and "shards". Null before the end.
+  /// Returns what `end` was given, with the keys "command", "work", "sources", "shard" and "shards". Null before the
+  /// end.
   const nlohmann::json& result() const noexcept { return result_; }
 
   const std::filesystem::path& runs_file() const noexcept { return runs_file_; }
@@ -55,7 +62,7 @@ public:
   /// Appends a run, which is a JSON object. Error: `io_error`.
   expected<unit> add(nlohmann::json run);
 
-  /// Stores the result, which has a "verdict", and removes the runs. Error: `io_error`.
+  /// Stores the result, which has a "verdict", and removes the runs unless one could not run. Error: `io_error`.
   expected<unit> end(nlohmann::json result);
 
 private:
@@ -70,6 +77,13 @@ private:
 
 /// Returns whether a file has the name of a shard's result.
 bool is_shard_result(const std::filesystem::path& file);
+
+/// Marks the result of a shard in `out`, or of all shards, as stale until that shard has ended again.
+void suspend_results(const std::filesystem::path& out, const std::optional<std::string>& shard);
+
+/// Checks that the shard has not begun again since it wrote `result` to `file`, and that its sources are unchanged.
+/// Sources that are not there do not count, so results can be merged on another machine. Error: `bad_value`.
+expected<unit> check_fresh(const std::filesystem::path& file, const nlohmann::json& result);
 
 /// Errors: those of `read_rest`; `bad_value` if the file is damaged.
 expected<nlohmann::json> read_shard_result(const std::filesystem::path& file);

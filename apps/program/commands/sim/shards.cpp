@@ -11,8 +11,6 @@
 namespace hanse::app {
 namespace {
 
-using nlohmann::json;
-
 /// The variables in which a Slurm job array and an indexed job of Kubernetes tell a task its number.
 constexpr std::array shard_variables{"SLURM_ARRAY_TASK_ID", "JOB_COMPLETION_INDEX"};
 
@@ -34,7 +32,7 @@ std::vector<std::string> words_for_hosts(const CLI::App& command) {
 }
 
 void spread_shards(command_context& c, const CLI::App& command, shard_arguments a, const shared_work& work,
-                   const json& hash) {
+                   const work_hashes& hash) {
   const auto fail = [&](std::string_view doing, const error& why) {
     report_obstacle(c, a.scenario, doing, why, a.junit);
   };
@@ -65,6 +63,20 @@ void add_shard_options(CLI::App& command, shard_arguments& a) {
       ->excludes("--hosts");
   command.add_flag("--relayed", a.is_relayed, "Pass the shard's results to a runner, which has started it by --hosts")
       ->needs("--shard");
+}
+
+void begin_shards(const CLI::App& command) {
+  const auto given = [&](const char* name) -> std::optional<std::string> {
+    const auto* option = command.get_option_no_throw(name);
+    return option && !option->results().empty() ? std::optional{option->results().back()} : std::nullopt;
+  };
+  if (!command.get_option_no_throw("--shards")) return;
+  auto shard = given("--shard");
+  const bool is_on_hosts = given("--hosts") && (given("--shards") || command.get_name() == "search");
+  if (!shard && !given("--shards") && !is_on_hosts) return;
+  for (const auto* name : shard_variables)
+    if (const auto* value = std::getenv(name); value && !shard && !is_on_hosts) shard = value;
+  if (shard || is_on_hosts) suspend_results(given("--out").value_or("."), shard);
 }
 
 bool choose_shard(command_context& c, shard_arguments& a) {

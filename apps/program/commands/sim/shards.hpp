@@ -8,6 +8,10 @@ namespace hanse::app {
 /// Adds --shards and --shard. The command must have the option --hosts.
 void add_shard_options(CLI::App& command, shard_arguments& a);
 
+/// Keeps a merge from taking the earlier results of the shards that a command line names, until these have ended again.
+/// The command line may be wrong. Does nothing for a command without shards.
+void begin_shards(const CLI::App& command);
+
 /// Takes the shard's number from the scheduler, unless the command line has it or names hosts. Returns false after it
 /// has reported a wrong command line.
 bool choose_shard(command_context& c, shard_arguments& a);

@@ -119,7 +119,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
 trial trial_of(const forked_runs::result& ended) {
   if (ended) return ended->get<trial>();
   trial t;
-  t.kind = verdict_kind::failed;
+  t.kind = ended.code() == errc::cancelled ? verdict_kind::could_not_run : verdict_kind::failed;
   t.place = t.problem = ended.error().detail;
   t.has_died = true;
   t.has_hung = ended.code() == errc::timed_out;
