@@ -2,6 +2,7 @@
 """Runs, searches, experiments and shards agree on what an engine has done, and on what the machine has done.
 
 Usage: failed_runs.py HANSE PLUGIN"""
+import csv
 import json
 import sys
 from pathlib import Path
@@ -80,6 +81,39 @@ class KilledRuns(SimCase):
         self.assertIn("COULD NOT RUN", self.call(HANSE, "sim", "merge", ".", status=1))
         self.sim(*words, status=0)
         self.call(HANSE, "sim", "merge", ".")
+
+    def test_an_experiment_repeats_only_the_run_that_was_killed(self):
+        for more in (), self.SHARD:
+            kill_runs(2)
+            words = "compare", relays("none"), "--vary", "bug=is_killed,none", "--repeat", "1", *more
+            self.assertIn("COULD NOT RUN: bug=is_killed, seed 1", self.sim(*words, status=1))
+            self.assertIn("bug=none, seed 1: ok (from ", self.sim(*words, status=0))
+
+
+class Experiments(SimCase):
+    def column(self, name):
+        with open("compare-runs.csv", newline="", encoding="utf-8") as file:
+            return [row[name] for row in csv.DictReader(file)]
+
+    def test_no_run_sees_the_variables_of_another(self):
+        self.sim("compare", relays("none"), "--repeat", "3", status=0)
+        self.assertEqual(self.column("events:first"), ["1"] * 3)
+
+    def test_an_abort_ends_only_its_run_which_has_no_figures(self):
+        said = self.sim("compare", relays("none"), "--vary", "bug=aborts,none", "--repeat", "2", status=1)
+        self.assertIn("FAILED: bug=aborts, seed 1: the process died: Aborted", said)
+        self.assertEqual((self.column("ok"), self.column("calls")), (["0", "0", "1", "1"], ["", "", "8", "8"]))
+
+    def test_an_experiment_has_the_verdict_and_the_notes_of_its_run(self):
+        idle_attack = {"schedule": [{"do": "drop", "handler": "unheard"}], "steps_begin": "with_faults"}
+        for scenario, status in (relays("throws", PAUSE, LOAD), 1), (relays("none", **idle_attack), 1), (relays("none", {**PAUSE, "node": "front"}, LOAD), 0):
+            alone = self.run_scenario("sim", scenario, status=status)
+            said = self.call(HANSE, "--json", "sim", "compare", "s.json", "--repeat", "1", status=status)
+            summary = json.loads(said[said.index("{\n"):])
+            self.assertEqual(summary["verdict"], alone["verdict"])
+            self.assertIn(alone["reason"], summary["reason"])
+            self.assertEqual(summary["notes"], ["s, seed 1: " + note for note in alone["notes"]])
+        self.assertIn("got no answer", summary["notes"][0])
 
 
 main()

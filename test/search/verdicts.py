@@ -301,8 +301,8 @@ class Evidence(Searching):
     def test_an_engine_that_exits_with_0_is_no_pass(self):
         for bug in "exits_with_0", "ends_with_0", "ends_with_256":
             failure = self.failure_of(replicas(AGREEMENT, bug=bug))
-            for command in ("run", failure["file"]), ("compare", "s.json"):
-                self.assertIn("an engine has ended the process", self.call(HANSE, "sim", *command, status=1))
+            self.assertIn("an engine has ended the process", self.call(HANSE, "sim", "run", failure["file"], status=1))
+            self.assertIn("FAILED: s, seed 1: the process exited with status 0", self.call(HANSE, "sim", "compare", "s.json", status=1))
 
     def test_a_misspelt_position_fails_a_run_and_a_search(self):
         lie = {"do": "faulty", "node": "r1", "way": "change", "at_ms": 0, "until_ms": 1000}

@@ -61,6 +61,7 @@ std::string csv_number(double value) {
 }
 
 double figure_of(const measured_run& run, const std::string& name) {
+  if (run.figures.empty()) return NAN;
   const auto found = run.figures.find(name);
   return found == run.figures.end() ? 0 : found->second;
 }
@@ -74,6 +75,14 @@ double series_value(const measured_run& run, const std::string& name, std::size_
   if (interval >= intervals_of(run)) return NAN;
   const auto found = run.series.find(name);
   return found == run.series.end() ? 0 : found->second[interval];
+}
+
+/// Returns the number of intervals that all runs have, except those that have died.
+std::size_t common_intervals(const compared_variant& variant) {
+  std::optional<std::size_t> least;
+  for (const auto& run : variant.runs)
+    if (!run.figures.empty()) least = std::min(least.value_or(SIZE_MAX), intervals_of(run));
+  return least.value_or(0);
 }
 
 std::vector<double> figures_of(const compared_variant& variant, const std::string& name) {
@@ -105,7 +114,8 @@ std::vector<std::string> figures_to_show(const comparison& c) {
   auto names = names_to_show(main_figures, names_in_runs(c, &measured_run::figures));
   std::erase_if(names, [&](const std::string& name) {
     return std::ranges::all_of(c.variants, [&](const compared_variant& variant) {
-      return std::ranges::all_of(figures_of(variant, name), [](double value) { return value == 0; });
+      return std::ranges::all_of(figures_of(variant, name),
+                                 [](double value) { return value == 0 || std::isnan(value); });
     });
   });
   return names;
@@ -113,9 +123,13 @@ std::vector<std::string> figures_to_show(const comparison& c) {
 
 std::string caption_of(const comparison& c) {
   const auto& runs = c.variants.front().runs;
+  std::ptrdiff_t failed = 0;
+  for (const auto& v : c.variants)
+    failed += std::ranges::count_if(v.runs, [](const measured_run& run) { return !run.problem.empty(); });
   return "Means of " + std::to_string(runs.size()) + " runs with 95 % confidence intervals; seeds " +
          std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin +
-         (names_in_runs(c, &measured_run::figures).contains(left_out_figure) ? "; INCOMPLETE" : "");
+         (names_in_runs(c, &measured_run::figures).contains(left_out_figure) ? "; INCOMPLETE" : "") +
+         (failed > 0 ? "\nRuns that have not passed: " + std::to_string(failed) : "");
 }
 
 std::string plot_of_figures(const comparison& c) {
@@ -137,7 +151,7 @@ std::string plot_of_series(const comparison& c) {
     auto& lines = p.panels.emplace_back(plot_panel{name, {}}).lines;
     for (const auto& variant : c.variants) {
       auto& line = lines.emplace_back(plot_line{variant.name, {}});
-      const auto common = intervals_of(*std::ranges::min_element(variant.runs, {}, intervals_of));
+      const auto common = common_intervals(variant);
       for (std::size_t i = 0; i < common; ++i) {
         std::vector<double> values;
         for (const auto& run : variant.runs) values.push_back(series_value(run, name, i));

@@ -3,6 +3,7 @@
 
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/record/run_journal.hpp"
+#include "hanse/lab/record/verdict.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -10,13 +11,16 @@ namespace hanse::app {
 
 inline constexpr const char* left_out_figure = "parts_left_out"; ///< only an incomplete run has it
 
-/// A latency is not a number if no call was answered. A figure that a run does not list is 0.
+/// A latency is not a number if no call was answered. A figure that a run does not list is 0. A run without any figures
+/// has died, and counts in no mean.
 struct measured_run {
   std::uint64_t seed = 0;
   std::string problem = {}; ///< empty if the run passed
   std::map<std::string, double> figures = {};
   std::map<std::string, std::vector<double>> series = {}; ///< with a value for each interval since the work began
   std::vector<fault_span> faults = {};                    ///< in times since the work began
+  verdict_kind kind = verdict_kind::passed;
+  std::vector<std::string> notes = {}; ///< those of the run's report
 };
 
 /// Computes the figures of a run with steps, from the beginning of its work to its end.

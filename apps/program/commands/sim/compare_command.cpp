@@ -3,10 +3,11 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/common/json/json_field.hpp"
+#include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/program/commands/sim/compare_summary.hpp"
-#include "hanse/program/commands/sim/exit_guard.hpp"
 #include "hanse/program/commands/sim/shards.hpp"
 #include "hanse/program/commands/sim/summary_report.hpp"
+#include "hanse/program/commands/sim/trial_runs.hpp"
 
 #include <CLI/CLI.hpp>
 #include <sstream>
@@ -163,16 +164,10 @@ expected<scenario_file> plan_of_variant(const compare_arguments& a, const scenar
   return error{plan.code(), problems.starts_with(v.name + ':') ? problems : v.name + ": " + problems};
 }
 
-/// Returns nothing after it has reported why the comparison cannot go on.
+/// Makes a run in this process. Returns nothing after it has reported why the comparison cannot go on.
 std::optional<measured_run> measure(command_context& c, const compare_arguments& a, const scenario_file& plan,
-                                    const stop_event& interrupted) {
-  stop_event abort, ended; // a run that fails sets `abort`, which must not end the later runs
-  const std::jthread passes_on{[&] {
-    while (!ended.wait_until(steady_now() + milliseconds{50}))
-      if (interrupted.is_set()) abort.set();
-  }};
+                                    stop_event& abort) {
   const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.is_plain ? 0 : a.interval_ms});
-  ended.set();
   if (!report) return std::nullopt;
   if (report->has_lost_host) {
     c.fail("finish the comparison", {errc::unreachable, report->problem});
@@ -184,16 +179,53 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     for (const auto& [name, value] : report->simulated->counters) run.figures[name] = static_cast<double>(value);
     run.figures["settled_ms"] = static_cast<double>(report->simulated->converged_ms);
   }
-  run.problem = report->problem;
-  for (const auto& step : report->steps) {
-    if (run.problem.empty() && !step.problem.empty()) run.problem = step.name + ": " + step.problem;
+  const auto verdict = verdict_of(*report);
+  run.kind = verdict.kind;
+  run.problem = verdict.detail;
+  std::ranges::copy_if(report->notes, std::back_inserter(run.notes), [&](const std::string& note) {
+    return std::ranges::count(plan.notes, note) == 0; // these are shown before the first run
+  });
+  for (const auto& step : report->steps)
     if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
-  }
   if (!report->left_out.empty()) run.figures[left_out_figure] = static_cast<double>(report->left_out.size());
   if (report->ok && !report->left_out.empty()) run.problem = "incomplete, without " + joined(report->left_out, " or ");
-  if (!report->ok && !plan.is_plain) run.problem += "; the nodes' files are in " + report->directory.string();
+  if (report->ok && !run.problem.empty()) run.kind = verdict_kind::no_evidence;
+  if (!report->ok && !report->simulated) run.problem += "; the nodes' files are in " + report->directory.string();
   if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
   c.fail("start the nodes", {errc::bad_config, run.problem});
+  return std::nullopt;
+}
+
+/// Does the same with real nodes.
+std::optional<measured_run> measure_processes(command_context& c, const compare_arguments& a, const scenario_file& plan,
+                                              const stop_event& interrupted) {
+  stop_event abort, ended; // a run that fails sets `abort`, which must not end the later runs
+  const std::jthread passes_on{[&] {
+    while (!ended.wait_until(steady_now() + milliseconds{50}))
+      if (interrupted.is_set()) abort.set();
+  }};
+  auto run = measure(c, a, plan, abort);
+  ended.set();
+  return run;
+}
+
+/// Does the same in a new process, so that no run sees what another has left, and an engine ends only its own run.
+/// Also returns nothing after an interruption.
+std::optional<measured_run> measure_simulation(command_context& c, const compare_arguments& a,
+                                               const scenario_file& plan, const json& record,
+                                               const stop_event& interrupted) {
+  trial_runs runs{c, a, 1, interrupted, [] {}};
+  runs.expect_scenario(plan);
+  runs.set_patience(trial_runs::patience::generous);
+  const auto ended = runs.run_work([&] {
+    stop_event abort;
+    const auto run = measure(c, a, plan, abort);
+    return run ? stored_form_of(*run, 0, record) : json{};
+  });
+  if (!ended) return std::nullopt;
+  if (!*ended) return measured_run{.problem = ended->error().detail, .kind = verdict_of_death(ended->error())};
+  if (!(*ended)->is_null()) return run_from_stored(**ended);
+  c.exit_code = exit_failed;
   return std::nullopt;
 }
 
@@ -242,7 +274,9 @@ std::optional<compared_runs> run_variants(command_context& c, const compare_argu
   };
   compared_runs runs;
   store.read_runs([&](const json& line) { add_stored_run(runs, line); });
-  const exit_guard guard;
+  const bool is_simulated = a.runner() == scenario_runner::simulator;
+  for (const auto& v : variants)
+    if (const auto plan = plan_of_variant(a, v, a.from_seed); plan && is_simulated) share_interpreters(*plan);
   interrupt_watch interrupts;
   // The variants of a seed follow each other, so that a slow minute or a slow machine hits them alike.
   const auto first_of = [&](std::uint64_t shard) { return shard * a.seeds * variants.size() / std::max(a.shards, 1U); };
@@ -259,14 +293,16 @@ std::optional<compared_runs> run_variants(command_context& c, const compare_argu
     }
     const auto plan = plan_of_variant(a, v, key.first);
     if (!plan) return fail("change the scenario", plan.error());
-    auto run = measure(c, a, *plan, interrupts.abort);
-    if (!run) return std::nullopt;
-    if (interrupts.abort.is_set())
+    auto run = is_simulated ? measure_simulation(c, a, *plan, record, interrupts.abort)
+                            : measure_processes(c, a, *plan, interrupts.abort);
+    if (!run && c.exit_code == exit_failed) return std::nullopt;
+    if (!run || interrupts.abort.is_set())
       return fail("finish the comparison",
                   {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
     run->seed = key.first;
-    if (const auto kept = store.add(stored_form_of(*run, key.second, record)); !kept)
-      return fail("write the results", kept.error());
+    const auto kept =
+        run->kind == verdict_kind::could_not_run ? ok() : store.add(stored_form_of(*run, key.second, record));
+    if (!kept) return fail("write the results", kept.error());
     if (!run->problem.empty() || (!plan->is_plain && shows_progress())) say(run->problem, "");
     runs[key] = *std::move(run);
   }
@@ -296,10 +332,12 @@ void compare_whole(command_context& c, const compare_arguments& a, const std::ve
   if (!store) return c.fail("write the results", store.error());
   auto runs = run_variants(c, a, variants, record, *store);
   if (!runs) return;
+  const bool goes_on =
+      std::ranges::any_of(*runs, [](const auto& r) { return r.second.kind == verdict_kind::could_not_run; });
   auto summary = write_comparison(a.scenario, record, *std::move(runs), a.out);
   if (!summary) return c.fail("write the results", summary.error());
-  if (const auto ended = store->end({}); !ended) return c.fail("write the results", ended.error());
-  const auto text = summary->value("table", "");
+  if (const auto ended = goes_on ? ok() : store->end({}); !ended) return c.fail("write the results", ended.error());
+  const auto text = summary->value("table", "") + verdict_line(*summary);
   summary->erase("table");
   report_verdict(c, *summary, text, "");
 }

@@ -5,6 +5,7 @@
 #include "hanse/program/commands/sim/summary_report.hpp"
 
 #include <cmath>
+#include <set>
 
 namespace hanse::app {
 namespace {
@@ -20,20 +21,34 @@ std::string variant_name(const json& record, std::size_t index) {
   return record.at("variants").at(index).at("variant").get<std::string>();
 }
 
+/// Returns each note of each variant once, with the first seed that has it.
+std::vector<std::string> notes_of_runs(const json& record, const compared_runs& runs) {
+  constexpr std::size_t notes_max = 40; // a note with a number in it may differ in each run
+  std::set<std::pair<std::size_t, std::string>> seen;
+  std::vector<std::string> notes;
+  for (const auto& [key, run] : runs)
+    for (const auto& note : run.notes)
+      if (seen.emplace(key.second, note).second && notes.size() < notes_max)
+        notes.push_back(variant_name(record, key.second) + ", seed " + std::to_string(key.first) + ": " + note);
+  if (seen.size() > notes.size()) notes.push_back("and " + std::to_string(seen.size() - notes.size()) + " more notes");
+  return notes;
+}
+
 } // namespace
 
 json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
-  json line{{"index", variant},       {"variant", variant_name(record, variant)},
-            {"seed", run.seed},       {"problem", run.problem},
-            {"figures", run.figures}, {"series", run.series},
-            {"faults", json::array()}};
+  json line{{"index", variant},        {"variant", variant_name(record, variant)},
+            {"seed", run.seed},        {"problem", run.problem},
+            {"figures", run.figures},  {"series", run.series},
+            {"faults", json::array()}, {"verdict", verdict_form_of(run.kind).name},
+            {"notes", run.notes}};
   for (const auto& f : run.faults)
     line["faults"].push_back(
         {{"kind", f.kind}, {"place", f.place}, {"from_us", f.from_us}, {"to_us", *f.to_us}, {"detail", f.detail}});
   return line;
 }
 
-void add_stored_run(compared_runs& runs, const json& stored) {
+measured_run run_from_stored(const json& stored) {
   measured_run run{stored.at("seed").get<std::uint64_t>(), stored.at("problem").get<std::string>()};
   for (const auto& [name, value] : stored.at("figures").items()) run.figures[name] = stored_figure(value);
   for (const auto& [name, values] : stored.at("series").items()) {
@@ -44,17 +59,25 @@ void add_stored_run(compared_runs& runs, const json& stored) {
     run.faults.push_back({f.at("kind").get<std::string>(), f.at("place").get<std::string>(),
                           f.at("from_us").get<std::int64_t>(), f.at("to_us").get<std::int64_t>(),
                           f.at("detail").get<std::string>()});
+  const auto as_in_release_0_6 = run.problem.empty() ? verdict_kind::passed : verdict_kind::failed;
+  run.kind = stored.contains("verdict") ? verdict_in(stored) : as_in_release_0_6;
+  run.notes = stored.value("notes", std::vector<std::string>{});
+  return run;
+}
+
+void add_stored_run(compared_runs& runs, const json& stored) {
+  auto run = run_from_stored(stored);
   const std::pair key{run.seed, stored.at("index").get<std::size_t>()};
   runs[key] = std::move(run);
 }
 
 json judge_runs(const std::string& scenario, const json& record, const compared_runs& runs) {
-  json summary{{"scenario", scenario}, {"runs", runs.size()}};
-  const auto failed = std::ranges::find_if(runs, [](const auto& entry) { return !entry.second.problem.empty(); });
-  if (failed == runs.end())
+  json summary{{"scenario", scenario}, {"runs", runs.size()}, {"notes", notes_of_runs(record, runs)}};
+  const auto failed = std::ranges::max_element(runs, {}, [](const auto& entry) { return entry.second.kind; });
+  if (failed == runs.end() || failed->second.kind == verdict_kind::passed)
     set_verdict(summary, verdict_kind::passed, "");
   else
-    set_verdict(summary, verdict_kind::failed,
+    set_verdict(summary, failed->second.kind,
                 variant_name(record, failed->first.second) + ", seed " + std::to_string(failed->second.seed) + ": " +
                     failed->second.problem);
   return summary;
@@ -87,10 +110,12 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   for (const auto& [name, text] : files)
     HANSE_CHECK(replace_file(std::filesystem::path{out} / names.emplace_back(name), text));
   summary["figures"] = all.means();
+  std::string notes;
+  for (const auto& note : summary.at("notes")) notes += "Note: " + printable(note.get<std::string>()) + '\n';
   summary["table"] = joined(all.table().lines(), "\n") +
                      (seeds > 1 ? "\n± is the 95 % confidence interval; * marks a significant difference\n"
                                 : "\nOne seed gives no confidence interval; use more with --repeat\n") +
-                     "Written to " + out + ": " + joined(names) + '\n';
+                     notes + "Written to " + out + ": " + joined(names) + '\n';
   return summary;
 }
 

@@ -12,10 +12,11 @@ using compared_runs = std::map<std::pair<std::uint64_t, std::size_t>, measured_r
 /// Converts a run to the JSON that a shard stores. `record` is the content of compare-record.json.
 nlohmann::json stored_form_of(const measured_run& run, std::size_t variant, const nlohmann::json& record);
 
-/// Reads what `stored_form_of` has returned. Throws a json::exception if it is something else.
+/// These read what `stored_form_of` has returned. They throw a json::exception if it is something else.
+measured_run run_from_stored(const nlohmann::json& stored);
 void add_stored_run(compared_runs& runs, const nlohmann::json& stored);
 
-/// Returns the summary of an experiment, which has failed if any run has.
+/// Returns the summary of an experiment, with the gravest verdict of its runs, and their notes.
 nlohmann::json judge_runs(const std::string& scenario, const nlohmann::json& record, const compared_runs& runs);
 
 /// Writes the files into the directory `out`, and returns the summary, with its text under "table". Leaves out a seed

@@ -3,7 +3,6 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
-#include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/plan/event_faults.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
@@ -76,7 +75,7 @@ public:
 
   /// Returns the summary, or nothing after it has reported an error.
   std::optional<json> run() {
-    runs_.waits_for_python = has_step(plan_.steps, "check_python") || has_programs();
+    runs_.expect_scenario(plan_);
     runs_.set_patience(patience::confirming);
     runs_.stories = trial_runs::story_choice::failing;
     for (const auto& rule : plan_.scenario.faults)
@@ -96,10 +95,6 @@ public:
 
 private:
   using patience = trial_runs::patience;
-
-  bool has_programs() const {
-    return std::ranges::any_of(plan_.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); });
-  }
 
   /// Searches until a run fails, and then repeats and shrinks that run.
   void find_failure() {
@@ -240,7 +235,7 @@ private:
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
     explorer_.emplace(plan_.scenario, a_.from_seed,
                       sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages, judges_progress,
-                                    script(), has_programs()});
+                                    script(), has_programs(plan_)});
     return true;
   }
 

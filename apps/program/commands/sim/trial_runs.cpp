@@ -1,5 +1,6 @@
 #include "hanse/program/commands/sim/trial_runs.hpp"
 
+#include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/record/run_record.hpp"
@@ -119,7 +120,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
 trial trial_of(const forked_runs::result& ended) {
   if (ended) return ended->get<trial>();
   trial t;
-  t.kind = ended.code() == errc::cancelled ? verdict_kind::could_not_run : verdict_kind::failed;
+  t.kind = verdict_of_death(ended.error());
   t.place = t.problem = ended.error().detail;
   t.has_died = true;
   t.has_hung = ended.code() == errc::timed_out;
@@ -128,6 +129,14 @@ trial trial_of(const forked_runs::result& ended) {
 }
 
 } // namespace
+
+verdict_kind verdict_of_death(const error& why) {
+  return why.code == errc::cancelled ? verdict_kind::could_not_run : verdict_kind::failed;
+}
+
+bool has_programs(const scenario_file& plan) {
+  return std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); });
+}
 
 nlohmann::json trial_as_json(const trial& t) {
   return t;
@@ -147,6 +156,10 @@ trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs
   prepare_simulations();
 }
 
+void trial_runs::expect_scenario(const scenario_file& plan) {
+  waits_for_python_ = has_step(plan.steps, "check_python") || has_programs(plan);
+}
+
 void trial_runs::expect_time(double seconds) {
   usual_processor_time_ = runs_.last_processor_time();
   usual_real_time_ = std::chrono::milliseconds{static_cast<std::int64_t>(1000 * seconds)};
@@ -158,7 +171,7 @@ void trial_runs::set_patience(patience level) {
   const auto& for_python = level == patience::shrinking ? limit : hang_limits.back();
   constexpr std::chrono::milliseconds no_limit = std::chrono::hours{24};
   runs_.computing_max = usual_processor_time_ ? limit.for_usual(*usual_processor_time_) : no_limit;
-  runs_.blocking_max = !waits_for_python       ? limit.least
+  runs_.blocking_max = !waits_for_python_      ? limit.least
                        : usual_processor_time_ ? for_python.for_usual(usual_real_time_)
                                                : no_limit;
   step_seconds_ = level < patience::confirming ? static_cast<std::uint32_t>(limit.least.count()) : 0;
@@ -192,17 +205,40 @@ std::optional<trial> trial_runs::run_one(const nlohmann::json& document, std::st
   return result;
 }
 
+std::optional<forked_runs::result> trial_runs::run_work(const forked_runs::work& simulation) {
+  forked_runs::work waiting = [&] {
+    limit_steps();
+    auto made = simulation();
+    c_.out.flush();
+    c_.err.flush();
+    return made;
+  };
+  std::optional<forked_runs::result> ended;
+  const auto done = runs_.run_all([&] { return std::exchange(waiting, nullptr); },
+                                  [&](forked_runs::result r) {
+                                    ended.emplace(std::move(r));
+                                    return false;
+                                  });
+  if (!done) c_.fail("start a run", done.error());
+  return ended;
+}
+
 /// Runs in the new process.
-trial trial_runs::simulate(const nlohmann::json& document) {
-  trial t;
-  t.is_broken = true;
-  a_.trace = picture_.empty() && is_traced ? "landmarks" : picture_; // any name makes a run keep its moments
+void trial_runs::limit_steps() const {
   const auto* given = std::getenv("HANSE_STEP_SECONDS");
   if (step_seconds_ > 0 && (!given || std::strtod(given, nullptr) > step_seconds_))
     ::setenv("HANSE_STEP_SECONDS", std::to_string(step_seconds_).c_str(), 1);
   if (!usual_processor_time_) // nothing tells yet how long a whole run may take
     forked_runs::limit_standstill(given ? std::chrono::seconds{std::max(1L, std::strtol(given, nullptr, 10))}
                                         : hang_limits.back().least);
+}
+
+/// Runs in the new process.
+trial trial_runs::simulate(const nlohmann::json& document) {
+  trial t;
+  t.is_broken = true;
+  a_.trace = picture_.empty() && is_traced ? "landmarks" : picture_; // any name makes a run keep its moments
+  limit_steps();
   const auto plan = parse(document);
   if (!plan) {
     c_.fail("read the scenario", plan.error());

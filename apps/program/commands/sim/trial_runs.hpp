@@ -38,6 +38,12 @@ nlohmann::json trial_as_json(const trial& t);
 /// Throws a json::exception unless `trial_as_json` has returned the value.
 trial trial_from_json(const nlohmann::json& stored);
 
+/// Returns the verdict on a run whose process has ended without a result. `why` is an error of forked_runs.
+verdict_kind verdict_of_death(const error& why);
+
+/// Returns whether the scenario has engines that are programs.
+bool has_programs(const scenario_file& plan);
+
 class trial_runs {
 public:
   /// `jobs`, `abort` and `idle` are those of forked_runs.
@@ -63,7 +69,8 @@ public:
 
   void set_patience(patience level);
 
-  bool waits_for_python = false; ///< then a run that is blocked may only be slow
+  /// Fits the time limits to this scenario. Call it before `set_patience`.
+  void expect_scenario(const scenario_file& plan);
 
   expected<scenario_file> parse(const nlohmann::json& document) const;
 
@@ -74,7 +81,12 @@ public:
   /// With `picture`, the run writes that file. Returns nothing if it could not start, or after Ctrl-C.
   std::optional<trial> run_one(const nlohmann::json& document, std::string picture = {});
 
+  /// Does a simulation of the caller as it does a trial: in a new process, and with the same limits. Returns nothing if
+  /// it could not start, or after Ctrl-C.
+  std::optional<forked_runs::result> run_work(const forked_runs::work& simulation);
+
 private:
+  void limit_steps() const;
   trial simulate(const nlohmann::json& document);
 
   command_context& c_;
@@ -83,6 +95,7 @@ private:
   std::string picture_;
   std::optional<std::chrono::milliseconds> usual_processor_time_;
   std::chrono::milliseconds usual_real_time_{0};
+  bool waits_for_python_ = false;  ///< then a run that is blocked may only be slow
   std::uint32_t step_seconds_ = 0; ///< how long a program may compute at a time; 0: its own limit
 };
 
