@@ -13,11 +13,11 @@ namespace hanse::app {
 namespace {
 
 /// The figures in the table, which also has those of events and faults. The CSV files have all figures.
-constexpr std::array main_figures{
-    left_out_figure, "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms",
-    "delivered",     "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",
-    "event_p50_ms",  "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",
-    "dials",         "settled_ms"};
+constexpr std::array main_figures{left_out_figure,    "calls",     "failures",     "calls_per_second", "p50_ms",
+                                  "p99_ms",           "delivered", "failed",       "message_p50_ms",   "message_p99_ms",
+                                  "events_delivered", "gaps",      "event_p50_ms", "event_p99_ms",     "payloads",
+                                  "payloads_lost",    "messages",  "bytes",        "advert_bytes",     "dials",
+                                  "settled_ms"};
 constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
                                  "p99_ms",           "messages_per_second", "bytes_per_second"};
 

@@ -25,9 +25,10 @@ public:
     for (const auto& sample : history_.traffic) {
       spread("messages", sample.from_us, sample.to_us, static_cast<double>(sample.messages));
       spread("bytes", sample.from_us, sample.to_us, static_cast<double>(sample.bytes));
+      spread("advert_bytes", sample.from_us, sample.to_us, static_cast<double>(sample.advert_bytes));
     }
     for (auto& [name, value] : run_.figures)
-      if (name == "messages" || name == "bytes") value = std::round(value);
+      if (name == "messages" || name == "bytes" || name == "advert_bytes") value = std::round(value);
     for (const auto& event : history_.events) count("events:" + event.name, event.at_us, 1);
     for (auto fault : history_.faults) {
       ++run_.figures["faults:" + fault.kind];
@@ -53,10 +54,11 @@ private:
     if (const auto index = interval_at(at_us)) rates[*index] += amount * 1e6 / static_cast<double>(interval_us_);
   }
 
-  /// Counts an amount as if it had come evenly between two times.
+  /// Counts an amount as if it had come evenly between two times. All of it belongs to the work.
   void spread(const std::string& name, std::int64_t from_us, std::int64_t to_us, double amount) {
-    if (to_us <= from_us) return count(name, to_us, amount);
-    for (auto at = std::max(from_us, begin_us_); at < to_us;) {
+    from_us = std::max(from_us, begin_us_);
+    if (to_us <= from_us) return count(name, from_us, amount);
+    for (auto at = from_us; at < to_us;) {
       const auto end = std::min(to_us, at + interval_us_ - (at - begin_us_) % interval_us_);
       count(name, at, amount * static_cast<double>(end - at) / static_cast<double>(to_us - from_us));
       at = end;
@@ -71,7 +73,7 @@ private:
     for (const auto& call : history_.calls) {
       count("calls", call.ended_us, call.is_answered ? 1 : 0);
       count("failures", call.ended_us, call.is_answered ? 0 : 1);
-      last_us = std::max(last_us, call.ended_us);
+      last_us = std::max({last_us, call.ended_us, call.next_due_us});
       if (!call.is_answered) continue;
       all.push_back(static_cast<double>(call.ended_us - call.due_us) / 1000);
       if (const auto index = interval_at(call.due_us)) by_interval[*index].push_back(all.back());

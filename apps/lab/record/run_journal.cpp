@@ -18,8 +18,15 @@ std::int64_t run_journal::micros_at(steady_time time) const {
 }
 
 void run_journal::work_begins() {
-  std::lock_guard lock{mutex_};
-  if (!history_.work_began_us) history_.work_began_us = now_us();
+  std::unique_lock lock{mutex_};
+  if (before_work && !history_.work_began_us) {
+    lock.unlock();
+    before_work();
+    lock.lock();
+  }
+  if (history_.work_began_us) return;
+  history_.work_began_us = now_us();
+  history_.traffic.clear();
 }
 
 std::int64_t run_journal::work_began_us() const {

@@ -11,6 +11,7 @@
 
 #include <atomic>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -22,6 +23,7 @@ namespace hanse::app {
 struct call_sample {
   std::int64_t due_us = 0, ended_us = 0;
   bool is_answered = false;
+  std::int64_t next_due_us = 0; ///< of its caller's next call, even if the load ends before that
 };
 
 struct fault_span {
@@ -39,7 +41,8 @@ struct fault_span {
 /// What one node has sent between two looks at its counters.
 struct traffic_sample {
   std::int64_t from_us = 0, to_us = 0;
-  std::uint64_t messages = 0, bytes = 0;
+  std::uint64_t messages = 0, bytes = 0; ///< without adverts
+  std::uint64_t advert_bytes = 0;
 };
 
 using shared_text = std::shared_ptr<const std::string>;
@@ -139,7 +142,9 @@ public:
 
   // --- work and faults ---
 
+  /// The first call sets the time from which figures count, and drops the traffic so far.
   void work_begins();
+  std::function<void()> before_work; ///< lets a measured run take the last sample of its set-up
   std::int64_t work_began_us() const;
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault

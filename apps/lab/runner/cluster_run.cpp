@@ -240,6 +240,57 @@ void blame_lost_host(platform& machines, run_report& report) {
   report.logs.clear();
 }
 
+/// Notes what the nodes send. A node that crashes takes its last counts with it.
+class traffic_meter {
+public:
+  traffic_meter(cluster& nodes, milliseconds interval, const stop_event& abort)
+      : nodes_(nodes), interval_(interval), abort_(abort) {}
+
+  /// Takes a sample twice in each interval, and once after `ended`.
+  void sample_until(const stop_event& ended) {
+    const auto begin = steady_now();
+    for (auto [round, is_last] = std::pair{0, false}; !is_last; ++round) {
+      is_last = ended.wait_until(begin + round * interval_ / 2);
+      sample();
+    }
+  }
+
+  /// Notes what each node has sent since the last sample. The first one only reads the counters.
+  void sample() {
+    const std::lock_guard lock{mutex_};
+    const auto last_us = std::exchange(sampled_us_, nodes_.journal.now_us());
+    for (const auto& n : nodes_.nodes()) {
+      if (!n.running || n.paused) continue;
+      step_scope scope{steady_now() + interval_, abort_};
+      const auto answer = nodes_.ask(n.name, {{"command", "counters"}}, scope);
+      if (!answer || nodes_.summary_of(n.name).starts != n.starts) continue;
+      const auto sent = [&](const char* what) {
+        return answer->value(what, nlohmann::json::object()).value("sent", std::uint64_t{0});
+      };
+      const traffic_sample start{0, last_us.value_or(0)};
+      auto& before = totals_.try_emplace({n.name, n.starts}, start).first->second;
+      traffic_sample now{0, nodes_.journal.now_us(), sent("messages"), sent("bytes"), sent("advert_bytes")};
+      if (now.bytes < before.bytes || now.messages < before.messages) before = start;
+      // An advert is counted before its link writes it. What the link has not written yet is left to the next sample.
+      const auto bytes = now.bytes - before.bytes;
+      const auto advert_bytes = std::min(bytes, now.advert_bytes - std::min(now.advert_bytes, before.advert_bytes));
+      now.advert_bytes = last_us ? before.advert_bytes + advert_bytes : now.advert_bytes;
+      if (last_us)
+        nodes_.journal.add(traffic_sample{before.to_us, now.to_us, now.messages - before.messages, bytes - advert_bytes,
+                                          advert_bytes});
+      before = now;
+    }
+  }
+
+private:
+  cluster& nodes_;
+  const milliseconds interval_;
+  const stop_event& abort_;
+  task_mutex mutex_; ///< guards the members below
+  std::optional<std::int64_t> sampled_us_;
+  std::map<std::pair<std::string, std::uint32_t>, traffic_sample> totals_; ///< by node and incarnation
+};
+
 } // namespace
 
 std::string undone_turns_in_words(const sim::counts& by_reason) {
@@ -291,11 +342,13 @@ run_report cluster_run::run() {
   report.is_plain = plan_.is_plain;
   report.seed = plan_.seed.value_or(1);
   report.node_count = plan_.scenario.node_count();
+  traffic_meter meter{cluster_, measure_every_, abort_};
+  if (measure_every_ > 0ms) cluster_.journal.before_work = [&] { meter.sample(); };
   auto end = bring_up();
   if (end) {
     stop_event ended;
     std::optional<task> sampler;
-    if (measure_every_ > 0ms) sampler.emplace([&] { sample_traffic(ended); });
+    if (measure_every_ > 0ms) sampler.emplace([&] { meter.sample_until(ended); });
     end = run_steps();
     ended.set();
   }
@@ -306,6 +359,7 @@ run_report cluster_run::run() {
     if (!told) report.problem = to_string(end.error());
   }
   for (auto& b : backgrounds_) b.worker.reset();
+  cluster_.journal.before_work = nullptr;
   report.ok = end.has_value();
   conclude(report);
   report.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - real_start).count();
@@ -418,34 +472,6 @@ expected<unit> cluster_run::run_steps() {
   for (const auto& name : early_checks_) cluster_.journal.note_unjudged(early_check_in_words(name));
   note_late_work(cluster_.journal);
   return ok();
-}
-
-/// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last
-/// counts with it.
-void cluster_run::sample_traffic(const stop_event& ended) {
-  std::map<std::pair<std::string, std::uint32_t>, traffic_sample> totals; // by node and life
-  const auto begin = steady_now();
-  auto round_us = cluster_.journal.now_us();
-  for (auto [round, is_last] = std::pair{0, false}; !is_last; ++round) {
-    is_last = ended.wait_until(begin + round * measure_every_ / 2);
-    const auto round_before_us = std::exchange(round_us, cluster_.journal.now_us());
-    for (const auto& n : cluster_.nodes()) {
-      if (!n.running || n.paused) continue;
-      step_scope scope{steady_now() + measure_every_, abort_};
-      const auto answer = cluster_.ask(n.name, {{"command", "counters"}}, scope);
-      if (!answer || cluster_.summary_of(n.name).starts != n.starts) continue;
-      const auto sent = [&](const char* what) {
-        return answer->value(what, nlohmann::json::object()).value("sent", std::uint64_t{0});
-      };
-      const traffic_sample now{0, cluster_.journal.now_us(), sent("messages"), sent("bytes")};
-      auto& before = totals.try_emplace({n.name, n.starts}, traffic_sample{0, round_before_us}).first->second;
-      if (now.bytes < before.bytes || now.messages < before.messages) before = {0, round_before_us};
-      if (round > 0)
-        cluster_.journal.add(
-            traffic_sample{before.to_us, now.to_us, now.messages - before.messages, now.bytes - before.bytes});
-      before = now;
-    }
-  }
 }
 
 expected<unit> cluster_run::run_step(const scenario_step& step, step_record& record) {

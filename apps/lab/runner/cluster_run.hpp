@@ -77,7 +77,6 @@ private:
 
   expected<unit> bring_up();
   expected<unit> run_steps();
-  void sample_traffic(const stop_event& ended);
   expected<unit> run_step(const scenario_step& step, step_record& record);
   void start_background(const scenario_step& step, step_record& record);
   step_result work(background& b);

@@ -302,7 +302,8 @@ public:
       ending.clear();
     }
     if (w_.scope.abort.is_set()) return errc::cancelled;
-    const auto seconds = std::max(1e-6, std::chrono::duration<double>(steady_now() - begin_).count());
+    const auto end = std::max(steady_now(), due_time(plan_.calls())); // the last call has its share of time, too
+    const auto seconds = std::max(1e-6, std::chrono::duration<double>(end - begin_).count());
     auto verdict = judge_load(plan_, tally_, seconds);
     if (verdict) note_tolerated(plan_, tally_, w_.nodes.journal);
     return verdict;
@@ -356,7 +357,8 @@ private:
     auto reply = attempt();
     std::uint32_t repeated = 0;
     for (; !reply && repeated < plan_.retries && !w_.scope.abort.is_set(); ++repeated) reply = attempt();
-    const call_sample sample{journal.micros_at(due), journal.now_us(), reply && !is_wrong(reply, expect_)};
+    const call_sample sample{journal.micros_at(due), journal.now_us(), reply && !is_wrong(reply, expect_),
+                             journal.micros_at(due + (due_time(1) - begin_))};
     journal.add(sample);
     std::lock_guard lock{tally_.mutex};
     tally_.repeated += repeated > 0;

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/program/runtime/advert_meter.hpp"
 #include "hanse/program/runtime/agent/lab_agent.hpp"
 #include "hanse/program/runtime/configured_options.hpp"
 #include "hanse/program/runtime/engine_start.hpp"
@@ -28,6 +29,20 @@ log_sink with_short_values(const log_sink& sink) {
   return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {
     for (auto& [name, value] : fields) value = internal::shortened(value);
     sink(level, event, fields);
+  };
+}
+
+/// Adds the bytes of adverts to the answer of the command "counters", which keeps the meter alive.
+void meter_adverts(node_options& options, control_backend& backend) {
+  const auto meter = std::make_shared<advert_meter>();
+  auto tuning = std::make_shared<node_tuning>(*options.tuning);
+  tuning->environment.observers.push_back(meter.get());
+  options.tuning = std::move(tuning);
+  auto& answer = backend.commands.at("counters").answer;
+  answer = [meter, plain = answer](control_request& request) {
+    auto counters = plain(request);
+    if (counters) (*counters)["advert_bytes"]["sent"] = meter->sent_bytes();
+    return counters;
   };
 }
 
@@ -110,6 +125,7 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   HANSE_TRY(options.sink, config_.log_file.empty() ? options.sink : log_.open(config_.log_file));
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
   if (simulate) simulate(options);
+  if (simulate || config_.control.testing) meter_adverts(options, *this);
   if (config_.control.has_agent) {
     HANSE_TRY(agent_, lab_agent::make(config_, options));
     commands["agent"].answer = [this](control_request& r) { return agent_->answer(r); };

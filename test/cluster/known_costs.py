@@ -1,0 +1,75 @@
+#!/usr/bin/env python3
+"""The figures of `hanse sim compare` are those that a protocol is known to have. Usage: known_costs.py HANSE
+
+The protocol is an echo: a call takes two messages, and twice the latency of a link."""
+import csv
+import json
+from pathlib import Path
+
+from scenario_kit import ECHO, HANSE, Case, main
+
+RATE, SECONDS, LATENCY_MS = 10, 2, 100
+
+
+def echoes(shape, size, body_size=2, before=()):
+    """Returns a scenario and its number of callers. In a star, all nodes call the first. In a mesh, each calls each."""
+    names = [f"n{number}" for number in range(1, size + 1)]
+    called = names[:1] if shape == "star" else names
+    loads = [{"do": "load", "from": [name for name in names if name != to], "to": to + "/e", "protocol": "echo/1.0",
+              "body": ["x" * body_size], "per_second": RATE, "seconds": SECONDS} for to in called]
+    steps = [{"do": "background", "name": load["to"], "steps": [load]} for load in loads]
+    return {"nodes": [{"name": "n", "count": size, "engines": ECHO}], "steps": [{"do": "add", "shape": shape}, *before, *steps]}, len(called) * (size - 1)
+
+
+class KnownCosts(Case):
+    def figures(self, scenario, *options):
+        Path("s.json").write_text(json.dumps(scenario))
+        self.call(HANSE, "sim", "compare", "s.json", "--repeat", "1", *options)
+        with open("compare-runs.csv", newline="", encoding="utf-8") as file:
+            [run] = csv.DictReader(file)
+        return {name: float(value) for name, value in run.items() if name != "variant"}
+
+    def simulated(self, *arguments, **more):
+        scenario, callers = echoes(*arguments, **more)
+        return self.figures({**scenario, "links": [{"latency_ms": [LATENCY_MS, LATENCY_MS]}]}), callers
+
+    def assert_within(self, share, measured, true):
+        self.assertAlmostEqual(measured, true, delta=share * true)
+
+    def test_simulated_figures_are_within_two_per_cent(self):
+        for shape, size in ("star", 3), ("star", 6), ("star", 10), ("mesh", 3), ("mesh", 6):
+            with self.subTest(shape=shape, size=size):
+                figures, callers = self.simulated(shape, size)
+                calls = callers * RATE * SECONDS
+                self.assertEqual((figures["calls"], figures["messages"]), (calls, 2 * calls))
+                self.assert_within(0.02, figures["p50_ms"], 2 * LATENCY_MS)
+                self.assert_within(0.02, figures["calls_per_second"], calls / (SECONDS - 1 / RATE + 2 * LATENCY_MS / 1000))
+
+    def test_bytes_are_those_of_the_calls_however_long_the_set_up_goes_on(self):
+        for shape, size in ("star", 3), ("star", 10), ("mesh", 3), ("mesh", 6):
+            with self.subTest(shape=shape, size=size):
+                at_once, _ = self.simulated(shape, size)
+                settled, _ = self.simulated(shape, size, before=[{"do": "wait", "duration_ms": 15000}])
+                self.assert_within(0.02, at_once["bytes"], settled["bytes"])
+                self.assertEqual(settled["advert_bytes"], 0)
+
+    def test_each_byte_of_a_body_counts_once_in_each_direction(self):
+        (short, _), (long, _) = (self.simulated("star", 4, size) for size in (300, 1300))
+        self.assert_within(0.02, long["bytes"] - short["bytes"], 2 * 1000 * short["calls"])
+
+    def test_the_rate_of_a_load_that_keeps_up_is_the_rate_that_was_asked_for(self):
+        scenario, callers = echoes("star", 3)
+        self.assertEqual(self.figures(scenario)["calls_per_second"], callers * RATE)
+        load = self.run_scenario("sim", scenario)["steps"][-1]["figures"]["load"]
+        self.assertEqual(load["per_second"], callers * RATE)
+
+    def test_processes_send_what_the_simulator_sends(self):
+        for shape, size in ("star", 3), ("star", 5), ("mesh", 3):
+            with self.subTest(shape=shape, size=size):
+                scenario, _ = echoes(shape, size, 1000)
+                simulated, real = self.figures(scenario), self.figures(scenario, "--processes")
+                self.assertEqual((real["calls"], real["messages"]), (simulated["calls"], simulated["messages"]))
+                self.assert_within(0.1, real["bytes"], simulated["bytes"])  # a busy machine puts more calls into one batch
+
+
+main()
