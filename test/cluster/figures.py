@@ -56,6 +56,17 @@ class Figures(Case):
         self.assertEqual(record["variants"][1], {"variant": "n=3", "set": {"n": "3"},
                                                  "scenario": json.loads(Path("servers.json").read_text())})
 
+    def test_a_baseline_without_faults_has_the_links_of_the_other_variants(self):
+        servers = json.loads(snippets("experiments", "json")[0])
+        self.assertEqual(self.run_scenario("sim", {**servers, "faults": []})["steps"][-1]["figures"]["calls"], 80)
+        for name, faults in ("empty", []), ("absent", None), ("off", [{"do": "crash", "per_minute": 0}]):
+            Path(f"{name}.json").write_text(json.dumps({"faults": faults}))
+        for own_links in [], [{"do": "add", "shape": "line"}]:
+            Path("s.json").write_text(json.dumps({**servers, "steps": own_links + servers["steps"]}))
+            self.call(HANSE, "sim", "compare", "s.json", "empty.json", "absent.json", "off.json", "--repeat", "1")
+            empty, absent, off = ([run[name] for name in ("calls", "messages", "bytes", "p99_ms")] for run in rows("compare-runs.csv"))
+            self.assertEqual((empty[0], empty, absent), ("80", off, off))
+
     def test_the_guide_leads_to_a_picture(self):
         Path("servers.json").write_text(snippets("experiments", "json")[0])
         self.call(HANSE, *shlex.split(snippets("experiments", "sh")[1])[1:])

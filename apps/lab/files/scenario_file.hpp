@@ -105,6 +105,9 @@ struct scenario_file {
 /// Returns the problem of a run in which an engine has ended with an error.
 std::string failed_engine_in_words(const std::string& node, const std::string& engine, const std::string& reason);
 
+/// Returns whether the scenario has work, faults or a domain. Its nodes are then linked before its steps.
+bool has_rules(const scenario_file& f);
+
 /// Returns whether the run has faults, at planned times or after events.
 bool has_faults(const scenario_file& f);
 

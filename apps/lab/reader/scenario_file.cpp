@@ -511,7 +511,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     in.each("steps", [&](object_reader& step) { steps.push_back(read_step(step, names)); });
     return steps;
   };
-  if (f.is_plain || !f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain) {
+  if (has_rules(f) || in.has("schedule")) { // another seed drops the schedule, but keeps the links
     add_rule_steps(in, f, names, read_own_steps);
   } else {
     in.require("steps", "a list of objects, or a \"workload\"");
@@ -680,6 +680,10 @@ expected<scenario_file> load_scenario(const std::filesystem::path& file, scenari
 std::string failed_engine_in_words(const std::string& node, const std::string& engine, const std::string& reason) {
   return "the engine " + node + '/' + engine + " has ended with an error: " + reason +
          R"(; if that is intended, write "engines_may_fail": true)";
+}
+
+bool has_rules(const scenario_file& f) {
+  return f.is_plain || !f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain;
 }
 
 bool has_faults(const scenario_file& f) {

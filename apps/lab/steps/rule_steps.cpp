@@ -333,7 +333,9 @@ void link_peers(object_reader& in, scenario_file& f) {
     });
   };
   const auto* steps = in.find("steps");
-  if (!steps || has_step(*steps, "add") || std::ranges::count_if(f.nodes, has_peers) < 2) return;
+  if (!steps || has_step(*steps, "add")) return;
+  const bool is_baseline = in.has("faults") && !has_step(*steps, "domain_join"); // its list of faults is empty
+  if (!is_baseline && std::ranges::count_if(f.nodes, has_peers) < 2) return;
   f.steps.insert(f.steps.begin(), link_contacts(f));
 }
 

@@ -164,6 +164,22 @@ expected<scenario_file> plan_of_variant(const compare_arguments& a, const scenar
   return error{plan.code(), problems.starts_with(v.name + ':') ? problems : v.name + ": " + problems};
 }
 
+/// Gives a variant without rules an empty schedule if another one has rules, so that their nodes are linked alike.
+void link_alike(const compare_arguments& a, std::vector<scenario_variant>& variants) {
+  std::vector<scenario_variant*> without_rules;
+  for (auto& v : variants) {
+    const auto plan = plan_of_variant(a, v, a.from_seed);
+    if (!plan) return; // work_of reports it
+    if (!has_rules(*plan)) without_rules.push_back(&v);
+  }
+  if (without_rules.size() == variants.size()) return;
+  for (auto* v : without_rules) {
+    auto scenario = *parse_json(v->text);
+    scenario.emplace("schedule", json::array());
+    v->text = to_line(scenario);
+  }
+}
+
 /// Makes a run in this process. Returns nothing after it has reported why the comparison cannot go on.
 std::optional<measured_run> measure(command_context& c, const compare_arguments& a, const scenario_file& plan,
                                     stop_event& abort) {
@@ -354,8 +370,9 @@ void compare_variants(command_context& c, const CLI::App& command, compare_argum
   for (const auto& values : a.vary)
     if (values.find('=') == values.npos || values.starts_with('=') || values.ends_with('='))
       return c.usage_error("--vary takes NAME=VALUE,VALUE…, such as n=3,5,9");
-  const auto variants = variants_of(a);
+  auto variants = variants_of(a);
   if (!variants) return c.fail("change the scenario", variants.error());
+  link_alike(a, *variants);
   const auto record = record_of(a, *variants);
   const auto work = work_of(c, a, *variants, record);
   if (!work) return;
