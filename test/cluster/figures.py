@@ -67,6 +67,29 @@ class Figures(Case):
             empty, absent, off = ([run[name] for name in ("calls", "messages", "bytes", "p99_ms")] for run in rows("compare-runs.csv"))
             self.assertEqual((empty[0], empty, absent), ("80", off, off))
 
+    def test_each_parameter_has_a_column_and_the_first_numeric_one_is_the_x_axis(self):
+        Path("s.json").write_text(json.dumps({**json.loads(small()), "links": [{"latency_ms": 1}]}))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "links.0.latency_ms=[1,2],[20,30]", "--vary", "rate=8,2,4", "--repeat", "1")
+        expected = [(latency, rate) for latency in ("[1,2]", "[20,30]") for rate in "824"]
+        for file in "compare-runs.csv", "compare.csv", "compare-series.csv":
+            self.assertEqual({(row["links.0.latency_ms"], row["rate"]) for row in rows(file)}, set(expected))
+        self.assertEqual([(run["links.0.latency_ms"], run["calls"]) for run in rows("compare-runs.csv")], expected)
+
+        picture = ElementTree.parse("compare.svg")
+        self.assertLessEqual({"rate", "2", "4", "8", "ms", "bytes / run", "calls / s", "links.0.latency_ms=[1,2]", "links.0.latency_ms=[20,30]"},
+                             {text.text for text in picture.iterfind(".//{*}text")})
+        lines = [line for line in picture.iterfind(".//{*}polyline") if line.get("stroke-dasharray")]
+        self.assertEqual(len({line.get("stroke-dasharray") for line in lines}), 2)
+        for line in lines:
+            places = [float(point.split(",")[0]) for point in line.get("points").split()]
+            self.assertEqual((len(set(places)), places), (3, sorted(places)))
+
+    def test_no_cell_is_a_formula_and_no_heading_comes_twice(self):
+        Path("s.json").write_text(json.dumps({**json.loads(small()), "set": {"rate": 1, "calls": "", "@x": ""}}))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "@x==1+1,-A1,-5", "--vary", "calls=+A1", "--repeat", "1")
+        self.assertEqual([(run["variant"][:4], run["'@x"], run["calls_"], run["calls"]) for run in rows("compare-runs.csv")],
+                         [("'@x=", value, "'+A1", "1") for value in ("'=1+1", "'-A1", "-5")])
+
     def test_the_guide_leads_to_a_picture(self):
         Path("servers.json").write_text(snippets("experiments", "json")[0])
         self.call(HANSE, *shlex.split(snippets("experiments", "sh")[1])[1:])

@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cmath>
 #include <nlohmann/json.hpp>
+#include <numeric>
 #include <set>
 
 namespace hanse::app {
@@ -58,6 +60,41 @@ std::string estimate_text(const mean_estimate& e) {
 
 std::string csv_number(double value) {
   return std::isnan(value) ? "" : decimal_text(value, value == std::floor(value) ? 0 : 3);
+}
+
+std::optional<double> number_in(const std::string& text) {
+  double value = 0;
+  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
+  const bool is_number = problem == std::errc{} && end == text.data() + text.size() && std::isfinite(value);
+  return is_number ? std::optional{value} : std::nullopt;
+}
+
+/// Returns a cell with a text. An apostrophe keeps a spreadsheet from taking the text for a formula.
+std::string csv_text(const std::string& text) {
+  const auto first = text.find_first_not_of(" \t\r\n");
+  const bool is_formula = first != text.npos && std::string_view{"=+-@"}.find(text[first]) != text.npos;
+  return csv_field(is_formula ? '\'' + text : text);
+}
+
+/// Returns the headings of the parameters. One that is `taken` gets an underscore at its end.
+std::string parameter_headings(const comparison& c, std::set<std::string> taken) {
+  taken.insert({"variant", "seed", "ok", "figure", "value", "time_s", "fault", "place", "from_s", "to_s"});
+  std::string cells;
+  for (const auto& p : c.parameters) {
+    auto name = p.name;
+    while (!taken.insert(name).second) name += '_';
+    cells += ',' + csv_text(name);
+  }
+  return cells;
+}
+
+std::string parameter_cells(const comparison& c, const compared_variant& variant) {
+  std::string cells;
+  for (const auto& p : c.parameters) {
+    const auto& value = p.values[static_cast<std::size_t>(&variant - c.variants.data())];
+    cells += ',' + (value.empty() || number_in(value) ? value : csv_text(value));
+  }
+  return cells;
 }
 
 double figure_of(const measured_run& run, const std::string& name) {
@@ -132,23 +169,82 @@ std::string caption_of(const comparison& c) {
          (failed > 0 ? "\nRuns that have not passed: " + std::to_string(failed) : "");
 }
 
-std::string plot_of_figures(const comparison& c) {
-  plot p{.title = c.title, .x_name = "", .panels = {}, .caption = caption_of(c)};
-  for (const auto& variant : c.variants) p.categories.push_back(variant.name);
-  for (const auto& name : figures_to_show(c)) {
-    auto& lines = p.panels.emplace_back(plot_panel{name, {}}).lines;
-    for (const auto& variant : c.variants) {
-      const auto e = estimate_mean(figures_of(variant, name));
-      lines.push_back({variant.name, {{static_cast<double>(lines.size()) + 1, e.mean}}, {e.half}});
-    }
+/// Returns the unit of a figure or a series.
+std::string unit_of_figure(std::string_view name) {
+  constexpr std::string_view per_second = "_per_second";
+  const bool is_rate = name.ends_with(per_second);
+  if (is_rate) name.remove_suffix(per_second.size());
+  const std::string counted = name.starts_with("events")              ? "events"
+                              : name.starts_with("faults:")           ? "faults"
+                              : name.ends_with("_ms")                 ? "ms"
+                              : name.ends_with("bytes")               ? "bytes"
+                              : name == "calls" || name == "failures" ? "calls"
+                              : name == "messages"                    ? "messages"
+                                                                      : "count";
+  return counted == "ms" ? counted : counted + (is_rate ? " / s" : " / run");
+}
+
+/// Returns the name of a parameter, and the unit with which that name ends.
+std::string axis_name_of(const std::string& parameter) {
+  for (const std::string unit : {"us", "ms", "s", "bytes"})
+    if (parameter.ends_with('_' + unit)) return parameter + " (" + unit + ')';
+  return parameter;
+}
+
+/// Returns the first parameter that has a number from 0 in each variant, and not the same one in all. Null: none has.
+const compared_parameter* x_parameter_of(const comparison& c) {
+  const auto fits_axis = [](const std::string& value) { return number_in(value).value_or(-1) >= 0; };
+  const auto found = std::ranges::find_if(c.parameters, [&](const compared_parameter& p) {
+    return std::ranges::all_of(p.values, fits_axis) && std::set(p.values.begin(), p.values.end()).size() > 1;
+  });
+  return found == c.parameters.end() ? nullptr : &*found;
+}
+
+/// Returns a line over `x` for each combination of the other parameters.
+std::vector<plot_line> lines_over(const compared_parameter& x, const comparison& c, const std::string& figure) {
+  std::vector<std::size_t> order(c.variants.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, {}, [&](std::size_t i) { return number_in(x.values[i]); });
+  std::vector<plot_line> lines;
+  for (const auto i : order) {
+    std::vector<std::string> others;
+    for (const auto& p : c.parameters)
+      if (&p != &x && !p.values[i].empty()) others.push_back(p.name + '=' + p.values[i]);
+    const auto name = joined(others, " ");
+    auto line = std::ranges::find(lines, name, &plot_line::name);
+    if (line == lines.end()) line = lines.insert(line, {name, {}});
+    const auto e = estimate_mean(figures_of(c.variants[i], figure));
+    line->points.emplace_back(number_in(x.values[i]).value_or(0), e.mean);
+    line->margins.push_back(e.half);
   }
+  return lines;
+}
+
+/// Returns a line of one point for each variant.
+std::vector<plot_line> dots_of(const comparison& c, const std::string& figure) {
+  std::vector<plot_line> lines;
+  for (const auto& variant : c.variants) {
+    const auto e = estimate_mean(figures_of(variant, figure));
+    lines.push_back({variant.name, {{static_cast<double>(lines.size()) + 1, e.mean}}, {e.half}});
+  }
+  return lines;
+}
+
+std::string plot_of_figures(const comparison& c) {
+  const auto* x = x_parameter_of(c);
+  plot p{.title = c.title, .x_name = x ? axis_name_of(x->name) : "", .panels = {}, .caption = caption_of(c)};
+  p.has_few_points = true;
+  if (!x)
+    for (const auto& variant : c.variants) p.categories.push_back(variant.name);
+  for (const auto& name : figures_to_show(c))
+    p.panels.push_back({name, x ? lines_over(*x, c, name) : dots_of(c, name), unit_of_figure(name)});
   return to_svg(p);
 }
 
 std::string plot_of_series(const comparison& c) {
   plot p{.title = c.title, .x_name = "seconds since the work began", .panels = {}, .caption = caption_of(c)};
   for (const auto& name : names_to_show(main_series, names_in_runs(c, &measured_run::series))) {
-    auto& lines = p.panels.emplace_back(plot_panel{name, {}}).lines;
+    auto& lines = p.panels.emplace_back(plot_panel{name, {}, unit_of_figure(name)}).lines;
     for (const auto& variant : c.variants) {
       auto& line = lines.emplace_back(plot_line{variant.name, {}});
       const auto common = common_intervals(variant);
@@ -208,34 +304,40 @@ nlohmann::json comparison::means() const {
 std::map<std::string, std::string> comparison::files() const {
   const auto figures = names_in_runs(*this, &measured_run::figures);
   const auto series = names_in_runs(*this, &measured_run::series);
-  std::string values = "variant,seed,figure,value\n", runs = "variant,seed,ok", over_time = "variant,seed,time_s";
+  std::string values = "variant,seed,figure,value", runs = "variant,seed,ok", over_time = "variant,seed,time_s";
   std::string faults = "variant,seed,fault,place,from_s,to_s";
   for (const auto& name : figures) runs += ',' + csv_field(name);
   for (const auto& name : series) over_time += ',' + csv_field(name);
   const bool is_incomplete = std::ranges::count(figures, left_out_figure) > 0;
   for (auto* heading : {&over_time, &faults}) *heading += is_incomplete ? std::string{','} + left_out_figure : "";
+  auto taken = figures;
+  taken.insert(series.begin(), series.end());
+  for (auto* heading : {&values, &runs, &over_time, &faults}) *heading += parameter_headings(*this, taken);
   const auto seconds = [](std::int64_t us) { return ',' + csv_number(static_cast<double>(us) / 1e6); };
   for (const auto& variant : variants)
     for (const auto& run : variant.runs) {
-      const auto key = csv_field(variant.name) + ',' + std::to_string(run.seed);
+      const auto key = csv_text(variant.name) + ',' + std::to_string(run.seed);
       const auto left_out = is_incomplete ? ',' + csv_number(figure_of(run, left_out_figure)) : "";
+      const auto of_variant = parameter_cells(*this, variant);
       runs += '\n' + key + (run.problem.empty() ? ",1" : ",0");
       for (const auto& name : figures) {
         const auto is_plain = name.find_first_of(",\"\r\n") == name.npos;
-        values += key + ',' + (is_plain ? name : csv_field(name)) + ',' + figure_text(figure_of(run, name)) + '\n';
+        values += '\n' + key + ',' + (is_plain ? name : csv_field(name)) + ',' + figure_text(figure_of(run, name)) +
+                  of_variant;
         runs += ',' + csv_number(figure_of(run, name));
       }
+      runs += of_variant;
       for (std::size_t i = 0; i < intervals_of(run); ++i) {
         over_time += '\n' + key + seconds(static_cast<std::int64_t>(i) * interval_ms * 1000);
         for (const auto& name : series) over_time += ',' + csv_number(series_value(run, name, i));
-        over_time += left_out;
+        over_time += left_out + of_variant;
       }
       for (const auto& f : run.faults)
-        faults += '\n' + key + ',' + f.kind + ',' + csv_field(f.detail.empty() ? f.place : f.detail) +
-                  seconds(f.from_us) + seconds(*f.to_us) + left_out;
+        faults += '\n' + key + ',' + f.kind + ',' + csv_text(f.detail.empty() ? f.place : f.detail) +
+                  seconds(f.from_us) + seconds(*f.to_us) + left_out + of_variant;
     }
   std::map<std::string, std::string> all{
-      {"compare.csv", values}, {"compare-runs.csv", runs + '\n'}, {"compare.svg", plot_of_figures(*this)}};
+      {"compare.csv", values + '\n'}, {"compare-runs.csv", runs + '\n'}, {"compare.svg", plot_of_figures(*this)}};
   if (series.empty()) return all;
   all["compare-series.csv"] = over_time + '\n';
   all["compare-faults.csv"] = faults + '\n';

@@ -31,11 +31,17 @@ struct compared_variant {
   std::vector<measured_run> runs = {}; ///< all variants have the same seeds
 };
 
+struct compared_parameter {
+  std::string name;
+  std::vector<std::string> values; ///< one for each variant; empty for a variant that does not set it
+};
+
 struct comparison {
   std::string title;
   std::string origin; ///< says what ran where, for the plots
   std::uint32_t interval_ms = 0;
   std::vector<compared_variant> variants = {};
+  std::vector<compared_parameter> parameters = {};
 
   /// Returns the means of the main figures, and their differences from the first variant.
   text_table table() const;

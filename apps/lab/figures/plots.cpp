@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <set>
 #include <sstream>
 
 namespace hanse::app {
@@ -13,9 +14,20 @@ namespace {
 // Colour-blind readers can tell these apart (M. Okabe and K. Ito).
 constexpr std::array plot_colours{"#0072b2", "#d55e00", "#009e73", "#cc79a7",
                                   "#e69f00", "#56b4e9", "#000000", "#999999"};
+// Markers and dashes tell lines apart in grey. Their numbers and that of the colours have no common divisor, so that
+// the first 35 lines differ in grey, and the first 280 in colour.
+constexpr std::array plot_markers{"M-4 0a4 4 0 1 0 8 0a4 4 0 1 0 -8 0",
+                                  "M-3.5 -3.5h7v7h-7z",
+                                  "M0 -5l4.5 8h-9z",
+                                  "M0 -5l5 5l-5 5l-5 -5z",
+                                  "M0 5l4.5 -8h-9z",
+                                  "M-4 -4l8 8m0 -8l-8 8",
+                                  "M-5 0h10m-5 -5v10"};
+constexpr std::array plot_dashes{"none", "7 4", "1 4", "9 4 1 4", "13 5"};
+constexpr std::size_t markers_of_curve = 10; // with more, they hide the curve
 constexpr std::array span_colours{"#666666", "#f0c000", "#882255", "#44aa99", "#332288"};
 constexpr double plot_width = 840, plot_top = 36, plot_row = 16;
-constexpr double panel_left = 64, panel_right = 20, panel_above = 24, panel_below = 28;
+constexpr double panel_left = 68, panel_right = 20, panel_above = 24, panel_below = 28;
 
 /// An axis from 0 whose ticks are short numbers.
 struct plot_axis {
@@ -56,14 +68,16 @@ public:
     for (const auto& panel : p.panels)
       for (const auto& line : panel.lines) {
         note(line_names_, line.name);
-        for (const auto& point : line.points) x_max_ = std::max(x_max_, point.first);
+        for (const auto& point : line.points) x_values_.insert(point.first);
       }
     for (const auto& span : p.spans) note(span_names_, span.name);
   }
 
   std::string svg() {
-    const std::size_t columns = plot_.categories.empty() ? 1 : 3, count = plot_.panels.size();
-    const double width = plot_width / static_cast<double>(columns), height = count == 1 ? 340 : 170;
+    const std::size_t columns = plot_.has_few_points ? 3 : 1, count = plot_.panels.size();
+    const double width = plot_width / static_cast<double>(columns), height = count == 1             ? 340
+                                                                             : plot_.has_few_points ? 200
+                                                                                                    : 170;
     text(plot_width / 2, 22, "middle' font-size='15", plot_.title);
     double y = plot_top - height;
     for (std::size_t i = 0; i < count; ++i) {
@@ -71,14 +85,20 @@ public:
       paint(plot_.panels[i], width * static_cast<double>(i % columns), y, width, height);
     }
     y += height + 6;
-    text(plot_width / 2, y, "middle", plot_.x_name);
-    const auto explain = [&](const std::string& name, const char* colour, double opacity) {
+    if (!plot_.has_few_points) text(plot_width / 2, y, "middle", plot_.x_name);
+    for (const auto& name : line_names_) {
+      if (name.empty()) continue;
       y += plot_row;
-      box(panel_left, y - 10, 20, 10, colour, opacity);
-      text(panel_left + 28, y, "start", name);
-    };
-    for (const auto& name : line_names_) explain(name, colour_of(plot_colours, line_names_, name), 1);
-    for (const auto& name : span_names_) explain(name, colour_of(span_colours, span_names_, name), 0.3);
+      if (plot_.categories.empty())
+        out_ << "<path d='M" << panel_left << ' ' << y - 4 << "h48' fill='none' " << pen_of(name) << "/>\n";
+      marker(name, panel_left + 24, y - 4);
+      text(panel_left + 56, y, "start", name);
+    }
+    for (const auto& name : span_names_) {
+      y += plot_row;
+      box(panel_left, y - 10, 48, 10, style_of(span_colours, span_names_, name), 0.3);
+      text(panel_left + 56, y, "start", name);
+    }
     std::istringstream caption{plot_.caption};
     for (std::string line; std::getline(caption, line);) text(panel_left, (y += plot_row) + 4, "start", line, "#555");
     std::ostringstream head;
@@ -90,8 +110,8 @@ public:
 private:
   using points = std::vector<std::pair<double, double>>;
 
-  static const char* colour_of(const auto& colours, const std::vector<std::string>& names, const std::string& name) {
-    return colours[static_cast<std::size_t>(std::ranges::find(names, name) - names.begin()) % colours.size()];
+  static const char* style_of(const auto& styles, const std::vector<std::string>& names, const std::string& name) {
+    return styles[static_cast<std::size_t>(std::ranges::find(names, name) - names.begin()) % styles.size()];
   }
 
   void text(double x, double y, const char* anchor, const std::string& what, const char* colour = "black") {
@@ -116,60 +136,87 @@ private:
           corners);
   }
 
+  /// Returns the attributes of a line.
+  std::string pen_of(const std::string& name) const {
+    return std::string{"stroke-linecap='round' stroke-linejoin='round' stroke-width='1.6' stroke='"} +
+           style_of(plot_colours, line_names_, name) + "' stroke-dasharray='" +
+           style_of(plot_dashes, line_names_, name) + "'";
+  }
+
+  /// A marker is hollow, so that it hides none at the same place.
+  void marker(const std::string& name, double x, double y) {
+    out_ << "<path transform='translate(" << x << ' ' << y << ")' d='" << style_of(plot_markers, line_names_, name)
+         << "' fill='none' stroke-width='1.5' stroke='" << style_of(plot_colours, line_names_, name) << "'/>\n";
+  }
+
   void paint(const plot_panel& panel, double x, double y, double width, double height) {
     double y_max = 0;
     for (const auto& line : panel.lines)
-      for (std::size_t i = 0; i < line.points.size(); ++i) { // one wide interval must not flatten all lines
+      for (std::size_t i = 0; i < line.points.size(); ++i) { // one wide interval must not flatten all curves
         const auto value = line.points[i].second;
-        y_max = std::fmax(y_max, value + std::min(margin_at(line, i), plot_.categories.empty() ? value / 2 : HUGE_VAL));
+        y_max = std::fmax(y_max, value + std::min(margin_at(line, i), plot_.has_few_points ? HUGE_VAL : value / 2));
       }
-    const plot_axis x_axis{x_max_, 12}, y_axis{y_max, 5};
-    const auto x_from = plot_.categories.empty() ? 0 : 0.5;
-    const auto x_to = plot_.categories.empty() ? x_axis.end : static_cast<double>(plot_.categories.size()) + 0.5;
-    const auto left = x + panel_left, top = y + panel_above, bottom = y + height - panel_below;
+    const auto x_max = x_values_.empty() ? 0 : *x_values_.rbegin();
+    const plot_axis x_axis{x_max, 12}, y_axis{y_max, 5};
+    auto [x_from, x_to] = std::pair{0.0, x_axis.end};
+    if (plot_.has_few_points && x_max > 0) x_to = 1.06 * x_max;
+    if (!plot_.categories.empty()) std::tie(x_from, x_to) = std::pair{0.5, x_max + 0.5};
+    const auto left = x + panel_left, top = y + panel_above;
+    const auto bottom = y + height - panel_below - (plot_.has_few_points ? plot_row : 0);
     x_at_ = {left, width - panel_left - panel_right, x_from, x_to};
     y_at_ = {bottom, top - bottom, 0, y_axis.end};
-    text(left, top - 8, "start' font-weight='bold", panel.y_name);
+    text(left, top - 10, "start' font-weight='bold", panel.y_name);
+    if (!panel.unit.empty())
+      out_ << "<text transform='translate(" << x + 20 << ' ' << (top + bottom) / 2
+           << ") rotate(-90)' text-anchor='middle'>" << markup_text(panel.unit) << "</text>\n";
     for (const auto& span : plot_.spans)
       box(x_at_(span.from), top, std::max(1.0, x_at_(span.to) - x_at_(span.from)), bottom - top,
-          colour_of(span_colours, span_names_, span.name), plot_.span_opacity);
+          style_of(span_colours, span_names_, span.name), plot_.span_opacity);
     for (const auto tick : y_axis.ticks()) {
       stroke({{x_from, tick}, {x_to, tick}}, tick == 0 ? "black" : "#ddd", 1);
       text(left - 6, y_at_(tick) + 4, "end", y_axis.label(tick));
     }
-    if (plot_.categories.empty())
-      for (const auto tick : x_axis.ticks()) text(x_at_(tick), bottom + plot_row, "middle", x_axis.label(tick));
-    for (std::size_t i = 0; i < plot_.categories.size(); ++i) // the legend has names in full
-      text(x_at_(static_cast<double>(i) + 1), bottom + plot_row, "middle",
-           width_of(plot_.categories[i]) * plot_.categories.size() > 28 ? "" : plot_.categories[i]);
-    for (const auto& line : panel.lines) plot_.categories.empty() ? paint_curve(line) : paint_dots(line);
+    label_x_axis(x_axis, bottom);
+    for (const auto& line : panel.lines) paint_line(line);
   }
 
-  void paint_dots(const plot_line& line) {
-    const auto* colour = colour_of(plot_colours, line_names_, line.name);
-    for (std::size_t i = 0; i < line.points.size(); ++i) {
-      const auto [x, y] = line.points[i];
-      if (std::isnan(y)) continue;
-      const auto low = y - margin_at(line, i), high = y + margin_at(line, i), bar = 0.08;
-      stroke({{x - bar, low}, {x + bar, low}, {x, low}, {x, high}, {x - bar, high}, {x + bar, high}}, colour, 1.5);
-      stroke({{x, y}, {x, y}}, colour, 8);
+  void label_x_axis(const plot_axis& axis, double y) {
+    constexpr double digit_width = 7;
+    if (plot_.has_few_points) text(x_at_.origin + x_at_.length / 2, y + 2 * plot_row, "middle", plot_.x_name);
+    for (std::size_t i = 0; i < plot_.categories.size(); ++i) // the legend has names in full
+      text(x_at_(static_cast<double>(i) + 1), y + plot_row, "middle",
+           width_of(plot_.categories[i]) * plot_.categories.size() > 28 ? "" : plot_.categories[i]);
+    if (!plot_.categories.empty()) return;
+    double free_from = 0;
+    for (const auto tick : plot_.has_few_points ? std::vector(x_values_.begin(), x_values_.end()) : axis.ticks()) {
+      out_ << "<path d='M" << x_at_(tick) << ' ' << y << "v4' stroke='black'/>\n";
+      const auto label = axis.label(tick);
+      const auto half = digit_width * static_cast<double>(label.size() + 1) / 2;
+      if (x_at_(tick) - half < free_from) continue;
+      text(x_at_(tick), y + plot_row, "middle", label);
+      free_from = x_at_(tick) + half;
     }
   }
 
-  void paint_curve(const plot_line& line) {
-    const std::string colour = colour_of(plot_colours, line_names_, line.name);
+  void paint_line(const plot_line& line) {
+    const std::string colour = style_of(plot_colours, line_names_, line.name);
+    const auto marked_every = plot_.has_few_points ? 1 : 1 + line.points.size() / markers_of_curve;
     for (std::size_t i = 0; i < line.points.size(); ++i) {
       points middle, band, below;
       for (; i < line.points.size() && !std::isnan(line.points[i].second); ++i) {
         const auto [x, y] = middle.emplace_back(line.points[i]);
-        band.emplace_back(x, y + margin_at(line, i));
-        below.emplace_back(x, y - margin_at(line, i));
+        const auto high = band.emplace_back(x, y + margin_at(line, i)).second;
+        const auto low = below.emplace_back(x, y - margin_at(line, i)).second;
+        if (i % marked_every == 0) marker(line.name, x_at_(x), y_at_(y));
+        if (plot_.has_few_points && high > low)
+          out_ << "<path d='M" << x_at_(x) - 3 << ' ' << y_at_(low) << "h6m-3 0V" << y_at_(high)
+               << "m-3 0h6' fill='none' stroke='" << colour << "'/>\n";
       }
       if (middle.empty()) continue;
       band.insert(band.end(), below.rbegin(), below.rend());
-      if (!line.margins.empty()) shape("<polygon opacity='0.18' fill='" + colour + "'", band);
+      if (!line.margins.empty() && !plot_.has_few_points) shape("<polygon opacity='0.18' fill='" + colour + "'", band);
       middle.push_back(middle.back()); // a single point becomes a dot
-      stroke(middle, colour, 2);
+      shape("<polyline fill='none' " + pen_of(line.name), middle);
     }
   }
 
@@ -183,7 +230,7 @@ private:
 
   const plot& plot_;
   std::vector<std::string> line_names_, span_names_;
-  double x_max_ = 0;
+  std::set<double> x_values_;
   scale x_at_, y_at_; ///< of the panel that is being painted
   std::ostringstream out_;
 };

@@ -8,7 +8,7 @@
 namespace hanse::app {
 
 struct plot_line {
-  std::string name;                              ///< lines with the same name have the same colour
+  std::string name;                              ///< lines with the same name look the same
   std::vector<std::pair<double, double>> points; ///< a value that is not a number leaves a gap
   std::vector<double> margins = {};              ///< of each point, half the height of its confidence interval
 };
@@ -17,6 +17,7 @@ struct plot_line {
 struct plot_panel {
   std::string y_name;
   std::vector<plot_line> lines;
+  std::string unit = {}; ///< of the y axis
 };
 
 /// A stretch of the x axis that is shaded in all panels.
@@ -31,10 +32,11 @@ struct plot {
   std::vector<std::string> categories = {}; ///< if any, they stand at 1, 2, … of the x axis, and points are not joined
   std::vector<plot_span> spans = {};
   double span_opacity = 0.25;
-  std::string caption = {}; ///< may have several lines
+  std::string caption = {};    ///< may have several lines
+  bool has_few_points = false; ///< then each has a marker, a bar for its interval, and a tick on the x axis
 };
 
-/// Draws the panels one below the other, or three in a row if they have categories.
+/// Draws the panels one below the other, or three in a row if they have few points.
 std::string to_svg(const plot& p);
 
 /// Draws lines over one pair of axes.

@@ -40,7 +40,25 @@ struct scenario_variant {
   std::string name;
   std::string text; ///< on one line, which takes much less memory than its JSON values and their lines
   scenario_variables variables;
+  std::vector<std::pair<std::string, std::string>> parameters = {}; ///< their names and values
 };
+
+/// Splits a text at its commas, except for those within a value that is a list or an object in JSON.
+std::vector<std::string> split_values(const std::string& text) {
+  std::vector<std::string> parts;
+  for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+    end = std::min(text.find(',', begin), text.size());
+    const auto opening = text.find_first_of("[{", begin);
+    if (opening < end && (opening == begin || text[opening - 1] == '='))
+      for (auto last = end; last <= text.size(); ++last)
+        if ((last == text.size() || text[last] == ',') && parse_json(text.substr(opening, last - opening))) {
+          end = last;
+          break;
+        }
+    parts.push_back(text.substr(begin, end - begin));
+  }
+  return parts;
+}
 
 /// Applies a change to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
 /// default parameters, and the name of a JSON file merges that file (RFC 7396).
@@ -51,8 +69,7 @@ expected<unit> change_scenario(json& scenario, const std::string& change) try {
     scenario.merge_patch(patch.root());
     return ok();
   }
-  std::istringstream parts{change};
-  for (std::string part; std::getline(parts, part, ',');) {
+  for (const auto& part : split_values(change)) {
     const auto equals = part.find('=');
     if (equals == std::string::npos) {
       scenario["domain"]["dissemination"] = part;
@@ -88,12 +105,12 @@ expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario
   const auto name = values.substr(0, values.find('='));
   std::vector<scenario_variant> all;
   for (const auto& before : variants) {
-    std::istringstream list{values.substr(name.size() + 1)};
-    for (std::string value; std::getline(list, value, ',');) {
+    for (const auto& value : split_values(values.substr(name.size() + 1))) {
       if (all.size() == variants_max)
         return error{errc::too_long, "more than " + std::to_string(variants_max) + " variants; vary fewer values"};
       auto& v = all.emplace_back(before);
       v.name += (v.name.empty() ? "" : " ") + name + '=' + value;
+      v.parameters.emplace_back(name, value);
       if (has_variable(v, name))
         v.variables[name] = value;
       else
@@ -103,6 +120,20 @@ expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario
   return all;
 }
 
+/// Returns the keys that a change sets, with their values. A file or a protocol is the value of "change".
+std::vector<std::pair<std::string, std::string>> parameters_of(const std::string& change) {
+  if (change.ends_with(".json")) return {{"change", change}};
+  std::vector<std::pair<std::string, std::string>> parameters;
+  for (const auto& part : split_values(change)) {
+    const auto equals = part.find('=');
+    if (equals == part.npos)
+      parameters.emplace_back("change", part);
+    else
+      parameters.emplace_back(part.substr(0, equals), part.substr(equals + 1));
+  }
+  return parameters;
+}
+
 expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) {
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
@@ -110,7 +141,7 @@ expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) 
   const auto unchanged = to_line(original.root());
   std::vector<scenario_variant> all;
   for (const auto& change : a.variants) {
-    all.push_back({change, unchanged, variables});
+    all.push_back({change, unchanged, variables, parameters_of(change)});
     HANSE_CHECK(change_variant(all.back(), change));
   }
   if (all.empty()) all.push_back({a.vary.empty() ? fs::path{a.scenario}.stem().string() : "", unchanged, variables});
@@ -245,6 +276,18 @@ std::optional<measured_run> measure_simulation(command_context& c, const compare
   return std::nullopt;
 }
 
+/// Returns each parameter with its value in each variant, in the order of the command line.
+std::vector<compared_parameter> parameters_of(const std::vector<scenario_variant>& variants) {
+  std::vector<compared_parameter> all;
+  for (std::size_t i = 0; i < variants.size(); ++i)
+    for (const auto& [name, value] : variants[i].parameters) {
+      auto known = std::ranges::find(all, name, &compared_parameter::name);
+      if (known == all.end()) known = all.insert(known, {name, std::vector<std::string>(variants.size())});
+      known->values[i] = value;
+    }
+  return all;
+}
+
 /// Returns what somebody else needs to repeat the comparison.
 json record_of(const compare_arguments& a, const std::vector<scenario_variant>& variants) {
   json record{{"version", HANSE_VERSION},
@@ -256,6 +299,8 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
               {"interval_ms", a.interval_ms}};
   for (const auto& v : variants)
     record["variants"].push_back({{"variant", v.name}, {"set", v.variables}, {"scenario", *parse_json(v.text)}});
+  for (const auto& p : parameters_of(variants))
+    record["parameters"].push_back({{"name", p.name}, {"values", p.values}});
   return record;
 }
 

@@ -90,6 +90,10 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   comparison all{scenario, lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
                  record.at("interval_ms").get<std::uint32_t>()};
   for (std::size_t i = 0; i < record.at("variants").size(); ++i) all.variants.push_back({variant_name(record, i)});
+  for (const auto& p : record.value("parameters", json::array())) {
+    all.parameters.push_back({p.at("name").get<std::string>(), p.at("values").get<std::vector<std::string>>()});
+    all.parameters.back().values.resize(all.variants.size());
+  }
   std::map<std::uint64_t, std::size_t> variants_by_seed;
   for (const auto& [key, run] : runs) ++variants_by_seed[key.first];
   for (auto& [key, run] : runs)
