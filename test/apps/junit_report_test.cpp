@@ -32,8 +32,8 @@ TEST_CASE("a successful run becomes a test suite whose cases all passed") {
   const auto xml = to_junit(report, 1'700'000'003'000);
   CHECK(has(
       xml,
-      R"(<testsuite name="demo" tests="2" failures="0" errors="0" skipped="0" time="3.000000" timestamp="2023-11-14T22:13:20">)"));
-  CHECK(has(xml, R"(<testcase name="two" classname="demo" time="1.500000"></testcase>)"));
+      R"(<testsuite name="demo" tests="2" failures="0" errors="0" skipped="0" time="3.000" timestamp="2023-11-14T22:13:20">)"));
+  CHECK(has(xml, R"(<testcase name="two" classname="demo" time="1.500"></testcase>)"));
   CHECK(has(xml, "<system-out>5 replies</system-out>"));
 }
 
@@ -53,7 +53,7 @@ TEST_CASE("a failed step contains the logs of its nodes, and the steps after it 
   CHECK(!has(xml, "not involved"));
   CHECK(has(
       xml,
-      R"(<testcase name="never" classname="a &quot;b&quot; &lt;c&gt; &amp; d" time="0.000000"><skipped/></testcase>)"));
+      R"(<testcase name="never" classname="a &quot;b&quot; &lt;c&gt; &amp; d" time="0.000"><skipped/></testcase>)"));
 }
 
 TEST_CASE("a problem outside of the steps is reported as an error") {

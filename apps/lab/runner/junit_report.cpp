@@ -17,8 +17,9 @@ std::string attribute(std::string_view name, std::string_view value) {
   return " " + std::string{name} + "=\"" + text + "\"";
 }
 
+/// Released versions of the schema allow at most three decimals.
 std::string seconds(std::uint64_t us) {
-  return decimal_text(static_cast<double>(us) / 1e6, 6);
+  return decimal_text(static_cast<double>(us) / 1e6, 3);
 }
 
 void write_case(std::ostream& out, const run_report& report, const step_record& r) {
