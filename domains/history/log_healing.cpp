@@ -9,8 +9,8 @@ namespace hanse::internal {
 
 namespace {
 
-/// The pause before logs that have not answered are asked again. Larger: a keeper that is no neighbour is found later.
-constexpr time_ms healing_retry_ms = 60'000;
+/// The pause between two searches of all logs, which may get events without telling. It grows with their number.
+constexpr time_ms healing_retry_ms = 60'000, healing_retry_per_log_ms = 2'000;
 
 /// Returns the first hole of a chain that ends at `seq` or later, or null.
 const log_obstacle* hole_from(const std::vector<log_obstacle>& holes, const chain_key& chain, std::uint64_t seq) {
@@ -44,7 +44,8 @@ void log_healing::search(const identity& node, time_ms now) {
 }
 
 void log_healing::search_all(time_ms now) {
-  retry_ms_ = now + healing_retry_ms;
+  retry_ms_ = now + std::max(healing_retry_ms, healing_retry_per_log_ms * context_.company.near.size());
+  searched_.clear();
   for (const auto& node : context_.partners(SIZE_MAX)) search(node, now);
   for (const auto& [node, has_disk] : context_.company.keepers) search(node, now);
 }

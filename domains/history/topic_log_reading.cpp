@@ -212,7 +212,7 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
   for (const auto& [key, c] : chains_) {
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
     const auto& [before, entry] = later;
-    cursor.pass(key, before);
+    if (before > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, before); // or else its hole has later events
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
   }
   return step_back(std::move(cursor), history, earlier);
@@ -235,8 +235,13 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     auto node = lanes.extract(lanes.begin());
     auto& l = node.mapped();
     auto& mark = at.marks[l.key];
-    if (mark <= l.of.stored_floor) continue;
-    if (l.keys.empty()) {
+    if (mark <= l.of.stored_floor) { // another keeper may have the events of a hole, so they count
+      if (mark == 0 || l.of.floor_reason != gap_reason::lost || !retains_floor(l.of, 0)) continue;
+      const auto count = node.key().first <= l.of.floor_ms ? std::min(events, mark) : 0;
+      mark -= count;
+      events -= count;
+      node.key() = {l.of.floor_ms, 0};
+    } else if (l.keys.empty()) {
       l.low = mark - std::min({events, events_back_max, mark - l.of.stored_floor});
       HANSE_TRY(l.keys, keys_from(l.key, l.low + 1, mark - l.low));
       while (l.keys.size() > 1 && l.keys[l.keys.size() - 2].last >= mark) l.keys.pop_back();

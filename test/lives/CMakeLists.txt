@@ -19,7 +19,10 @@ foreach(seed IN ITEMS
     1798831979070 # old events expire while a new reader asks other nodes where it begins
     1426401523114 # tails lack the old events of a chain, and a restored keeper lacks only the next one
     5121 # the acknowledgement of an earlier roster arrives while a keeper's new record waits to be announced
-    5143 # only a node that no longer takes part has events that a new keeper wants
+    5143 # a parcel on a keeper's disk has more events than its entry
+    5176 # the multicast brings a tail the events of a hole, after the keeper has searched it
+    5185 # a keeper has a hole for events that are later than a subscription with a history
+    5535 # a tail from the other side of a split has fewer events than a history, and no hole
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

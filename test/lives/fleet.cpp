@@ -1,6 +1,7 @@
 #include "lives/fleet.hpp"
 
 #include "hanse/domains/history/internal/kept_topic.hpp"
+#include "hanse/domains/history/internal/log_rows.hpp"
 
 #include "lives/programs.hpp"
 
@@ -59,6 +60,17 @@ numbers log_in(const disk_tables& tables) {
   return labels_in(tables, "event", false);
 }
 
+/// The key of an entry that has filled a hole ends with a sixth number.
+numbers filled_in(const disk_tables& tables) {
+  constexpr auto key_size =
+      hanse::internal::log_prefix_size + 1 + hanse::identity::size_bytes + 6 * sizeof(std::uint64_t);
+  disk_tables filled;
+  for (const auto& [table, rows] : tables)
+    for (const auto& [key, value] : rows)
+      if (table == hanse::internal::topic_log_table && key.size() == key_size) filled[table][key] = value;
+  return log_in(filled);
+}
+
 numbers outbox_in(const disk_tables& tables) {
   return labels_in(tables, "event", true);
 }
@@ -111,7 +123,6 @@ void fleet::slow_down_clerk(site& at, time_ms handling_ms) {
 }
 
 void fleet::add_reader(reader wanted) {
-  look_at_keepers();
   wanted.got.name = "reader " + std::to_string(readers.size());
   subscribe(readers.emplace_back(std::move(wanted)));
 }
@@ -252,16 +263,37 @@ void fleet::carry_file(site& from, site& to, bool is_answer) {
   done(w, hanse::read_news(*w[to.name].parts(), source_of(file)), "a keeper reads a file");
 }
 
-void fleet::look_at_keepers() {
-  for (auto& at : sites) {
-    const auto stored = at.keeps ? stored_at(at) : numbers{};
-    std::erase_if(at.seen_ms, [&stored](const auto& seen) { return !stored.contains(seen.first); });
-    for (const auto number : stored) at.seen_ms.try_emplace(number, w.wall_ms());
-  }
-}
-
+/// Labels would not do, because the parcel of an entry may have further events, which its log does not offer.
 numbers fleet::stored_at(const site& at) {
-  return log_in(w.disk_of(at.name).tables);
+  using namespace hanse::internal;
+  const auto& tables = w.disk_of(at.name).tables;
+  const auto table = tables.find(std::string{topic_log_table});
+  if (table == tables.end()) return {};
+  const log_disk disk = [&rows = table->second](hanse::byte_view from, hanse::byte_view to, std::size_t limit, bool) {
+    log_writes found;
+    const auto end = hanse::to_bytes(to);
+    for (auto i = rows.lower_bound(hanse::to_bytes(from)); i != rows.end() && i->first < end && found.size() < limit;
+         ++i)
+      found.push_back({i->first, i->second});
+    return hanse::expected<log_writes>{std::move(found)};
+  };
+  disk_tables offered;
+  for (const auto& name : done(w, read_labels(disk), "a disk lists its logs")) {
+    topic_log log{disk, name};
+    if (name.kind == log_kind::ended || !log.load()) continue;
+    for (hanse::topic_cursor cursor{name.topic};;) {
+      auto page = done(w, log.read(cursor, log_page_bytes_max, any_date_ms), "a log can be read");
+      if (page.entries.empty() && page.obstacles.empty()) break;
+      for (const auto& o : page.obstacles)
+        if (o.gap) cursor.pass(o.range.chain, o.range.last);
+      for (auto& packed : page.entries) {
+        cursor.pass(packed.range.chain, packed.range.last);
+        const auto entry = done(w, open_entry(name.topic, std::move(packed)), "an entry can be read");
+        for (const auto& e : entry->events) hanse::append(offered["log"][{}], e.body.view());
+      }
+    }
+  }
+  return log_in(offered);
 }
 
 void fleet::kill(site& at) {
@@ -470,10 +502,10 @@ std::optional<breach> fleet::first_breach() {
   std::vector<keeper_log> keepers;
   std::vector<reading> all;
   numbers held;
-  look_at_keepers();
   for (auto* at : members()) {
     read_commits(*at);
-    if (at->keeps) keepers.push_back({at->name, at->known_ms, stored_at(*at), at->least, at->seen_ms});
+    if (at->keeps)
+      keepers.push_back({at->name, at->known_ms, stored_at(*at), at->least, filled_in(w.disk_of(at->name).tables)});
     held.merge(stored_at(*at));
     if (at->clerk) all.push_back(reading_of_clerk(*at));
   }

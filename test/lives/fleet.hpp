@@ -34,13 +34,12 @@ struct site {
   bool has_backup = false;
   std::uint64_t disks = 1; ///< that it has had
   std::optional<hanse::topic_retention> keeps = {};
-  hanse::topic_retention least = {};             ///< the smallest age and size that it has had
-  bool must_keep_again = false;                  ///< its disk has forgotten `keeps`
-  time_ms known_ms = never;                      ///< since when all nodes know that it keeps
-  std::optional<std::uint32_t> clerk = {};       ///< the history for which its durable engine asks, if it has one
-  std::map<std::uint64_t, time_ms> seen_ms = {}; ///< see keeper_log
-  numbers known = {};                            ///< events that were confirmed or heard here
-  numbers turns = {};                            ///< events of its durable engine that are not judged yet
+  hanse::topic_retention least = {};       ///< the smallest age and size that it has had
+  bool must_keep_again = false;            ///< its disk has forgotten `keeps`
+  time_ms known_ms = never;                ///< since when all nodes know that it keeps
+  std::optional<std::uint32_t> clerk = {}; ///< the history for which its durable engine asks, if it has one
+  numbers known = {};                      ///< events that were confirmed or heard here
+  numbers turns = {};                      ///< events of its durable engine that are not judged yet
 };
 
 struct backup {
@@ -88,7 +87,6 @@ public:
 
   bool has_other_keeper(const site& than) const;
   std::vector<site*> members();
-  void look_at_keepers();            ///< notes what their disks have now
   numbers stored_at(const site& at); ///< the events in its logs
 
   // --- the end ---

@@ -68,8 +68,8 @@ private:
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
         if (e.may_vanish) continue; // no keeper had it for a while, and one may have got it from a tail since
         for (const auto& keeper : keepers_) {
-          const auto seen = keeper.seen_ms.find(number); // it may have filled a hole after the gap
-          const bool had_it = seen != keeper.seen_ms.end() && seen->second < x.at_ms && keeper.known_ms < x.at_ms;
+          const bool had_it =
+              keeper.known_ms < x.at_ms && keeper.events.contains(number) && !keeper.filled.contains(number);
           require(!had_it || exceeds(e, keeper.least), "no gap covers an event that a living keeper has", x,
                   which + " at " + keeper.node);
         }

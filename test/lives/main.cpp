@@ -358,7 +358,6 @@ void live(hanse::test::world& w, totals& seen) {
     step s{f, hanse::seeded_random{plan.next_u64()}, pending, has_answers};
     w.run_for(s.random.below(s.one_in(2) ? 60 : 2'000));
     const auto& next = chosen.at(s.random.below(chosen.size()));
-    f.look_at_keepers();
     if (w.number_fault(next.name + when)) next.perform(s);
     for (auto& r : f.readers)
       if (users.one_in(2)) f.poll(r, 1 + static_cast<std::uint32_t>(users.random.below(8)));

@@ -67,8 +67,8 @@ struct keeper_log {
   std::string node;
   time_ms known_ms = 0; ///< since when all nodes know that it keeps
   numbers events;
-  hanse::topic_retention least;             ///< the smallest age and size that it has had
-  std::map<std::uint64_t, time_ms> seen_ms; ///< since when each event is known to be there
+  hanse::topic_retention least; ///< the smallest age and size that it has had
+  numbers filled;               ///< the events for which it has had a hole
 };
 
 struct story {
