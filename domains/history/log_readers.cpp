@@ -96,11 +96,11 @@ void log_readers::take(const identity& from, log_start_answer answer) {
   auto& r = found->second;
   r.fetch.forget(from);
   r.has_news = true;
-  // A tail that has missed whole chains takes its few events for the whole history.
-  if (r.searches->history != 0 && answer.start.marks.empty() && !context_.company.keepers.contains(from)) {
+  // A tail may have missed whole chains, which its cursor then includes from their beginnings.
+  if (r.searches->history != 0 && !context_.company.keepers.contains(from)) {
     std::uint64_t old_events = 0;
     if (const auto old = log_->stored_between(0, r.searches->began_ms))
-      for (const auto& [chain, seq] : old->marks) old_events += seq;
+      for (const auto& [chain, seq] : old->marks) old_events += seq - std::min(seq, answer.start.mark_of(chain));
     if (old_events > r.searches->history) return;
   }
   if (answer.is_known) r.searches->offered = std::move(answer.start);

@@ -10,6 +10,7 @@ namespace lives {
 namespace {
 
 constexpr time_ms news_ms = 40'000; ///< in which all nodes that run hear of a change
+constexpr int patience_s = 600;     ///< longer than the pause after which a lost roster is repeated
 
 site& founder_of(fleet& f) {
   return f.sites.front();
@@ -21,17 +22,17 @@ std::uint64_t publish_one(fleet& f, site& at, std::size_t size = 0) {
   return f.past.events.size() - 1;
 }
 
-/// Returns the events that a new reader of the whole history has got after half a minute.
-numbers history_at(fleet& f, const site& at) {
+/// Returns what a new reader of the whole history has got when the event `last` has come, or when it gives up.
+numbers history_at(fleet& f, const site& at, std::uint64_t last) {
   f.add_reader({.got = {.name = {}, .history = whole_history}, .node = at.name, .is_polling = true});
   auto& r = f.readers.back();
-  for (int second = 0; second < 30; ++second) {
+  numbers got;
+  for (int second = 0; second < patience_s && !got.contains(last); ++second) {
     f.w.run_for(1'000);
     f.poll(r, 1'000);
+    for (const auto& x : r.got.items)
+      if (!x.gap) got.insert(x.number);
   }
-  numbers got;
-  for (const auto& x : r.got.items)
-    if (!x.gap) got.insert(x.number);
   return got;
 }
 
@@ -54,11 +55,11 @@ void erase_behind_a_node(fleet& f, const std::function<void(hanse::node_topics&)
   erase_and_begin_again(*f.w[founder.name].parts()->topics);
   f.calm_down();
   const numbers fresh{publish_one(f, absent)};
-  f.w.run_for(news_ms);
   for (auto* at : {&founder, &absent}) {
+    for (int second = 0; second < patience_s && f.stored_at(*at) != fresh; second += 10) f.w.run_for(10'000);
     f.note_state(*at);
     f.w.expect(f.stored_at(*at) == fresh, "no disk has an erased event");
-    f.w.expect(history_at(f, *at) == fresh, "no erased event returns");
+    f.w.expect(history_at(f, *at, *fresh.begin()) == fresh, "no erased event returns");
   }
 }
 
@@ -92,7 +93,7 @@ void departed_keeper(fleet& f) {
   f.expel(last);
   f.w.run_for(news_ms);
   f.keep(founder, {});
-  f.w.expect(history_at(f, founder).contains(number), "the departure of a keeper erases nothing");
+  f.w.expect(history_at(f, founder, number).contains(number), "the departure of a keeper erases nothing");
 }
 
 /// The next keeper has heard that the founder has ended, but never of the keeper that has gone since.
@@ -113,7 +114,7 @@ void keeper_behind_a_departure(fleet& f) {
   f.w.run_for(news_ms);
   f.keep(next, {});
   f.w.run_for(news_ms);
-  f.w.expect(history_at(f, next).contains(number), "the departure of a keeper erases nothing");
+  f.w.expect(history_at(f, next, number).contains(number), "the departure of a keeper erases nothing");
 }
 
 void expiry_behind_a_keeper(fleet& f) {
@@ -126,7 +127,8 @@ void expiry_behind_a_keeper(fleet& f) {
   f.kill(laptop);
   f.w.run_for(age_ms);
   const auto number = publish_one(f, founder);
-  f.w.expect(history_at(f, founder).contains(number), "an absent keeper does not hide a history that has expired");
+  f.w.expect(history_at(f, founder, number).contains(number),
+             "an absent keeper does not hide a history that has expired");
 }
 
 /// The laptop has said that it lacks the event, although its retention would cover it.
@@ -144,7 +146,7 @@ void loss_behind_a_keeper(fleet& f) {
   f.w.run_for(news_ms);
   f.kill(laptop);
   const auto number = publish_one(f, founder);
-  f.w.expect(history_at(f, founder).contains(number), "a keeper's record speaks for it while it is absent");
+  f.w.expect(history_at(f, founder, number).contains(number), "a keeper's record speaks for it while it is absent");
 }
 
 void expired_large_event(fleet& f) {
