@@ -374,7 +374,8 @@ void lost_replica(step& s) {
     std::erase_if(found, [&](const person* p) { return !c.has_block(*p, root); });
     return found;
   };
-  auto& holder = *holders().at(0);
+  c.await("a put that met no member gets its replica later", [&] { return !holders().empty(); });
+  auto& holder = *holders().front();
   if (c.members().size() > 4 && holder.level > hanse::level_introducer && s.one_in(2)) {
     c.expel(holder);
   } else {
