@@ -68,11 +68,13 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     std::uint64_t mark;
     bool skips_old; ///< the cursor has no mark in it, so its date applies
     std::deque<entry_key> keys = {};
+    time_ms date_ms = 0; ///< of its next entry, once that was read
   };
   std::multimap<std::pair<std::uint64_t, time_ms>, lane> lanes; // by the position and the date of their next entry
   std::map<chain_key, log_obstacle> obstacles;
   const auto go_on = [&](lane l, std::size_t keys_ahead) -> expected<unit> {
     if (l.mark >= l.of.stored) return ok();
+    l.date_ms = 0;
     if (l.mark == l.of.stored_floor) {
       HANSE_TRY(l.keys.emplace_back(), first_of(l.key, l.of));
     } else if (l.keys.empty()) {
@@ -111,6 +113,26 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     waiting.pop_back();
     return resumed;
   };
+  // What a missing event depends on is unknown. So a filled entry that builds on one lets older entries go first.
+  const auto is_missing = [this](const chain_mark& event) {
+    const auto c = chains_.find(event.chain);
+    if (c == chains_.end() || event.seq == 0) return false;
+    const auto h = c->second.holes.lower_bound(event.seq);
+    return event.seq <= c->second.stored_floor || (h != c->second.holes.end() && h->second.first <= event.seq);
+  };
+  const auto lane_older_than = [&](time_ms date_ms) {
+    return std::ranges::find_if(lanes, [&](auto& other) {
+      auto& l = other.second;
+      if (l.date_ms == 0) {
+        auto stored = read_entry(l.key, l.keys.front());
+        const auto entry =
+            stored && !stored->gap ? open_entry(label_.topic, std::move(stored->packed)) : errc::not_found;
+        l.date_ms = entry ? (*entry)->events.front().published_ms : any_date_ms;
+      }
+      return l.date_ms < date_ms;
+    });
+  };
+  bool has_given_way = false;
   log_page page;
   for (std::size_t size = 0; !lanes.empty() || !waiting.empty();) {
     auto l = take_lane();
@@ -124,7 +146,14 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
       HANSE_TRY(auto stored, read_entry(l.key, next));
-      if ((next.published_ms != 0 || !waiting.empty()) && lane_of(stored.needs) != lanes.end()) {
+      if (next.published_ms != 0 && waiting.empty() &&
+          (is_missing({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_missing)))
+        if (const auto older = lane_older_than(next.published_ms); older != lanes.end()) {
+          lanes.emplace(older->first, std::move(l));
+          has_given_way = true;
+          continue;
+        }
+      if ((next.published_ms != 0 || has_given_way || !waiting.empty()) && lane_of(stored.needs) != lanes.end()) {
         waiting.emplace_back(std::move(l), std::move(stored.needs));
         continue;
       }

@@ -220,6 +220,7 @@ void meetings(step& s) {
   for (auto count = 2 + s.random.below(3); count > 0; --count) {
     auto &one = s.ready_site(), &other = s.ready_site();
     let_meet(s.f, one, other);
+    s.f.w.run_for(2'000); // an engine gives up a message that has been under way for a week
     if (s.one_in(3)) s.f.w.sleep(8 * day_ms);
     s.f.publish(one, {s.any_event()});
     s.f.w.run_for(s.one_in(2) ? 40'000 : 5'000);
