@@ -367,7 +367,8 @@ void replacement(step& s) {
 void lost_replica(step& s) {
   auto& c = s.c;
   const auto& owner = *c.introducer;
-  const auto kept = c.put(owner, 1 + s.random.below(100'000), 1);
+  const auto third_of_a_share = quota_bytes / 4 / c.members().size();
+  const auto kept = c.put(owner, 1 + s.random.below(third_of_a_share), 1);
   const auto& root = kept.capability.root.reference;
   const auto holders = [&] {
     auto found = s.others_than(owner);
