@@ -264,7 +264,11 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     auto node = lanes.extract(lanes.begin());
     auto& l = node.mapped();
     auto& mark = at.marks[l.key];
-    if (mark <= l.of.stored_floor) { // another keeper may have the events of a hole, so they count
+    if (mark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and keepers have not
+      if (mark == 0) continue;
+      if (node.key().first <= l.of.floor_ms) return std::optional<topic_cursor>{};
+      node.key() = {l.of.floor_ms, 0};
+    } else if (mark <= l.of.stored_floor) { // another keeper may have the events of a hole, so they count
       if (mark == 0 || l.of.floor_reason != gap_reason::lost || !retains_floor(l.of, 0)) continue;
       const auto count = node.key().first <= l.of.floor_ms ? std::min(events, mark) : 0;
       mark -= count;
