@@ -209,8 +209,8 @@ void domain_lattice::drop_superseded(byte_view archive, time_ms now, membership_
   std::ranges::move(effects, std::back_inserter(out));
 }
 
-/// A member of release 0.6 that had missed an erasure has kept the value in its checkpoint, so all who take that
-/// archive have it. A new operation on the key supersedes it at all of them.
+/// A member of release 0.6 may have missed an erasure and kept the value in its checkpoint. Every member that takes
+/// that archive gets the value back. Writing the key again removes it everywhere.
 void domain_lattice::erase_again(time_ms now, membership_effects& out) {
   if (stale_puts_.empty() || !lace_.may_write() || lacks_history(now)) return;
   if (!map_.may(lace_.self(), domain_action::record)) return;

@@ -184,7 +184,7 @@ public:
   /// Returns these, so that the caller drops their payloads.
   std::vector<block_index> supersede(const lace_graph& lace, std::span<const block_index> blocks, map_effects& out);
 
-  /// Whether an operation on this register that has its payload comes after block `b`.
+  /// Whether this register has an operation after block `b`. Operations without their payload do not count.
   bool is_superseded(const std::string& key, block_index b) const;
 
   /// Whether a member whose last block is `last` has used up its share.

@@ -96,7 +96,7 @@ void departed_keeper(fleet& f) {
   f.w.expect(history_at(f, founder, number).contains(number), "the departure of a keeper erases nothing");
 }
 
-/// The next keeper has heard that the founder has ended, but never of the keeper that has gone since.
+/// The next keeper knows that the founder has ended. It has never heard of another keeper, which has gone since.
 void keeper_behind_a_departure(fleet& f) {
   if (f.members().size() < 3) return;
   auto &founder = founder_of(f), &next = *f.members().at(1), &last = *f.members().back();

@@ -362,7 +362,7 @@ void router::resolve(envelope&& e, time_ms since_ms) {
   }
   if (decided) return forward(std::move(e), *decided);
   refuse(e, decided.error());
-  // A handle leaves the report of an end to its watch, which would find nothing wrong if the engine runs again.
+  // A handle learns of an end through its watch. The watch would miss this end if the engine has already restarted.
   if (is_told_of_end && e.stream && !is_durable(e.source)) engine_is_down(to, decided.error());
 }
 

@@ -197,7 +197,7 @@ bool is_excused(const scenario_file& plan, const run_history& history, const std
   return std::ranges::any_of(plan.actions, lies) || std::ranges::any_of(history.faults, breaks_disk);
 }
 
-/// Returns the first engine that has ended with an error according to the log of a process, in words.
+/// Searches the log of a process for engines that have failed, and describes the first one.
 std::optional<std::string> failed_engine_in_log(const std::string& node, const std::filesystem::path& log) {
   constexpr std::string_view mark = " level=error event=engine_failed engine=";
   std::ifstream lines{log};

@@ -50,7 +50,7 @@ public:
   /// Returns some records of an object for `adopt`, or no bytes. The open turn takes them off the object's list.
   expected<bytes> hand_over(std::string_view object);
 
-  /// Gives `take` the records of Hanse 0.6 for `adopt`. These name neither their objects nor their nodes.
+  /// Calls `take` with each page that Hanse 0.6 has stored, for `adopt`. Those records name no object and no node.
   expected<unit> for_each_old_page(const std::function<void(byte_view)>& take) const;
   expected<unit> adopt(const std::optional<std::string>& object, byte_view records, time_ms behind_ms, time_ms now);
 

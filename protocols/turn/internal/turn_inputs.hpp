@@ -76,7 +76,7 @@ public:
 
   void add(inbound&& in, time_ms now);
 
-  /// Tells the callers of requests that wait for their turn, or are in the `open` one, that the engine is working.
+  /// Tells callers that the engine is still working. This covers the waiting requests and the `open` one.
   void tell_of_work(const identity& engine, turn_input* open, time_ms now, std::vector<turn_effect>& out);
   time_ms next_notices_ms() const noexcept { return notices_ms_; }
 

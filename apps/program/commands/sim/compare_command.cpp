@@ -195,7 +195,7 @@ expected<scenario_file> plan_of_variant(const compare_arguments& a, const scenar
   return error{plan.code(), problems.starts_with(v.name + ':') ? problems : v.name + ": " + problems};
 }
 
-/// Gives a variant without rules an empty schedule if another one has rules, so that their nodes are linked alike.
+/// If any variant has rules, gives the others an empty schedule. Then the nodes of all variants are linked alike.
 void link_alike(const compare_arguments& a, std::vector<scenario_variant>& variants) {
   std::vector<scenario_variant*> without_rules;
   for (auto& v : variants) {
