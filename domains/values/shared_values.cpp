@@ -23,6 +23,11 @@ value_stamp latest_stamp(const value_list& entries) {
   return latest;
 }
 
+/// A successor inherits a value of the old form without a date.
+bool is_from_old_form(const value_ptr& entry) {
+  return entry->value && entry->original.value_or(entry->as_seen()).stamp == 1;
+}
+
 } // namespace
 
 shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync)
@@ -168,8 +173,8 @@ expected<unit> shared_values::write(const std::string& key, const std::optional<
 }
 
 /// Signs what some entries say together. The date stays, so a later write that this node has not seen still wins.
-void shared_values::sign_again(std::string_view key, const value_list& entries, time_ms now) {
-  const auto winner = winner_of(entries);
+void shared_values::sign_again(const value_list& entries, const value_ptr& winner, time_ms now) {
+  const auto key = entries.front()->key;
   if (!winner) return sign({key}, entries, now);
   sign({.key = key, .value = winner->value, .original = winner->original.value_or(winner->as_seen())}, entries, now);
 }
@@ -188,7 +193,10 @@ void shared_values::take_over(const shared_values& predecessor, bool is_late, ti
       const auto repeats_it = [&e](const value_ptr& here) { return here->original && here->original == e->original; };
       if (is_wanted && !is_replaced(*e, all) && std::none_of(all.begin(), all.end(), repeats_it)) all.push_back(e);
     }
-    if (all.size() > known) sign_again(theirs.front()->key, all, now);
+    if (all.size() == known) return;
+    auto rivals = all; // in the predecessor, even an erasure beats the value that a key has from the old form
+    if (predecessor.map_.value_of(theirs.front()->key)) std::erase_if(rivals, is_from_old_form);
+    sign_again(all, winner_of(rivals), now);
   });
   if (!is_late)
     for (const auto& [key, value] : predecessor.map_.registers())
@@ -238,7 +246,7 @@ void shared_values::silence(const std::set<identity>& authors, bool adopts, time
       const auto matters = [&](const value_ptr& e) { return authors.contains(e->author) && !is_replaced(*e, entries); };
       if (std::any_of(entries.begin(), entries.end(), matters)) affected.push_back(entries);
     });
-    for (const auto& entries : affected) sign_again(entries.front()->key, entries, now);
+    for (const auto& entries : affected) sign_again(entries, winner_of(entries), now);
   }
   if (fading_.empty()) fades_at_ = now + fading_ms;
   for (const auto& author : authors) {

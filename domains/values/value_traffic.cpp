@@ -62,18 +62,22 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
   return ok();
 }
 
+/// A summary may have waited in its sender's queue while this node was down. So only a pull ends a member's doubt.
 void shared_values::on(const identity& from, const values_summary& summary, time_ms now) {
   const bool is_equal = summary.root == root();
+  const bool may_be_stale = is_in_doubt_ && has_joined();
   if (is_equal) {
     early_ = 0;
     shared_ms_ = std::max(shared_ms_, reach_ms_);
-    caught_up(summary.since_ms);
+    if (!may_be_stale) caught_up(summary.since_ms);
   }
   if (!summary.is_reply && (!is_equal || summary.wants_reply)) send_summary(from, true);
-  if (is_equal) return;
+  if (is_equal && !may_be_stale) return;
   if (pull_ && !pull_->is_stuck(now)) return compare_later(from);
   constexpr unsigned asks_bits = 20;
-  pull_.emplace(from, summary, ++pulls_ << asks_bits, now);
+  auto unknown = summary;
+  if (is_equal) unknown.root.front() ^= std::byte{1};
+  pull_.emplace(from, unknown, ++pulls_ << asks_bits, now);
   go_on_pulling(now);
 }
 

@@ -5,8 +5,14 @@ target_link_libraries(years PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(years)
 add_test(NAME sim_years COMMAND years $<IF:${HANSE_UNOPTIMISED},10,40> 1)
 set_tests_properties(sim_years PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
-add_test(NAME sim_years_seed_7700136 COMMAND years) # a new introducer cannot get the archive of the last checkpoint
-set_tests_properties(sim_years_seed_7700136 PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=7700136:1,2,3,4,7,9)
+foreach(replay IN ITEMS
+    7700136:1,2,3,4,7,9 # a new introducer cannot get the archive of the last checkpoint
+    20340:4,5,6,7 # a summary of the values has waited for an introducer that was down
+    20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
+  string(REGEX REPLACE ":.*" "" seed ${replay})
+  add_test(NAME sim_years_seed_${seed} COMMAND years)
+  set_tests_properties(sim_years_seed_${seed} PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=${replay})
+endforeach()
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_years_new_seeds COMMAND years ${new_seeds} ${HANSE_FIRST_SEED})

@@ -118,7 +118,7 @@ private:
   bool fits_share(const value_entry& entry, time_ms now) const;
   void sign(value_statement statement, const value_list& replaced, time_ms now);
   void shrink_replaced(time_ms now);
-  void sign_again(std::string_view key, const value_list& entries, time_ms now);
+  void sign_again(const value_list& entries, const value_ptr& winner, time_ms now);
   void date_anew(const value_ptr& own, time_ms now);
   void date_refused_anew(time_ms now);
   time_ms latest_ms(const identity& except = {}) const;
