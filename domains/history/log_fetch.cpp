@@ -14,6 +14,7 @@ constexpr std::uint32_t fetch_tries_max = 3;     ///< at a node that nobody wait
 constexpr time_ms others_patience_ms = 3000;     ///< how long a gap waits for nodes that are no keepers
 constexpr time_ms quick_page_ms = 2000;          ///< after a quicker page, the next one is twice as large
 constexpr time_ms stranger_patience_ms = 10'000; ///< an unknown publisher may turn out to be a new member
+constexpr time_ms lagging_patience_ms = 10'000;  ///< how long a gap waits for a keeper that has not got so far
 constexpr std::size_t fetch_strangers_max = 64;
 
 /// In a chain without a mark, the cursor's date may cover the first events.
@@ -371,27 +372,32 @@ time_ms log_fetch::next_held_date(const std::vector<log_obstacle>& here) const {
 }
 
 /// A keeper that names no obstacle in the chain of a gap may have got its events since it answered, so it is asked
-/// again. If it has them then, they are older than the cursor's date, and the gap gets a date that hides it.
+/// again. If it has them then, they are older than the cursor's date, and the gap gets a date that hides it. If it
+/// still lags, a reader waits until it has got the events or given them up.
 std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, const topic_cursor& at, time_ms now) {
   const auto asked = std::exchange(doubted_, {});
+  if (asked.empty()) doubted_ms_ = now;
+  const bool is_patient = reader_ != 0 && !has_timed_out_ && now < doubted_ms_ + lagging_patience_ms;
   std::vector<entry_ptr> found;
   for (const auto& gap : gaps) {
     auto range = gap->range;
     const auto is_named = [&range](const log_obstacle& o) { return o.range.chain == range.chain; };
-    bool is_doubtful = false;
+    bool is_doubtful = false, lags = false;
     std::uint64_t old = 0;
     for (const auto& [node, s] : sources_) {
       if (!s.obstacles || !context_.company.keepers.contains(node) || std::ranges::any_of(*s.obstacles, is_named))
         continue;
       is_doubtful = true;
-      for (const auto& [chain, seq] : s.receipts)
-        if (chain == range.chain && seq >= range.first && at.since_ms != 0 && at.mark_of(chain) == 0)
-          old = std::max(old, seq);
+      for (const auto& [chain, seq] : s.receipts) {
+        if (chain != range.chain) continue;
+        lags |= seq < range.first;
+        if (seq >= range.first && at.since_ms != 0 && at.mark_of(chain) == 0) old = std::max(old, seq);
+      }
     }
     const auto before = asked.find(range.chain);
     if (!is_doubtful) {
       found.push_back(gap);
-    } else if (before != asked.end() && before->second.first == range.first) {
+    } else if (before != asked.end() && before->second.first == range.first && !(lags && is_patient && old == 0)) {
       range.last = std::min({range.last, before->second.last, old == 0 ? range.last : old});
       found.push_back(gap_entry(range, *gap->gap, old == 0 ? gap->gap_ms : 0));
     } else if (doubted_.size() < log_receipts_max) {
@@ -400,7 +406,8 @@ std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, 
   }
   if (!doubted_.empty())
     for (auto& [node, s] : sources_)
-      if (s.obstacles && context_.company.keepers.contains(node)) s = {now, s.rank};
+      if (s.obstacles && context_.company.keepers.contains(node))
+        s = {asked.empty() ? now : now + fetch_patience_ms, s.rank};
   return found;
 }
 

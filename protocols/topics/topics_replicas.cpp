@@ -121,7 +121,8 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
   // A keeper that does not follow an erasure has to say so afterwards.
   const auto claimed_ms = keeps ? impl_->latest_in_records(topic, &replica_record::erased_ms) : 0;
-  if (after == before && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
+  const bool lacks_date = own != records.end() && before.at_ms == 0; // see restore_replica_record
+  if (after == before && !lacks_date && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
   after.at_ms = std::max({now, before.at_ms + 1, claimed_ms + 1, after.erased_ms, after.removed_ms});
   const auto record = sign(after, key);
   if (!impl_->store_replica_record(record)) return error{errc::table_full, "the keepers of topics"};
@@ -130,10 +131,14 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   return ok();
 }
 
+// No other node has taken a record that this one has signed while its clock was ahead, so it is signed again.
 expected<unit> topics::restore_replica_record(byte_view wire, time_ms now) {
   HANSE_TRY(auto record, decode_replica_record(wire));
-  if (record.value.at_ms > now + clock_skew_max_ms)
-    return error{errc::clock_skew, "a record about a topic's log is dated in the future"};
+  if (auto& r = record.value; r.at_ms > now + clock_skew_max_ms) {
+    if (r.by != impl_->self_) return error{errc::clock_skew, "a record about a topic's log is dated in the future"};
+    for (auto* date : {&r.at_ms, &r.erased_ms, &r.removed_ms})
+      if (*date > now + clock_skew_max_ms) *date = 0;
+  }
   if (!impl_->store_replica_record(std::move(record))) return error{errc::table_full, "the keepers of topics"};
   return ok();
 }

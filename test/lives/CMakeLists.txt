@@ -25,6 +25,8 @@ foreach(seed IN ITEMS
     5535 # a tail from the other side of a split has fewer events than a history, and no hole
     6273 # events fill a hole, and only a lost event links them to their causes
     20832 # a log that has skipped the latest events is asked for a short history
+    21313 # a restore takes the last events of a history that has begun
+    21337 # one keeper has let an event expire that another one is about to get
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -81,6 +81,22 @@ void ended_keeping(fleet& f) {
   });
 }
 
+void ended_under_a_fast_clock(fleet& f) {
+  auto& founder = founder_of(f);
+  const auto restart_with = [&](std::int64_t ahead_ms) {
+    f.w.run_for(2'000);
+    f.kill(founder);
+    f.w.set_clock(founder.name, ahead_ms);
+    f.repair(founder);
+  };
+  erase_behind_a_node(f, [&](hanse::node_topics& /*of_earlier_start*/) {
+    restart_with(3'600'000);
+    f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false).has_value(), "the last keeper ends");
+    restart_with(0);
+    f.keep(founder, {});
+  });
+}
+
 void departed_keeper(fleet& f) {
   auto &founder = founder_of(f), &last = *f.members().back();
   leave_it_to_the_founder(f);
@@ -166,13 +182,14 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 7> endings{{{"removed_topic", removed_topic},
+constexpr std::array<ending, 8> endings{{{"removed_topic", removed_topic},
                                          {"ended_keeping", ended_keeping},
                                          {"departed_keeper", departed_keeper},
                                          {"expiry_behind_a_keeper", expiry_behind_a_keeper},
                                          {"loss_behind_a_keeper", loss_behind_a_keeper},
                                          {"expired_large_event", expired_large_event},
-                                         {"keeper_behind_a_departure", keeper_behind_a_departure}}};
+                                         {"keeper_behind_a_departure", keeper_behind_a_departure},
+                                         {"ended_under_a_fast_clock", ended_under_a_fast_clock}}};
 
 } // namespace
 

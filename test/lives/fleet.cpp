@@ -175,6 +175,7 @@ void fleet::subscribe(reader& r) {
       const auto stored = r.got.history == 0 || !other->keeps ? at.known : log_in(w.disk_of(other->name).tables);
       std::erase_if(r.got.old, [&stored](std::uint64_t number) { return !stored.contains(number); });
     }
+    r.got.had = r.got.old;
     r.got.first_near = past.events.size();
     r.got.first_new = never;
     w.run_for(1); // the old events are older than the subscription

@@ -103,7 +103,8 @@ private:
       const bool has_come = delivered_.contains(number);
       if (has_come && reader_.old.contains(number) && !e.may_repeat && (reader_.history == 0 || !may_be_gone(e)))
         require(++old <= reader_.history, "a history is no longer than the reader has asked for", {number});
-      if (number < reader_.first_new && (has_come || in_gaps_.contains(number))) ++earlier;
+      const bool has_vanished_since = e.may_vanish && reader_.had.contains(number) && !is_kept(number);
+      if (number < reader_.first_new && (has_come || in_gaps_.contains(number) || has_vanished_since)) ++earlier;
       if (number < reader_.first_near && e.result == outcome::confirmed && !may_be_gone(e)) ++available;
     }
     for (const auto& [publisher, room] : room_) earlier += room;
@@ -124,13 +125,16 @@ private:
     }
   }
 
+  bool is_kept(std::uint64_t number) const {
+    return std::any_of(keepers_.begin(), keepers_.end(),
+                       [number](const keeper_log& keeper) { return keeper.events.contains(number); });
+  }
+
   bool is_owed(std::uint64_t number) const {
     const auto& e = past_.events[number];
     if (!e.is_promised && reader_.began_ms <= past_.kept_ms) return false;
     if (is_between_deliveries(e)) return true;
-    const bool is_kept = std::any_of(keepers_.begin(), keepers_.end(),
-                                     [number](const keeper_log& keeper) { return keeper.events.contains(number); });
-    if (!is_kept && (e.result != outcome::confirmed || e.may_vanish || !e.is_promised)) return false;
+    if (!is_kept(number) && (e.result != outcome::confirmed || e.may_vanish || !e.is_promised)) return false;
     if (reader_.history == whole_history || number >= reader_.first_new) return true;
     return !e.may_repeat && std::any_of(e.after.begin(), e.after.end(), [&](std::uint64_t cause) {
       const auto& earlier = past_.events[cause];

@@ -88,6 +88,7 @@ private:
   time_ms verdict_ms_ = UINT64_MAX;                  ///< when `gaps` may decide without a further answer
   time_ms free_until_ms_ = no_date_ms;
   std::map<chain_key, chain_range> doubted_; ///< gaps that some keeper has not named, and is asked about again
+  time_ms doubted_ms_ = 0;                   ///< since when
   time_ms round_trip_ms_ = 0;
   std::size_t page_bytes_ = 4 * log_page_bytes_min;
   chain_mark body_of_; ///< the event whose large body is arriving
