@@ -4,6 +4,7 @@
 The protocol is an echo: a call takes two messages, and twice the latency of a link."""
 import csv
 import json
+import statistics
 from pathlib import Path
 
 from scenario_kit import ECHO, HANSE, Case, main
@@ -19,6 +20,14 @@ def echoes(shape, size, body_size=2, before=()):
               "body": ["x" * body_size], "per_second": RATE, "seconds": SECONDS} for to in called]
     steps = [{"do": "background", "name": load["to"], "steps": [load]} for load in loads]
     return {"nodes": [{"name": "n", "count": size, "engines": ECHO}], "steps": [{"do": "add", "shape": shape}, *before, *steps]}, len(called) * (size - 1)
+
+
+def times_of_calls(history: str) -> list[tuple[float, float]]:
+    """Returns when each call of a load was due and when it ended, in seconds. The most punctual call shows when the load began."""
+    calls = sorted(map(json.loads, Path(history).read_text().splitlines()), key=lambda call: (call["from"], call["at_us"]))
+    offsets = [number % (RATE * SECONDS) / RATE for number in range(len(calls))]
+    begin = min(call["at_us"] / 1e6 - offset for call, offset in zip(calls, offsets))
+    return [(begin + offset, (call["at_us"] + call["took_us"]) / 1e6) for call, offset in zip(calls, offsets)]
 
 
 class KnownCosts(Case):
@@ -70,6 +79,23 @@ class KnownCosts(Case):
                 simulated, real = self.figures(scenario), self.figures(scenario, "--processes")
                 self.assertEqual((real["calls"], real["messages"]), (simulated["calls"], simulated["messages"]))
                 self.assert_within(0.1, real["bytes"], simulated["bytes"])  # a busy machine puts more calls into one batch
+
+    def test_latency_and_rate_of_processes_follow_from_their_links_and_their_calls(self) -> None:
+        for shape, size in ("star", 3), ("star", 5), ("mesh", 3), ("mesh", 4):
+            with self.subTest(shape=shape, size=size):
+                scenario, callers = echoes(shape, size)
+                loads = [step["steps"][0] for step in scenario["steps"][1:]]
+                for number, load in enumerate(loads):
+                    load["history"] = f"{shape}-{size}-{number}.jsonl"
+                figures = self.figures({**scenario, "network": "auto", "links": [{"latency_ms": [LATENCY_MS, LATENCY_MS]}]}, "--processes")
+                calls = callers * RATE * SECONDS
+                self.assertEqual(figures["calls"], calls)
+                self.assertGreaterEqual(figures["p50_ms"], 2 * LATENCY_MS)
+                self.assertLessEqual(figures["calls_per_second"], calls / (SECONDS - 1 / RATE + 2 * LATENCY_MS / 1000))
+                # A busy machine makes the figures worse, but it does the same to the times of the single calls.
+                times = [time for load in loads for time in times_of_calls(load["history"])]
+                self.assert_within(0.1, figures["p50_ms"], 1000 * statistics.median_low(end - due for due, end in times))
+                self.assert_within(0.1, figures["calls_per_second"], calls / (max(end for _, end in times) - min(times)[0]))
 
 
 main()
