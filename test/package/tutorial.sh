@@ -9,11 +9,12 @@ export HOME=$2/home PATH=$1/bin:$PATH CXX=$4 CXXFLAGS="-Wall -Wextra -Werror" CM
 awk 'BEGIN { file["json"] = "desk.json"; file["cpp"] = "desk_engine.hpp" }
   /^```/ { if (kind in file) print "END_OF_FILE"; kind = substr($0, 4); if (kind in file) print "cat >" file[kind] " <<\\END_OF_FILE"; next }
   kind { print }' "$page" >../steps
-bash -euxo pipefail ../steps | tee ../said
+bash -euxo pipefail ../steps 2>&1 | tee ../said
 cd desk
 grep -q 'it has found something' ../../said
 grep -A2 '^It needs' ../../said | tr '\n' ' ' | grep -Eq ': +[0-9]+ crash office[^:]*See it' # and no other fault
 grep -q '30 seeds in .* no failure' ../../said
+if grep -E '^(Note:|Handlers that no run)' ../../said; then exit 1; fi
 grep -q '"what":"violation"' sim-failure-*.html
 grep -q 'numbered' results/compare.svg
 [ "$(grep -c 'n=[359]' results/compare-runs.csv)" = 15 ]

@@ -1,6 +1,7 @@
 #include "hanse/program/runtime/picture_recorder.hpp"
 
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/common/base/text_table.hpp"
@@ -111,7 +112,7 @@ picture_recorder::called_handler picture_recorder::handler_of(const kept_body& c
   if (const auto program = programs_.find(call.destination); program != programs_.end()) {
     const auto found = program_handlers_.find({program->second, first});
     if (found == program_handlers_.end()) return {};
-    return {first, found->second.arguments, nullptr, &found->second};
+    return {first, found->second.arguments, nullptr, &found->second, true};
   }
   auto engine = handlers_.find(call.destination);
   if (engine == handlers_.end()) engine = handlers_.find(call.source); // the members of a domain or group are alike
@@ -119,14 +120,16 @@ picture_recorder::called_handler picture_recorder::handler_of(const kept_body& c
   const auto decoded = hanse::internal::decode_call(engine->second, call.arguments, call.handler);
   if (!decoded) return {};
   const auto types = decoded->handler->arguments;
-  const bool has_atom = !types.empty() && compat::type_name(types[0]).ends_with("_atom");
-  return {has_atom ? first : "", test::field_names_of(decoded->content), decoded->handler};
+  const std::string type{types.empty() ? std::string_view{} : compat::type_name(types[0])};
+  const bool has_atom = type.ends_with("_atom");
+  return {has_atom ? first : std::string{hanse::internal::short_name(type)}, test::field_names_of(decoded->content),
+          decoded->handler, nullptr, has_atom};
 }
 
 void picture_recorder::name_call(const kept_body& call, std::map<message_name, called_handler>& requests) {
   auto handler = handler_of(call);
   const auto inside =
-      named_arguments(arguments_of(call.arguments), handler.name.empty() ? 0 : 1, handler.arguments, known_);
+      named_arguments(arguments_of(call.arguments), handler.is_name_sent ? 1 : 0, handler.arguments, known_);
   *call.text = call.before + printable(handler.name) + '(' + inside + ')' + call.after;
   handler.arguments = {};
   if (call.kind == message_kind::ask) requests[{call.source, call.id}] = std::move(handler);

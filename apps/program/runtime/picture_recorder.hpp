@@ -69,10 +69,11 @@ private:
 
   /// The handler that a call is for.
   struct called_handler {
-    std::string name = {}; ///< empty if the first argument names none
+    std::string name = {}; ///< its atom, or else the type of its first argument
     test::field_names arguments = {};
     const handler_types* types = nullptr;        ///< of an engine in C++
     const program_handler* of_program = nullptr; ///< otherwise
+    bool is_name_sent = false;                   ///< as the first argument
   };
 
   shared_text keep(kept_body body);

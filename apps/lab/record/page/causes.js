@@ -111,4 +111,22 @@ function rankMoments() {
   for (const moment of steps) moment.rank ??= 10 + age(moment);
   return steps.sort((a, b) => a.rank - b.rank);
 }
-const ranked = trace.problem ? rankMoments() : [];
+
+// Returns the engine events that can have led to the failure, because messages lead from them to a contradicting moment.
+// The last event of each name and node before such a moment comes first, then the one before it, and so on.
+function leadingEvents() {
+  const hasEvidence = trace.moments.some((moment) => moment.evidence && lanes.includes(moment.node));
+  const reached = new Set(hasEvidence ? [] : lanes), heard = new Set(), later = new Map(), found = [];
+  for (const moment of trace.moments.filter((moment) => !moment.own).reverse()) {
+    if (moment.evidence || heard.has(moment)) reached.add(moment.node);
+    if (moment.evidence) later.clear();
+    if (!reached.has(moment.node) || moment.evidence) continue;
+    if (moment.what === "received") heard.add(moment.begin);
+    if (moment.what !== "event") continue;
+    const kind = `${moment.node} ${moment.label}`, distance = later.get(kind) ?? 0;
+    later.set(kind, distance + 1);
+    found.push({moment, distance});
+  }
+  return found.sort((a, b) => a.distance - b.distance).map(({moment}) => moment);
+}
+const ranked = trace.problem ? rankMoments() : [], leading = trace.problem ? leadingEvents() : [];

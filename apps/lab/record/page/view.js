@@ -3,12 +3,16 @@
 const main = document.querySelector("main");
 const ROW = 17, MARGIN = 80, LANE_MAX = 100, GAP = 12; // pixels
 const OLD_VALUE_MAX = 40; // characters; a longer value before a commit is shown only below the picture
+const EVENT_SHARE = 0.3; // of the summary's rows; with more, engine events crowd out messages
+const EVENTS_MIN = 3; // rows that they get although faults then lack room
 const MESSAGES = ["sent", "lost", "refused", "local", "call", "answer"];
 let rows = [], current; // the moments that are shown, and the one that the reader has stepped to
 
-// Returns the moments of the best ranks that fit into the window, each message with its arrivals.
+// Returns the engine events that have led to the failure, and the moments of the best ranks that fit into the window
+// beside them, each message with its arrivals.
 function briefMoments() {
-  const room = Math.floor(main.clientHeight / ROW) - 1, chosen = new Set();
+  const room = Math.floor(main.clientHeight / ROW) - 1, needed = ranked.filter((moment) => moment.rank === 0 || moment.what === "fault").length;
+  const chosen = new Set(leading.slice(0, Math.max(EVENTS_MIN, Math.min(EVENT_SHARE * room, room - needed))));
   for (const moment of ranked.filter(isShown)) {
     const first = moment.begin ?? moment;
     const group = (first.what === "sent" ? [first, ...first.ends] : [first, moment]).filter((one) => !chosen.has(one));
