@@ -1,10 +1,12 @@
 // The entry point of the `hanse` program.
 // Everything is in the library, so that tests can link another runtime under the same program.
 #include "hanse/actors/base/machine.hpp"
+#include "hanse/lab/platforms/host_luggage.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/program/commands/command.hpp"
 
 #include <algorithm>
+#include <csignal>
 #include <iostream>
 
 namespace {
@@ -25,6 +27,8 @@ bool simulates(const std::vector<std::string_view>& words) {
 
 int main(int argc, char** argv) {
   if (simulates({argv, argv + argc})) hanse::app::move_to_standard_machine(argv);
-  hanse::keep_freed_memory(); // also for commands that start no node
+  hanse::app::restore_host_libraries();
+  (void)std::signal(SIGCHLD, SIG_DFL); // if the parent has ignored it, children would leave no status
+  hanse::keep_freed_memory();          // also for commands that start no node
   return hanse::app::run_program(argc, argv, std::cout, std::cerr);
 }

@@ -99,7 +99,7 @@ endif()
 hanse_add_plugin(machine_plugin SOURCES machine_plugin.cpp)
 target_link_libraries(machine_plugin PRIVATE hanse_build_options)
 hanse_compile_quickly(machine_plugin)
-foreach(name findings mishaps processors projects shards_on_hosts)
+foreach(name findings mishaps processors projects shards_on_hosts surroundings)
   add_test(NAME cluster_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python/run.sh $<TARGET_FILE:hanse_program> ../${name}.py
     $<TARGET_FILE:hanse_program> $<$<STREQUAL:${name},processors>:$<TARGET_FILE:machine_plugin>> COMMAND_EXPAND_LISTS)
   set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
@@ -143,7 +143,7 @@ add_test(NAME cluster_overlay
 set_tests_properties(cluster_overlay PROPERTIES LABELS cluster TIMEOUT 240)
 
 # Every runner with namespaces removes those of killed runners, which cluster_namespaces counts.
-set_tests_properties(cluster_namespaces cluster_fault_report cluster_outage_steps cluster_programs
+set_tests_properties(cluster_namespaces cluster_fault_report cluster_known_costs cluster_outage_steps cluster_programs
   PROPERTIES RESOURCE_LOCK namespaces)
 
 # These take longest, so they begin early.

@@ -200,8 +200,8 @@ class Faults(Case):
 
     def test_a_link_that_loses_everything_delivers_nothing(self):
         report = self.run_scenario("sim", {"nodes": TWO, "steps": [
-            ADD, {"do": "shape_link", "loss_permille": 1000}, load(seconds=1, call_timeout_ms=5000)]})
-        self.assertEqual(report["checked"], {"calls": 0})
+            ADD, {"do": "shape_link", "loss_permille": 1000}, load(seconds=1, call_timeout_ms=5000)]}, status=1)
+        self.assertEqual((report["verdict"], report["checked"]), ("no_evidence", {"calls": 0}))
 
 
 class Partitions(Case):

@@ -22,7 +22,7 @@ class HostCase(ShardCase):
         Path("/run/sshd.conf").write_text("ListenAddress 127.0.0.1\nHostKey /run/key\nAuthorizedKeysFile /run/key.pub\n"
                                           "StrictModes no\nPermitRootLogin yes\nPidFile none\nSetEnv HOME=/run\n")
         script = 'mount -t tmpfs tmpfs "$1" && mount -t tmpfs tmpfs "$2" && exec "$3" -D -e -f /run/sshd.conf'
-        server = self.start("unshare", "-m", "sh", "-c", script, "sh", self.work, ROOT / "apps/python", shutil.which("sshd"),
-                            stderr=subprocess.PIPE, cwd="/")
-        self.assertIn("Server listening", server.stderr.readline())
+        self.server = self.start("unshare", "-m", "sh", "-c", script, "sh", self.work, ROOT / "apps/python", shutil.which("sshd"),
+                                 stderr=subprocess.PIPE, cwd="/")
+        self.assertIn("Server listening", self.server.stderr.readline())
         Path(HOSTS).write_text("sound -F /run/ssh\n")

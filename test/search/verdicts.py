@@ -398,17 +398,19 @@ class Evidence(Searching):
         for kind in ("crash", "pause"):
             scenario = echoes([{"do": kind, "from": "s", "at_ms": [0], "length_ms": 2500}])
             scenario["steps"].insert(1, {"do": "wait", "duration_ms": 300})
-            load, = (step for step in self.run_scenario("sim", scenario)["steps"] if step["do"] == "load")
-            self.assertEqual(load["figures"]["failed"], 10)
+            load, = (step for step in self.run_scenario("sim", scenario, status=1)["steps"] if step["do"] == "load")
+            self.assertEqual((load["result"], load["figures"]["failed"]), ("ok", 10))
 
     def test_a_misspelt_round_is_no_pass_whatever_the_misdeeds_of_the_seed_are(self):
         forgets = {"do": "faulty", "from": "r2", "ways": ["forget"]}
         self.refused('a number in a field "rond"', replicas(AGREEMENT, faults=[{**forgets, "round": "rond"}]))
         self.run_scenario("sim", replicas(AGREEMENT, faults=[{**forgets, "round": "round"}]))
 
-    def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
+    def test_a_load_without_any_answer_is_inconclusive_and_meets_no_limit(self):
         outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
-        self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])
+        report = self.run_scenario("sim", echoes(outage), status=1)
+        self.assertEqual((report["verdict"], report["reason"]), ("no_evidence", "inconclusive: no call was answered"))
+        self.assertEqual(report["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])
         self.refused("no call was answered", echoes(outage, at_most={"p99_us": 50000}))
 
     def test_a_search_of_the_listed_faults_keeps_a_whole_schedule(self):

@@ -13,9 +13,16 @@ namespace hanse::app {
 /// Blocks the signals until its destructor, in this thread and all threads that it starts.
 class stop_signals {
 public:
-  stop_signals() {
+  /// Says what becomes of a signal that the parent has told this process to ignore, as `nohup` does with SIGHUP.
+  enum class if_ignored : std::uint8_t { take, leave };
+
+  explicit stop_signals(if_ignored choice = if_ignored::take) {
     sigemptyset(&set_);
-    for (int s : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&set_, s);
+    for (int s : {SIGINT, SIGTERM, SIGHUP}) {
+      struct sigaction present {};
+      ::sigaction(s, nullptr, &present);
+      if (choice == if_ignored::take || present.sa_handler != SIG_IGN) sigaddset(&set_, s);
+    }
     ::pthread_sigmask(SIG_BLOCK, &set_, &before_);
     fd_ = unique_fd{::signalfd(-1, &set_, SFD_CLOEXEC)}; // so that no code runs in a signal handler
   }
@@ -46,7 +53,7 @@ private:
   unique_fd fd_;
 };
 
-/// Sets `abort` when the first signal arrives. Waits for it in a thread of its own.
+/// Sets `abort` when the first signal arrives that is not ignored. Waits for it in a thread of its own.
 class interrupt_watch {
 public:
   interrupt_watch()
@@ -62,7 +69,7 @@ public:
   stop_event abort;
 
 private:
-  stop_signals signals_;
+  stop_signals signals_{stop_signals::if_ignored::leave};
   stop_event done_;
   std::thread thread_;
 };

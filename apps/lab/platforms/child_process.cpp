@@ -102,6 +102,10 @@ expected<unit> read_output(int pipe, int pidfd, const wait_limit& limit,
 
 } // namespace
 
+bool comes_from_machine(int signal) noexcept {
+  return signal == SIGKILL || signal == SIGTERM || signal == SIGQUIT || signal == SIGXCPU || signal == SIGXFSZ;
+}
+
 std::string tool_path() {
   const auto* path = std::getenv("PATH");
   return std::string{path ? path : "/usr/bin:/bin"} + ":/usr/sbin:/sbin";
@@ -157,6 +161,12 @@ void child_process::kill_at(steady_time deadline) {
   ::kill(-pid_, SIGKILL); // the number is still this child's, because it has not been reaped
   ::kill(pid_, SIGKILL);
   while (!ended(std::chrono::steady_clock::now() + std::chrono::seconds{1})) {
+  }
+}
+
+void child_process::await_output(const wait_limit& limit) const {
+  pollfd waiting[] = {{output_.get(), POLLIN, 0}, {limit.abort ? limit.abort->fd() : -1, POLLIN, 0}};
+  while (::poll(waiting, 2, deadline_check_ms) <= 0 && std::chrono::steady_clock::now() < limit.deadline) {
   }
 }
 

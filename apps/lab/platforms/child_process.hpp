@@ -43,6 +43,9 @@ struct tool_output {
   std::string out, errors;
 };
 
+/// Returns whether a signal is one by which the system or a user ends a process, whatever its code does.
+bool comes_from_machine(int signal) noexcept;
+
 /// Returns where programs are looked for: in PATH, and where Debian installs those for root.
 std::string tool_path();
 
@@ -66,6 +69,9 @@ public:
   /// Returns the socket or pipe to its standard input, once. Signals then go to the process itself.
   unique_fd take_input() noexcept { return std::move(input_); }
 
+  /// Waits until it prints something or ends, and reads nothing. Precondition: its output was not taken.
+  void await_output(const wait_limit& limit) const;
+
   /// Sends a signal to its process group, or does nothing if the process has ended.
   void signal(int number) const noexcept;
 
@@ -78,6 +84,10 @@ public:
   /// Returns "exited with status 1" or "was ended by signal 9 (Killed)". Precondition: `ended` has returned true.
   std::string how_it_ended() const;
   bool succeeded() const noexcept { return status_ && *status_ == 0; }
+  bool has_exited_with(int status) const noexcept { return status_ == status; }
+
+  /// Returns whether a signal of the machine has ended it, or the command that it has run as a shell or on a host.
+  bool was_killed() const noexcept { return status_ && comes_from_machine(*status_ < 0 ? -*status_ : *status_ - 128); }
 
   /// Lets the process outlive this object.
   void release() noexcept { pidfd_.reset(); }

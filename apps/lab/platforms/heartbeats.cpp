@@ -15,10 +15,15 @@ constexpr std::size_t heartbeat_line_max = 1 << 16;       // Slurm may write its
 constexpr const char* heartbeat_line = "beat";
 
 /// Returns false if the input has ended.
-bool repeat_input() {
+bool repeat_input(int input, int output) {
   char piece[4096];
-  const auto size = ::read(STDIN_FILENO, piece, sizeof piece);
-  return size > 0 && write_all(STDOUT_FILENO, as_byte_view(std::string_view{piece, piece + size}), "the output");
+  const auto size = ::read(input, piece, sizeof piece);
+  return size > 0 && write_all(output, as_byte_view(std::string_view{piece, piece + size}), "the output");
+}
+
+/// A guard sends nothing until it ends. A probe gets its line back.
+bool has_left(const unique_fd& client) {
+  return await_readable(client.get(), {}) && !repeat_input(client.get(), client.get());
 }
 
 } // namespace
@@ -31,10 +36,10 @@ expected<unit> answer_heartbeats(const std::filesystem::path& lifeline, std::chr
   while (!is_silent) {
     pollfd waiting[] = {{STDIN_FILENO, POLLIN, 0}, {listener.get(), POLLIN, 0}};
     if (::poll(waiting, 2, static_cast<int>(heartbeat_every.count())) < 0) continue;
-    std::erase_if(guards, [](const unique_fd& guard) { return await_readable(guard.get(), {}); }); // it has ended
+    std::erase_if(guards, has_left);
     if (unique_fd guard{::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC)}) guards.push_back(std::move(guard));
     if (waiting[0].revents != 0) {
-      if (!repeat_input()) break;
+      if (!repeat_input(STDIN_FILENO, STDOUT_FILENO)) break;
       deadline = steady_now() + silence_max;
     }
     is_silent = steady_now() >= deadline;
@@ -47,6 +52,14 @@ expected<unit> answer_heartbeats(const std::filesystem::path& lifeline, std::chr
   return error{errc::timed_out, "it was silent for " +
                                     duration_text(1000 * static_cast<std::uint64_t>(silence_max.count())) +
                                     "; this host has ended its nodes"};
+}
+
+expected<unit> probe_lifeline(const std::filesystem::path& lifeline, const wait_limit& limit) {
+  HANSE_TRY(auto socket, connect_local(lifeline));
+  line_channel lines{std::move(socket), heartbeat_line_max, limit.abort};
+  (void)lines.write_line(heartbeat_line, limit.deadline); // reading tells why it has failed
+  HANSE_CHECK(lines.read_line(limit.deadline));
+  return ok();
 }
 
 heartbeat_sender::heartbeat_sender(unique_fd input, unique_fd output, std::chrono::milliseconds answer_max,

@@ -11,6 +11,10 @@ namespace hanse::app {
 /// `timed_out` after a silence, and those of `listen_local`.
 expected<unit> answer_heartbeats(const std::filesystem::path& lifeline, std::chrono::milliseconds silence_max);
 
+/// Returns whether a line comes back from the socket at which `answer_heartbeats` listens, or one that leads there.
+/// Errors: those of `connect_local` and `read_line`.
+expected<unit> probe_lifeline(const std::filesystem::path& lifeline, const wait_limit& limit);
+
 /// The runner's end. Its destructor ends the host's input. Thread-safe.
 class heartbeat_sender {
 public:

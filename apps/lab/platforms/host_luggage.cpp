@@ -2,6 +2,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 
+#include <cstdlib>
 #include <sstream>
 
 namespace hanse::app {
@@ -17,6 +18,13 @@ for name in "hanse", "msgpack":
     if found and found.origin and found.submodule_search_locations:
         shutil.copytree(os.path.dirname(found.origin), os.path.join(sys.argv[1], name),
                         ignore=shutil.ignore_patterns("__pycache__", "bin", "lib", "licences"))
+)";
+
+/// HANSE_HOST_LIBRARIES is empty if the host has no LD_LIBRARY_PATH. Otherwise it has that path after a "=".
+constexpr std::string_view starter_script = R"(#!/bin/sh
+export HANSE_HOST_LIBRARIES="${LD_LIBRARY_PATH+=$LD_LIBRARY_PATH}"
+export LD_LIBRARY_PATH="${0%/*}${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
+exec "${0%/*}/hanse" "$@"
 )";
 
 expected<unit> copy_luggage(const fs::path& from, const fs::path& to) {
@@ -41,6 +49,16 @@ expected<unit> gather_libraries(const fs::path& binary, const fs::path& folder, 
 
 } // namespace
 
+void restore_host_libraries() {
+  const auto* kept = std::getenv("HANSE_HOST_LIBRARIES");
+  if (!kept) return;
+  if (*kept == '=')
+    ::setenv("LD_LIBRARY_PATH", kept + 1, 1);
+  else
+    ::unsetenv("LD_LIBRARY_PATH");
+  ::unsetenv("HANSE_HOST_LIBRARIES");
+}
+
 expected<unit> gather_program(const fs::path& program, const used_files& used, const fs::path& folder,
                               const wait_limit& limit) {
   HANSE_CHECK(make_private_directory(folder));
@@ -48,6 +66,7 @@ expected<unit> gather_program(const fs::path& program, const used_files& used, c
     ::unlink((folder / "hanse").c_str());
     HANSE_CHECK(copy_luggage(program, folder / "hanse"));
   }
+  HANSE_CHECK(replace_file(folder / program_starter, std::string{starter_script}, 0700));
   HANSE_CHECK(gather_libraries(program, folder, limit));
   for (const auto& plugin : used.plugins) HANSE_CHECK(gather_libraries(plugin, folder, limit));
   if (used.python.empty()) return ok();

@@ -5,6 +5,7 @@
 #include "hanse/common/control/control_backend.hpp"
 #include "hanse/lab/network/sim_network.hpp"
 #include "hanse/lab/platforms/step_scope.hpp"
+#include "hanse/lab/record/verdict.hpp"
 
 #include <map>
 #include <nlohmann/json.hpp>
@@ -88,8 +89,8 @@ public:
   virtual expected<bool> fail_commit(const std::string& /*node*/, steady_time /*until*/, step_scope&) { return false; }
 
   /// Fails if a node or a program has ended by itself, or has violated an invariant. After a failure, `grace` is how
-  /// long to wait for that.
-  virtual expected<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }
+  /// long to wait for that. Once the machine has killed one of them, the verdict is `could_not_run`.
+  virtual judged<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }
 
   /// Fails if the machine of a node is lost. That also sets the event that aborts the run.
   virtual expected<unit> check_hosts() { return ok(); }

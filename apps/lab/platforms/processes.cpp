@@ -22,7 +22,6 @@ constexpr std::chrono::seconds exit_grace{1};       // for a process to end afte
 constexpr std::chrono::seconds stop_grace{5};       // between SIGTERM and SIGKILL
 constexpr std::chrono::seconds fault_answer_max{2}; // longer: a node that is being paused delays a fault
 constexpr std::size_t ready_line_max = 1 << 16;
-constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are under way
 
 /// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
 constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
@@ -120,7 +119,16 @@ expected<child_process> local_processes::launch(const std::string& name, process
   spec.log = directory_ / name / "node.log";
   if (keep_) spec.die_with_parent = false;
   if (namespaces_) spec.network = namespaces_->network_of(name);
-  return starter_.start(std::move(spec));
+  return start_process(std::move(spec));
+}
+
+/// Returns `how` a process has ended that no step has ended. Remembers it if the machine has killed the process.
+error local_processes::note_end(const child_process& process, error how) {
+  if (!process.was_killed()) return how;
+  how.detail += ", so the machine has killed it; check its limits of memory and time, and repeat the command";
+  const std::lock_guard lock{killed_mutex_};
+  if (!killed_) killed_ = how;
+  return how;
 }
 
 control_result local_processes::start(const std::string& name, const std::vector<program_launch>& programs,
@@ -174,9 +182,9 @@ control_result local_processes::read_ready_line(const std::string& name, step_sc
   if (line.error() != errc::link_closed) return error{line.error().code, name + " is not ready"};
   std::lock_guard lock{n.mutex};
   const auto ended = n.process->ended(steady_now() + exit_grace);
-  n.wanted = false;
-  return error{errc::unreachable,
-               name + " " + (ended ? n.process->how_it_ended() : "closed its output") + " before it was ready"};
+  const error how{errc::unreachable,
+                  name + " " + (ended ? n.process->how_it_ended() : "closed its output") + " before it was ready"};
+  return std::exchange(n.wanted, false) ? note_end(*n.process, how) : how;
 }
 
 /// Starts a program beside its node, and waits until the node has its engine.
@@ -204,7 +212,7 @@ expected<unit> local_processes::start_program(const std::string& name, const pro
   };
   while (true) {
     if (process.ended())
-      return error{errc::engine_down, subject + " " + process.how_it_ended() + " before it was ready"};
+      return note_end(process, {errc::engine_down, subject + " " + process.how_it_ended() + " before it was ready"});
     HANSE_TRY(const auto answer,
               ask(name, {{"command", "engines"}}, std::min(scope.left(), plan_.ready_timeout), -1, scope));
     if (std::ranges::any_of(answer.at("engines"), is_its_engine)) break;
@@ -409,26 +417,34 @@ expected<bool> local_processes::fail_commit(const std::string& name, steady_time
   }
 }
 
-expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {
+judged<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {
   const auto deadline = steady_now() + grace;
-  do {
-    for (auto& [name, n] : nodes_) {
-      std::lock_guard lock{n.mutex};
-      if (n.untold) return *n.untold;
-      if (!n.wanted || n.disk != disk_state::good) continue;
-      if (n.process->ended()) {
-        n.wanted = false;
-        return error{errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"};
-      }
-      for (auto& [engine, program] : n.programs) {
-        if (!program.ended()) continue;
-        scope.involve(name);
-        return error{errc::engine_down,
-                     "the program of " + name + "/" + engine + " " + program.how_it_ended() + " by itself"};
-      }
+  auto alive = find_ended_process(scope);
+  while (alive && steady_now() < deadline) {
+    std::this_thread::sleep_for(step_poll_interval);
+    alive = find_ended_process(scope);
+  }
+  const std::lock_guard lock{killed_mutex_};
+  if (killed_) return could_not_run(*killed_);
+  return alive;
+}
+
+expected<unit> local_processes::find_ended_process(step_scope& scope) {
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    if (n.untold) return *n.untold;
+    if (!n.wanted || n.disk != disk_state::good) continue;
+    if (n.process->ended()) {
+      n.wanted = false;
+      return note_end(*n.process, {errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"});
     }
-    if (grace.count() > 0) std::this_thread::sleep_for(step_poll_interval);
-  } while (steady_now() < deadline);
+    for (auto& [engine, program] : n.programs) {
+      if (!program.ended()) continue;
+      scope.involve(name);
+      return note_end(program, {errc::engine_down,
+                                "the program of " + name + "/" + engine + " " + program.how_it_ended() + " by itself"});
+    }
+  }
   return ok();
 }
 
@@ -476,9 +492,7 @@ void local_processes::keep_running() {
 remote_processes::remote_processes(const scenario_file& plan, fs::path program, fs::path directory, host_options hosts,
                                    bool allows_incomplete)
     : local_processes(plan, std::move(program), std::move(directory), false, allows_incomplete),
-      options_(std::move(hosts)) {
-  starts_at_once = logins_at_once;
-}
+      options_(std::move(hosts)) {}
 
 expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope) {
   if (plan_.network == network_kind::namespaces)
@@ -491,7 +505,8 @@ expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope
   HANSE_TRY(hosts_, remote_hosts::connect(options_, sim::node_names(plan_.scenario), std::move(used), directory_,
                                           starter_, scope.limit()));
   for (auto& [name, config] : configs) HANSE_CHECK(write_config(name, std::move(config), hosts_->address_of(name)));
-  return hosts_->copy_cluster(program_, starter_, scope.limit());
+  HANSE_CHECK(hosts_->copy_cluster(program_, scope.limit()));
+  return hosts_->forward_sockets(starter_, scope.limit());
 }
 
 control_result remote_processes::ask(const std::string& name, json request, milliseconds timeout, int file,
@@ -502,9 +517,10 @@ control_result remote_processes::ask(const std::string& name, json request, mill
 }
 
 /// The sessions of nodes also end if their host is lost, so the hosts are asked before a node is blamed.
-expected<unit> remote_processes::check_alive(milliseconds grace, step_scope& scope) {
+judged<unit> remote_processes::check_alive(milliseconds grace, step_scope& scope) {
   auto alive = local_processes::check_alive(grace, scope);
-  if (!alive || grace.count() > 0) HANSE_CHECK(check_hosts());
+  if (alive && grace.count() == 0) return alive;
+  if (const auto reached = check_hosts(); !reached) return could_not_run(reached.error());
   return alive;
 }
 

@@ -30,7 +30,7 @@ public:
   expected<unit> set_commit_time(const std::string& name, time_ms ms) override;
   void set_clock(const std::string& name, std::int64_t ahead_ms) override;
   expected<bool> fail_commit(const std::string& name, steady_time until, step_scope& scope) override;
-  expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
+  judged<unit> check_alive(milliseconds grace, step_scope& scope) override;
   void stop_all() override;
   void keep_running() override;
 
@@ -51,6 +51,7 @@ protected:
   virtual process_spec node_command(const std::string& name, const std::string& option) const;
   virtual process_spec program_command(const std::string& name, const std::vector<std::string>& words) const;
   virtual std::vector<std::string> own_program() const { return {program_.string()}; }
+  virtual expected<child_process> start_process(process_spec spec) { return starter_.start(std::move(spec)); }
 
   const scenario_file& plan_;
   const std::filesystem::path program_, directory_;
@@ -79,6 +80,8 @@ private:
   expected<child_process> launch(const std::string& name, process_spec spec);
   control_result read_ready_line(const std::string& name, step_scope& scope);
   expected<unit> start_program(const std::string& name, const program_launch& program, step_scope& scope);
+  expected<unit> find_ended_process(step_scope& scope);
+  error note_end(const child_process& process, error how);
   void cut(node_paths losing);
   void tell_cut(const std::string& name);
   expected<unit> tell_links(const link_plan::node_set& names);
@@ -86,11 +89,13 @@ private:
   expected<unit> tell_commit_time(const std::string& name);
 
   const bool keep_, allows_incomplete_;
-  std::unique_ptr<cluster_network> namespaces_;   ///< fixed after `prepare`
-  std::map<std::string, node> nodes_;             ///< has all from the start
-  std::unique_ptr<link_plan> links_;              ///< null unless the nodes shape their links; fixed after `prepare`
-  std::atomic<bool> only_delays_ = false;         ///< a node has refused to lose messages
-  std::mutex cut_mutex_;                          ///< guards the members below
+  std::unique_ptr<cluster_network> namespaces_; ///< fixed after `prepare`
+  std::map<std::string, node> nodes_;           ///< has all from the start
+  std::unique_ptr<link_plan> links_;            ///< null unless the nodes shape their links; fixed after `prepare`
+  std::atomic<bool> only_delays_ = false;       ///< a node has refused to lose messages
+  std::mutex killed_mutex_;
+  std::optional<error> killed_; ///< the first process that the machine has ended; guarded by killed_mutex_
+  std::mutex cut_mutex_;        ///< guards the members below
   std::map<std::string, std::string> identities_; ///< by node
   node_paths losing_;
   std::uint64_t cuts_ = 0; ///< changes of `losing_`, so that a node can ignore a request that comes late
@@ -113,7 +118,7 @@ public:
                                              step_scope& scope) override {
     return hosts_->fetch(file, name, scope.limit());
   }
-  expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
+  judged<unit> check_alive(milliseconds grace, step_scope& scope) override;
   expected<unit> check_hosts() override { return hosts_ ? hosts_->check() : ok(); }
   void stop_all() override;
 
@@ -134,6 +139,9 @@ private:
     return hosts_->command_for(name, words);
   }
   std::vector<std::string> own_program() const override { return hosts_->own_program(); }
+  expected<child_process> start_process(process_spec spec) override {
+    return hosts_->start(std::move(spec), starter_, options_.abort);
+  }
 
   const host_options options_;
   std::unique_ptr<remote_hosts> hosts_; ///< fixed after `prepare`

@@ -1,6 +1,7 @@
 // Each host runs one session, which creates the cluster's directory, runs `hanse cluster host` once the program has
-// arrived, and then removes the directory. With ssh, all other sessions share its connection (ControlMaster). Each node
-// has a session, too, with a guard that kills the node when `hanse cluster host` ends.
+// arrived, and then removes the directory. With ssh, all other sessions share its connection (ControlMaster), or log
+// in by themselves when sshd allows no more sessions on it (MaxSessions). Each node has a session, too, with a guard
+// that kills the node when `hanse cluster host` ends.
 //
 // The scripts are constants. Names and paths reach them as arguments, so no shell reads them as code.
 #include "hanse/lab/platforms/remote_hosts.hpp"
@@ -27,8 +28,11 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t hosts_size_max = 1 << 20;
-constexpr auto logout_grace = std::chrono::seconds{3}; // for the hosts to remove their files
-constexpr const char* program_folder = "_bin";         // no node's name begins with "_"
+constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are under way (MaxStartups)
+constexpr int status_of_failed_ssh = 255;
+constexpr auto last_words_max = std::chrono::seconds{1}; // for a session to end after it has closed its output
+constexpr auto logout_grace = std::chrono::seconds{3};   // for the hosts to remove their files
+constexpr const char* program_folder = "_bin";           // no node's name begins with "_"
 constexpr const char* files_folder = "_files";
 constexpr const char* runner_mark = "_runner"; // a host that sees this file shares the directory
 
@@ -42,7 +46,9 @@ constexpr const char* login_script =
     R"(if [ -n "$2" ]; then set -- 0 0 $(getent ahosts "$2"); else set -- $SSH_CONNECTION; fi; )"
     R"(case ${3:-::1} in 127.*|::1) set -- 0 0 $(hostname -I);; esac; )"
     R"(trap "" HUP INT TERM PIPE; printf "\n%s\n%s\n" "${3:-127.0.0.1} $made" "$dir"; )"
-    R"(read -r begin && LD_LIBRARY_PATH=$dir/_bin "$dir/_bin/hanse" cluster host "$dir/$socket" $seconds; )"
+    R"(read -r begin && "$dir/_bin/start-hanse" cluster host "$dir/$socket" $seconds; )"
+    R"([ $? != 126 ] || echo "this host forbids executing programs in ${dir%/*}; )"
+    R"(set TMPDIR for the runner to a folder in which the host allows that" >&2; )"
     R"([ $made = old ] || until rm -rf "$dir"; do sleep 1; done)";
 
 /// Runs the shell command $3 under a guard from the folder $1, which the socket $2 keeps alive. The command gets the
@@ -50,8 +56,7 @@ constexpr const char* login_script =
 constexpr const char* guard_script =
     R"(echo; [ ! -d "$1/python" ] || export PYTHONPATH="$1/python${PYTHONPATH:+:$PYTHONPATH}"; )"
     R"([ -z "$4" ] || export PYTHONPATH="${PYTHONPATH:+$PYTHONPATH:}$4"; )"
-    R"(exec env HANSE_HOST_LIBRARIES="$LD_LIBRARY_PATH" LD_LIBRARY_PATH="$1" "$1/hanse" cluster guard --host "$2" )"
-    R"("LD_LIBRARY_PATH=\$HANSE_HOST_LIBRARIES; unset HANSE_HOST_LIBRARIES; $3")";
+    R"(exec "$1/start-hanse" cluster guard --host "$2" "$3")";
 
 /// Reads a list of checksums. Prints the mark $2 if the folder $1 exists and all listed files match.
 constexpr const char* compare_script =
@@ -59,7 +64,7 @@ constexpr const char* compare_script =
 constexpr const char* same_files_mark = "hanse-has-the-same-files";
 
 /// Runs `hanse cluster relay` from the folder $1 with the other arguments.
-constexpr const char* relay_script = R"(bin=$1; shift; LD_LIBRARY_PATH=$bin exec "$bin/hanse" cluster relay "$@")";
+constexpr const char* relay_script = R"(bin=$1; shift; exec "$bin/start-hanse" cluster relay "$@")";
 
 /// Comes before the output of a script, and after all that login scripts print.
 constexpr std::string_view output_mark = "hanse-output-begins\n";
@@ -116,7 +121,10 @@ bool has_path_at(const std::string& text, std::size_t at, const std::string& pat
 /// Returns the end of what `ssh`, `srun` and a host's session have said.
 std::string session_log(const fs::path& files) {
   const auto log = read_text_tail(files.string() + ".log", 1024);
-  return printable(trim_spaces(log ? *log : ""), 1024);
+  std::string words{trim_spaces(log ? *log : "")};
+  std::erase(words, '\r');
+  std::ranges::replace(words, '\n', ' ');
+  return printable(words, 1024);
 }
 
 } // namespace
@@ -139,6 +147,27 @@ expected<std::vector<remote_host>> read_hosts(const std::string& file) {
   return error{errc::bad_config, file == "slurm" ? "Slurm names no host; run this within salloc or sbatch"
                                                  : file + " lists no host; write one on each line, as after `ssh`"};
 }
+
+/// Counts as a login while it lives, and waits until there are few enough. The count is that of all hosts, because
+/// several names may lead to one sshd, or through one. Slurm has no such limit.
+class remote_hosts::login_turn {
+public:
+  explicit login_turn(const remote_hosts& all) : all_(all) {
+    std::unique_lock lock{all_.logins_mutex_};
+    all_.login_ended_.wait(lock, [this] { return all_.logins_ < logins_at_once || all_.hosts_.front().by_srun; });
+    ++all_.logins_;
+  }
+  ~login_turn() {
+    const std::lock_guard lock{all_.logins_mutex_};
+    --all_.logins_;
+    all_.login_ended_.notify_one();
+  }
+  login_turn(const login_turn&) = delete;
+  login_turn& operator=(const login_turn&) = delete;
+
+private:
+  const remote_hosts& all_;
+};
 
 remote_hosts::remote_hosts(const host_options& options, used_files used, fs::path directory)
     : directory_(std::move(directory)), silence_max_(options.silence_max), abort_(options.abort),
@@ -199,7 +228,10 @@ std::vector<std::string> remote_hosts::command(const host& h, const std::string&
   }
   // ssh hands one line to the user's shell on the host, which may be any.
   for (auto& word : there) word = shell_word(word);
-  ssh_options.insert(ssh_options.begin(), {"ssh", "-S", h.files.string(), "-T", "-oBatchMode=yes"});
+  const auto seconds = std::to_string(silence_max_.count());
+  ssh_options.insert(ssh_options.begin(),
+                     {"ssh", "-S", h.files.string(), "-T", "-oBatchMode=yes", "-oConnectTimeout=" + seconds,
+                      "-oServerAliveInterval=" + seconds, "-oServerAliveCountMax=1"});
   ssh_options.insert(ssh_options.end(), h.ssh_options.begin(), h.ssh_options.end());
   ssh_options.insert(ssh_options.end(), {h.name, "exec " + joined(there, " ")});
   return ssh_options;
@@ -211,7 +243,9 @@ expected<tool_output> remote_hosts::run(const host& h, const std::string& script
                                         const wait_limit& limit) const {
   std::string greeting;
   bool has_begun = false;
+  std::optional<login_turn> turn{std::in_place, *this};
   const auto take = [&](std::string_view piece) -> expected<unit> {
+    turn.reset();
     if (!has_begun) {
       const auto mark = greeting.append(piece).find(output_mark);
       has_begun = mark != greeting.npos;
@@ -248,32 +282,36 @@ expected<std::unique_ptr<remote_hosts>> remote_hosts::connect(const host_options
     all->hosts_[i % hosts.size()].nodes.push_back(nodes[i]);
     all->places_[nodes[i]] = i % hosts.size();
   }
-  const auto runner_waits = std::to_string(options.silence_max.count());
   const auto host_waits = std::to_string(2 * options.silence_max.count());
-  for (auto& h : all->hosts_) {
+  HANSE_CHECK(all->at_each_host([&](host& h) -> expected<unit> {
     process_spec spec;
     spec.arguments = all->command(h, login_script,
                                   {directory, h.by_srun ? h.name : "", h.files.filename().string() + ".life",
                                    host_waits, directory / runner_mark},
-                                  {"-M", "-oControlPersist=no", "-oConnectTimeout=" + runner_waits,
-                                   "-oServerAliveInterval=" + runner_waits, "-oServerAliveCountMax=1"});
+                                  {"-M", "-oControlPersist=no"});
     spec.log = h.files.string() + ".log";
     spec.signals_by_input = true;
     spec.die_with_parent = !h.by_srun; // if srun is killed, so is its step, before it has removed the files
+    const login_turn turn{*all};
     HANSE_TRY(auto session, starter.start(std::move(spec)));
     h.output = session.take_output();
     h.session.emplace(std::move(session));
-  }
-  for (auto& h : all->hosts_) HANSE_CHECK(all->await_login(h, limit));
+    return all->await_login(h, limit);
+  }));
   HANSE_CHECK(all->compare_files(limit));
   return all;
 }
 
 expected<unit> remote_hosts::await_login(host& h, const wait_limit& limit) {
   line_channel output{unique_fd{::fcntl(h.output.get(), F_DUPFD_CLOEXEC, 0)}, hosts_size_max, limit.abort};
-  while (true) {
+  for (std::string last_line;;) {
     const auto line = output.read_line(limit.deadline);
     if (!line && line.error() == errc::cancelled) return line.error();
+    const bool has_ended = !line && h.session->ended(steady_now() + last_words_max);
+    if (has_ended && !h.by_srun && !h.session->has_exited_with(status_of_failed_ssh))
+      return error{errc::permission_denied,
+                   "the host " + h.name + " accepts the login, but does not execute the runner's commands: " +
+                       std::string{trim_spaces(printable(last_line, 1024) + ' ' + session_log(h.files))}};
     if (!line) {
       const auto said = line.error() == errc::timed_out ? "no answer in time. " : "";
       return error{errc::unreachable, "cannot log in to " + h.name + (h.by_srun ? " by srun: " : " by ssh: ") + said +
@@ -283,6 +321,7 @@ expected<unit> remote_hosts::await_login(host& h, const wait_limit& limit) {
       h.directory = *line;
       return ok();
     }
+    if (!line->empty()) last_line = *line;
     const auto words = words_of(*line);
     if (words.size() != 2 || !classify_ip(words[0]) || (words[1] != "new" && words[1] != "old")) continue;
     h.address = words[0].find(':') == std::string::npos ? words[0] : "[" + words[0] + "]";
@@ -305,7 +344,7 @@ expected<unit> remote_hosts::compare_files(const wait_limit& limit) {
   });
 }
 
-expected<unit> remote_hosts::copy_cluster(const fs::path& program, process_starter& starter, const wait_limit& limit) {
+expected<unit> remote_hosts::copy_cluster(const fs::path& program, const wait_limit& limit) {
   HANSE_CHECK(gather_program(program, used_, directory_ / program_folder, limit));
   const auto pack = [&](const fs::path& archive, std::vector<std::string> names) {
     names.insert(names.begin(), {"tar", "-C", directory_, "-I", "gzip -1", "-cf", archive});
@@ -313,7 +352,7 @@ expected<unit> remote_hosts::copy_cluster(const fs::path& program, process_start
   };
   const auto packed_program = directory_ / "_bin.tar.gz";
   if (!std::ranges::all_of(hosts_, &host::shares_directory)) HANSE_CHECK(pack(packed_program, {program_folder}));
-  HANSE_CHECK(at_each_host([&](host& h) -> expected<unit> {
+  return at_each_host([&](host& h) -> expected<unit> {
     if (h.shares_directory) return start_heartbeats(h, limit);
     const fs::path packed_nodes = h.files.string() + ".tar.gz";
     auto names = h.nodes;
@@ -324,9 +363,7 @@ expected<unit> remote_hosts::copy_cluster(const fs::path& program, process_start
       HANSE_CHECK(run(h, R"(tar -C "$1" -xz)", {directory_}, file.get(), -1, limit));
     }
     return start_heartbeats(h, limit);
-  }));
-  for (const auto& h : hosts_) HANSE_CHECK(forward_sockets(h, starter, limit));
-  return ok();
+  });
 }
 
 expected<unit> remote_hosts::start_heartbeats(host& h, const wait_limit& limit) {
@@ -340,19 +377,37 @@ expected<unit> remote_hosts::start_heartbeats(host& h, const wait_limit& limit) 
   const auto started = has_begun ? heartbeats->start(limit) : has_begun;
   if (started) h.heartbeats = std::move(heartbeats);
   if (started || started.error() == errc::cancelled) return started;
+  h.session->ended(steady_now() + last_words_max);
   return error{errc::unreachable, "the copied program does not run on " + h.name + ": " + session_log(h.files)};
 }
 
-expected<unit> remote_hosts::forward_sockets(const host& h, process_starter& starter, const wait_limit& limit) {
+expected<unit> remote_hosts::forward_sockets(process_starter& starter, const wait_limit& limit) {
+  if (!hosts_.front().by_srun) return at_each_host([&](host& h) { return forward_by_ssh(h, limit); });
+  for (const auto& h : hosts_) HANSE_CHECK(forward_by_relay(h, starter));
+  return ok();
+}
+
+/// The shared connection keeps what one of its sessions has asked for. A host refuses a forwarding only when it is
+/// used.
+expected<unit> remote_hosts::forward_by_ssh(const host& h, const wait_limit& limit) const {
+  const auto probe = h.files.string() + ".probe";
+  std::vector<std::string> forwards{"-oExitOnForwardFailure=yes",
+                                    "-L" + probe + ":" + translated_text(h, h.files.string() + ".life")};
+  for (const auto& node : h.nodes)
+    forwards.push_back("-L" + socket_here(directory_, node) + ":" + control_socket_of(h.directory, node).string());
+  const auto done = run_tool(command(h, "true", {}, std::move(forwards)), {.limit = limit});
+  if (!done) return error{done.code(), h.name + ": " + done.error().detail};
+  const auto probed = probe_lifeline(probe, limit);
+  if (probed || probed.code() == errc::cancelled || probed.code() == errc::timed_out) return probed;
+  return error{errc::permission_denied,
+               "the host " + h.name +
+                   " forbids forwarding the control sockets of its nodes; its sshd needs "
+                   "AllowStreamLocalForwarding and AllowTcpForwarding, and your key must not be restricted"};
+}
+
+expected<unit> remote_hosts::forward_by_relay(const host& h, process_starter& starter) {
   std::map<std::string, fs::path> sockets;
   for (const auto& node : h.nodes) sockets[node] = socket_here(directory_, node);
-  if (!h.by_srun) { // the shared connection keeps what one of its sessions has asked for
-    std::vector<std::string> forwards{"-oExitOnForwardFailure=yes"};
-    for (const auto& [node, here] : sockets)
-      forwards.push_back("-L" + here.string() + ":" + control_socket_of(h.directory, node).string());
-    const auto done = run_tool(command(h, "true", {}, std::move(forwards)), {.limit = limit});
-    return done ? ok() : error{done.code(), h.name + ": " + done.error().detail};
-  }
   process_spec spec;
   spec.arguments = command(h, relay_script, {directory_ / program_folder, directory_});
   spec.log = h.files.string() + ".log";
@@ -362,6 +417,14 @@ expected<unit> remote_hosts::forward_sockets(const host& h, process_starter& sta
   relays_.push_back(std::move(relay));
   relay_sessions_.push_back(std::move(session));
   return ok();
+}
+
+expected<child_process> remote_hosts::start(process_spec spec, process_starter& starter,
+                                            const stop_event* abort) const {
+  const login_turn turn{*this};
+  HANSE_TRY(auto process, starter.start(std::move(spec)));
+  process.await_output({steady_now() + silence_max_, abort}); // guard_script begins with an empty line
+  return process;
 }
 
 expected<unit> remote_hosts::check() {
@@ -406,7 +469,7 @@ control_result remote_hosts::ask(const std::string& node, const nlohmann::json& 
 }
 
 process_spec remote_hosts::node_command(const std::string& node, const std::string& option) const {
-  const auto* script = R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json --agent config.json $3)";
+  const auto* script = R"(cd "$2" && exec "$1/start-hanse" node run --json --agent config.json $3)";
   return command_for(node, {"sh", "-c", script, "sh", directory_ / program_folder, directory_ / node, option});
 }
 
@@ -424,8 +487,7 @@ process_spec remote_hosts::command_for(const std::string& node, const std::vecto
 }
 
 std::vector<std::string> remote_hosts::own_program() const {
-  const auto folder = directory_ / program_folder;
-  return {"env", "LD_LIBRARY_PATH=" + folder.string(), folder / "hanse"};
+  return {directory_ / program_folder / program_starter};
 }
 
 } // namespace hanse::app

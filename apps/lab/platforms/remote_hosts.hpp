@@ -48,7 +48,15 @@ public:
 
   /// Copies the program, the used files and the directories of the nodes to each host, and starts the program there.
   /// Errors: `io_error`, `unreachable`.
-  expected<unit> copy_cluster(const std::filesystem::path& program, process_starter& starter, const wait_limit& limit);
+  expected<unit> copy_cluster(const std::filesystem::path& program, const wait_limit& limit);
+
+  /// Makes the control sockets of the nodes reachable from this machine. Errors: `io_error`, and `permission_denied` if
+  /// a host forbids that.
+  expected<unit> forward_sockets(process_starter& starter, const wait_limit& limit);
+
+  /// Starts what `command_for` or `node_command` has returned. Waits for the login, but at most as long as for a silent
+  /// host. Errors: those of `process_starter::start`.
+  expected<child_process> start(process_spec spec, process_starter& starter, const stop_event* abort) const;
 
   /// Waits until each host has answered or is lost. Error: `unreachable`, with the host and its nodes.
   expected<unit> check();
@@ -96,6 +104,8 @@ private:
     std::shared_ptr<heartbeat_sender> heartbeats = {};
   };
 
+  class login_turn;
+
   remote_hosts(const host_options& options, used_files used, std::filesystem::path directory);
   const host& host_of(const std::string& node) const { return hosts_[places_.at(node)]; }
   std::string translated_text(const host& h, const std::string& text) const;
@@ -107,7 +117,8 @@ private:
   expected<unit> await_login(host& h, const wait_limit& limit);
   expected<unit> compare_files(const wait_limit& limit);
   expected<unit> start_heartbeats(host& h, const wait_limit& limit);
-  expected<unit> forward_sockets(const host& h, process_starter& starter, const wait_limit& limit);
+  expected<unit> forward_by_ssh(const host& h, const wait_limit& limit) const;
+  expected<unit> forward_by_relay(const host& h, process_starter& starter);
 
   const std::filesystem::path directory_;
   const std::chrono::seconds silence_max_;
@@ -118,6 +129,9 @@ private:
   std::vector<child_process> relay_sessions_;         ///< one for each host that srun reaches
   std::vector<std::unique_ptr<socket_relay>> relays_; ///< the same
   mutable std::atomic<std::uint64_t> copies_ = 0;     ///< numbers the files that are sent or fetched
+  mutable std::mutex logins_mutex_;
+  mutable std::condition_variable login_ended_;
+  mutable std::size_t logins_ = 0; ///< those under way; guarded by logins_mutex_
 };
 
 } // namespace hanse::app

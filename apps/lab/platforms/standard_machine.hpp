@@ -9,6 +9,9 @@ namespace hanse::app {
 /// it.
 inline constexpr std::array standard_machine{"TZ=UTC0", "LC_ALL=C.UTF-8", "GLIBC_TUNABLES=glibc.cpu.hwcaps=-FMA,-FMA4"};
 
+/// Returns whether a debugger or Valgrind watches this process.
+bool is_debugged();
+
 /// Restarts the program with that environment, because glibc reads its settings only at the start.
 /// Returns without a restart if the environment is set already, if the program's file is gone, or under Valgrind.
 void move_to_standard_machine(char** arguments);

@@ -118,14 +118,12 @@ void note_missing_links(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
 }
 
-/// A run has not passed if its checks have found nothing to check. A load without `expect` may only measure an outage.
+/// A run has not passed if its checks have found nothing to check, or if it has only made calls that got no answer.
 void demand_evidence(run_report& report) {
   const auto is_zero = [](const auto& kind) { return kind.second == 0; };
+  if (!report.ok || report.checked.empty() || !std::ranges::all_of(report.checked, is_zero)) return;
   const bool has_checks = report.checked.size() > report.checked.count("calls");
-  if (!report.ok || !has_checks || !std::ranges::all_of(report.checked, is_zero)) return;
-  report.ok = false;
-  report.problem = "inconclusive: no step has found anything to check";
-  report.problem_kind = verdict_kind::no_evidence;
+  doubt_run(has_checks ? "no step has found anything to check" : "no call was answered", report);
 }
 
 /// If a check of progress has failed, notes a possible cause outside of the engines.
@@ -216,8 +214,12 @@ std::optional<std::string> failed_engine_in_log(const std::string& node, const s
 void judge_engines(cluster& nodes, run_report& report) {
   if (report.interrupted) return;
   std::optional<std::string> problem;
+  auto kind = verdict_kind::failed;
   if (const auto* simulation = nodes.simulation()) {
-    if (report.ok && simulation->engine_verdict()) problem = simulation->engine_verdict()->detail;
+    if (const auto& found = simulation->engine_verdict(); report.ok && found) {
+      problem = found->detail;
+      kind = found->kind;
+    }
   } else if (!nodes.plan().engines_may_fail) {
     for (const auto& n : report.nodes)
       if (!problem && !is_excused(nodes.plan(), report.history, n.name))
@@ -226,7 +228,25 @@ void judge_engines(cluster& nodes, run_report& report) {
   if (!problem) return;
   report.ok = false;
   report.problem = *problem + (report.problem.empty() ? "" : "; " + report.problem);
-  report.problem_kind = verdict_kind::failed;
+  report.problem_kind = kind;
+}
+
+/// If the machine has killed a process, the steps that have failed say nothing about the engines.
+void blame_machine(platform& processes, std::vector<step_record>& steps, run_report& report) {
+  const stop_event never;
+  step_scope at_once{steady_now(), never};
+  const auto alive = processes.check_alive(0ms, at_once);
+  if (alive.kind() != verdict_kind::could_not_run) return;
+  bool is_told = false;
+  for (auto& step : steps) {
+    if (step.status != step_record::state::failed) continue;
+    step.why.kind = verdict_kind::could_not_run;
+    if (step.problem.find(alive.error().detail) == std::string::npos) step.problem += "; " + alive.error().detail;
+    is_told = true;
+  }
+  report.ok = false;
+  report.problem = is_told ? "" : alive.error().detail;
+  report.problem_kind = verdict_kind::could_not_run;
 }
 
 /// Puts a lost host in place of what its loss has caused.
@@ -386,6 +406,7 @@ void cluster_run::conclude(run_report& report) {
   } else if (!report.interrupted && records_.front().status == step_record::state::done) {
     judge_processes(cluster_, abort_, report);
   }
+  if (!report.simulated && !report.interrupted) blame_machine(cluster_.platform(), records_, report);
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
@@ -488,10 +509,13 @@ expected<unit> cluster_run::run_step(const scenario_step& step, step_record& rec
   step_work work{cluster_, scope};
   auto outcome = step.kind == "join" ? join(step.names, scope) : perform(step, work);
   auto cancelled = !outcome && outcome.error() == errc::cancelled;
-  auto alive = cancelled ? ok() : cluster_.platform().check_alive(outcome ? 0ms : death_grace, scope);
-  if (!alive)
-    outcome =
-        outcome ? alive.error() : error{outcome.error().code, outcome.error().detail + "; " + alive.error().detail};
+  const auto alive =
+      cancelled ? judged<unit>{ok()} : cluster_.platform().check_alive(outcome ? 0ms : death_grace, scope);
+  if (!alive) {
+    const error why =
+        outcome ? error{alive.error()} : error{outcome.code(), outcome.error().detail + "; " + alive.error().detail};
+    outcome = check_verdict{why, alive.kind()};
+  }
   finish(record, outcome, scope);
   if (!outcome) return outcome.error();
   return ok();

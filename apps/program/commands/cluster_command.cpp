@@ -8,6 +8,7 @@
 #include "hanse/lab/files/cluster_export.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/heartbeats.hpp"
+#include "hanse/lab/platforms/host_luggage.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
@@ -25,16 +26,6 @@ namespace hanse::app {
 namespace {
 
 namespace fs = std::filesystem;
-
-/// The command fails if a report cannot be written, even after a successful run, because other programs rely on it.
-void write_reports(command_context& c, const cluster_arguments& o, const run_report& report) {
-  const auto write = [&](const std::string& file, const std::string& text) {
-    if (file.empty()) return;
-    if (auto written = replace_file(file, text); !written) c.fail("write the report", written.error());
-  };
-  write(o.report, o.report.empty() ? "" : to_line(to_json(report), 2) + "\n");
-  write(o.junit, o.junit.empty() ? "" : to_junit(report, wall_clock_ms()));
-}
 
 /// Copies each node's log to DIR/NAME.log, whatever the result of the run.
 void collect_logs(command_context& c, const fs::path& directory, const run_report& report) {
@@ -180,6 +171,7 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   std::error_code ec;
   auto program = fs::read_symlink("/proc/self/exe", ec);
   if (ec) return fail("find this program's file", {errc::io_error, ec.message()});
+  if (const auto starter = program.parent_path() / program_starter; fs::exists(starter, ec)) program = starter;
   auto directory = plan.nodes.empty() ? fs::path{} : make_run_directory(false); // light nodes have no files
   if (!directory) return fail("make a directory for the nodes", directory.error());
 
@@ -208,6 +200,15 @@ bool write_picture(command_context& c, const std::string& file, const scenario_f
   const auto written = replace_file(file, trace_page(title, sim::node_names(plan.scenario), report.history));
   if (!written) c.fail("write the trace", written.error());
   return written.has_value();
+}
+
+void write_reports(command_context& c, const cluster_arguments& o, const run_report& report) {
+  const auto write = [&](const std::string& file, const std::string& text) {
+    if (file.empty()) return;
+    if (auto written = replace_file(file, text); !written) c.fail("write the report", written.error());
+  };
+  write(o.report, o.report.empty() ? "" : to_line(to_json(report), 2) + "\n");
+  write(o.junit, o.junit.empty() ? "" : to_junit(report, wall_clock_ms()));
 }
 
 std::optional<run_report> run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan,

@@ -49,6 +49,9 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
 /// Writes the page that shows a traced run. If that fails, it reports the error and returns false.
 bool write_picture(command_context& c, const std::string& file, const scenario_file& plan, const run_report& report);
 
+/// Writes the files of `--report` and `--junit`. If it cannot, the command fails, because other programs rely on them.
+void write_reports(command_context& c, const cluster_arguments& a, const run_report& report);
+
 /// Runs the steps of a scenario, prints the result, and writes the reports.
 std::optional<run_report> run_cluster(command_context& c, const cluster_arguments& a, const scenario_file& plan,
                                       scenario_runner runner);

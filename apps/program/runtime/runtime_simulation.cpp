@@ -185,7 +185,7 @@ public:
     return control_socket_of(directory_, name);
   }
 
-  expected<unit> check_alive(milliseconds, step_scope&) override {
+  judged<unit> check_alive(milliseconds, step_scope&) override {
     if (!has_told_verdict_) HANSE_CHECK(verdict());
     return programs_work();
   }

@@ -4,10 +4,12 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/lab/platforms/child_process.hpp"
 #include "hanse/lab/world/machine_clock.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <ctime>
 #include <fcntl.h>
@@ -38,11 +40,6 @@ bool is_blocked_process(pid_t pid) {
   std::getline(std::ifstream{"/proc/" + std::to_string(pid) + "/stat"}, status);
   const auto name_end = status.rfind(')');
   return name_end == status.npos || status.compare(name_end, 3, ") S") == 0;
-}
-
-/// Returns whether a signal is one by which the system or a user ends a process, whatever its code does.
-bool comes_from_machine(int signal) {
-  return signal == SIGKILL || signal == SIGTERM || signal == SIGQUIT || signal == SIGXCPU || signal == SIGXFSZ;
 }
 
 /// The tasks of a simulation take turns, so they can share one heap. With a heap that grows in large steps, a short run
@@ -99,6 +96,10 @@ expected<unit> forked_runs::run_all(const std::function<work()>& next, const std
   return done;
 }
 
+void forked_runs::signal_all(int signal) const {
+  for (const auto& r : runs_) ::kill(r.pid, signal);
+}
+
 void forked_runs::kill_all() {
   while (!runs_.empty()) finish(runs_.begin(), errc::cancelled);
 }
@@ -114,8 +115,10 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job, bool is
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     tune_heap();
     internal::assertion_log = ::fdopen(writing.get(), "w"); // it takes the place of the result
-    ::setenv("TMPDIR", directory.c_str(), 1);
-    ::_exit(write_all(writing.get(), as_byte_view(to_line(job())), "a pipe") ? 0 : 1);
+    if (!leaves_files) ::setenv("TMPDIR", directory.c_str(), 1);
+    const int status = write_all(writing.get(), as_byte_view(to_line(job())), "a pipe") ? 0 : 1;
+    if (leaves_files) std::exit(status);
+    ::_exit(status);
   }
   if (pid < 0) {
     const auto why = io_failure("a new process", errno);

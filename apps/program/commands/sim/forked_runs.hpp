@@ -27,6 +27,12 @@ public:
   /// waits for a processor counts for neither, so a loaded machine makes no run hang.
   milliseconds computing_max = std::chrono::hours{24}, blocking_max = std::chrono::hours{24};
 
+  /// Whether a run keeps its temporary files, and calls the exit handlers, which write profiles and coverage.
+  bool leaves_files = false;
+
+  /// Sends a signal to the runs under way.
+  void signal_all(int signal) const;
+
   /// Ends the calling run as a hang if its virtual time stands still for so much processor time.
   static void limit_standstill(std::chrono::seconds limit);
 

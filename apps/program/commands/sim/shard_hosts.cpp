@@ -18,6 +18,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::chrono::minutes shard_login_max{1};
+constexpr std::chrono::seconds login_max_per_host{1}; // in addition, because the hosts take turns
 constexpr std::chrono::seconds shard_stop_max{2}; // for a shard to remove its temporary files, and to say why it ends
 
 /// Goes to the folder $1, moves each pair of files up to "--", and runs the rest.
@@ -91,7 +92,7 @@ struct hosted_shard {
       program.insert(program.end(), part.begin(), part.end());
     auto spec = hosts.command_for(name, program);
     spec.log = directory / "log";
-    HANSE_TRY(auto process, starter.start(std::move(spec)));
+    HANSE_TRY(auto process, hosts.start(std::move(spec), starter, &abort));
     const auto taken = take_results(process.take_output());
     if (taken) return taken;
     process.signal(SIGTERM);
@@ -140,9 +141,10 @@ expected<unit> run_waiting(command_context& c, const shard_arguments& a, const s
   // The sessions of a lost host end by themselves with ssh, but not with srun.
   const host_options options{machines, a.copies, std::chrono::seconds{a.host_timeout_s},
                              machines.front().by_srun ? &interrupts.abort : nullptr};
+  const auto deadline = steady_now() + shard_login_max + std::ssize(machines) * login_max_per_host;
   HANSE_TRY(const auto hosts, remote_hosts::connect(options, names, with_inputs(work), directory, starter,
-                                                    {steady_now() + shard_login_max, &interrupts.abort}));
-  HANSE_CHECK(hosts->copy_cluster(program, starter, {.abort = &interrupts.abort}));
+                                                    {deadline, &interrupts.abort}));
+  HANSE_CHECK(hosts->copy_cluster(program, {.abort = &interrupts.abort}));
   std::map<std::size_t, std::future<expected<unit>>> running;
   for (const auto& [number, store] : waiting) {
     const auto& name = names[running.size()];

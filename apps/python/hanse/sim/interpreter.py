@@ -5,15 +5,18 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import json
 import os
 import signal
 import socket
 import sys
 from collections.abc import Callable
+from typing import NoReturn
 
 from . import judges
 
 REQUESTS = 3  # the descriptor
+SIGNALS_OF_MACHINE = signal.SIGKILL, signal.SIGTERM, signal.SIGQUIT, signal.SIGXCPU, signal.SIGXFSZ
 
 
 def serve() -> None:
@@ -30,6 +33,8 @@ def serve() -> None:
             try:
                 requests.close()
                 signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+                if sys.argv[1] == "program" and (program := os.fork()):
+                    _watch(program, files[0])
                 gc.freeze()
                 gc.collect()  # so that the next collections do not depend on how many processes came before
                 work(socket.socket(fileno=files[0]))
@@ -40,6 +45,16 @@ def serve() -> None:
                 os._exit(0)
         os.close(files[0])
     os._exit(0)  # the simulator's caller waits for the end of our output
+
+
+def _watch(program: int, connection: int) -> NoReturn:
+    """Waits for the end of a program, and tells the simulator if the machine has killed it."""
+    number = -os.waitstatus_to_exitcode(os.waitpid(program, 0)[1])
+    if number in SIGNALS_OF_MACHINE:
+        text = f"was ended by the machine: {signal.strsignal(number)}; check its limits of memory and time, and repeat the command"
+        with contextlib.suppress(OSError):  # the run may be over
+            os.write(connection, b"0 %b\n" % json.dumps({"failed": text, "could_not_run": True}).encode())
+    os._exit(0)
 
 
 def _prepare(kind: str, name: str) -> Callable[[socket.socket], object]:
