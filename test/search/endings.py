@@ -20,13 +20,14 @@ from scenario_kit import ECHO, HANSE, ROOT, Case, main
 CALL = {"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}
 TWO_CRASHES = [{"do": "crash", "from": "s", "at_ms": [300, 1000], "length_ms": 100}]
 JUDGES = """
-import os, pathlib, unittest
+import os, pathlib, signal, unittest
 def passes(run): assert run.calls()
 def reads_nothing(run): pass
 def skips(run): raise unittest.SkipTest("not today")
 def lacks_a_module(run): import no_such_module
 def fails(run): assert not run.calls()
 def signs(run): assert run.calls(); pathlib.Path(os.environ.get("SIGNATURE", "judged")).touch()
+def hangs_up(run): assert run.calls(); os.killpg(0, signal.SIGHUP); os.killpg(0, signal.SIGINT)
 def demand(holds, text): assert holds, text
 def grave(run): demand(run.calls() and len(run.faults()) < 2, "grave")
 def slight(run): demand(run.calls() and len(run.faults()) < 1, "slight")
@@ -123,6 +124,12 @@ class Endings(Case):
             for listed_faults in False, True:
                 self.assertRaises(raised, hanse.sim.search, given, seeds=1, listed_faults=listed_faults)
 
+    def test_python_raises_the_verdict_of_a_run_whose_process_dies(self) -> None:
+        for name, raised, text in ("ABRT", hanse.sim.Failure, "the process died"), ("KILL", hanse.Error, "the machine has ended the run"):
+            program = ("import os, signal, socket\nfrom hanse.sim.lockstep import simulator\n"
+                       f"os.kill(simulator._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED), signal.SIG{name})")
+            self.assertRaisesRegex(raised, text, hanse.sim.run, with_program(ask("look"), program=program))
+
     def test_the_failure_of_an_engine_is_not_hidden_by_a_check_without_evidence(self):
         program = COUNTS_STARTS.replace("async def main():", "async def main():\n    asyncio.get_running_loop().call_later(1, int, '')")
         steps = {"do": "background", "name": "b", "steps": [{"do": "wait", "duration_ms": 2000}, judge("skips")]}, {"do": "join"}
@@ -167,6 +174,34 @@ class Endings(Case):
                 search.send_signal(twice)
             said = search.communicate()[0]
             self.assertEqual((search.returncode, "no failure" in said, "INTERRUPTED" in said), (1, False, True), said)
+
+    def test_signals_that_the_parent_ignores_end_nothing(self) -> None:
+        def ignore_signals() -> None:
+            for number in signal.SIGHUP, signal.SIGINT, signal.SIGCHLD:
+                signal.signal(number, signal.SIG_IGN)
+
+        Path("s.json").write_text(json.dumps({**scenario(judge("hangs_up"), CALL), "nodes": scenario()["nodes"][:1]}))
+        for words in ["sim", "run"], ["sim", "search", "--seeds=2", "--listed-faults"], ["sim", "compare", "--repeat=2"], ["cluster", "run"]:
+            with self.subTest(words):
+                self.call(HANSE, *words, "s.json", preexec_fn=ignore_signals, start_new_session=True)
+
+    def test_an_interrupted_run_writes_its_report(self) -> None:
+        endless = CALL | {"do": "load", "from": ["c"], "per_second": 300, "seconds": 3000, "timeout_s": 3000}
+        Path("s.json").write_text(json.dumps(scenario(judge("signs"), endless, timeout_s=3000)))
+        run = self.start(HANSE, "sim", "run", "s.json", "--report", "report.json", stdout=subprocess.DEVNULL)
+        self.until(Path("judged").exists)
+        run.terminate()
+        self.assertEqual(run.wait(), 1)
+        report = json.loads(Path("report.json").read_text())
+        self.assertEqual((report["verdict"], report["steps"][1]["result"]), ("interrupted", "ok"))
+
+    def test_a_program_that_the_machine_kills_is_no_failure_but_one_that_aborts_is(self) -> None:
+        for ending, verdict in ("os.kill(os.getpid(), 9)", "could_not_run"), ("os.abort()", "failed"):
+            given = with_program(ask("end"), program=COUNTS_STARTS.replace("    def look(", f"    def end(self, caller): {ending}\n    def look("))
+            for runner in "sim", "cluster":
+                with self.subTest(ending=ending, runner=runner):
+                    self.assertEqual(self.run_scenario(runner, given, status=1)["verdict"], verdict)
+            self.assertEqual(self.search(given)["verdict"], verdict)
 
     def test_a_call_whose_node_crashes_at_once_is_no_error_of_its_engine(self):
         Path("idle.json").write_text(json.dumps(scenario()))

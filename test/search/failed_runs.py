@@ -4,11 +4,13 @@
 Usage: failed_runs.py HANSE PLUGIN"""
 import csv
 import json
+import shutil
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from scenario_kit import HANSE, Case, main
+from picture_kit import in_browser, trace_of
+from scenario_kit import HANSE, ROOT, Case, main
 
 PLUGIN = sys.argv.pop(2)
 LOAD = {"do": "load", "from": ["client"], "to": "front/r", "protocol": "relay/1.0", "body": [1], "per_second": 4, "seconds": 2,
@@ -48,6 +50,21 @@ class FailedEngines(SimCase):
         [found] = Path().glob("sim-failure-*.json")
         self.assertIn("the engine front/r has ended", self.call(HANSE, "sim", "run", found, status=1))
 
+    def test_a_run_whose_engine_aborts_has_the_verdict_of_a_search_and_its_reports(self) -> None:
+        report = self.run_scenario("sim", relays("aborts"), "--junit", "junit.xml", status=1)
+        self.assertEqual((report["verdict"], report["reason"]), ("failed", "the process died: Aborted"))
+        for said in report["said"], Path("junit.xml").read_text(), self.sim("search", relays("aborts"), status=1):
+            self.assertIn(report["reason"], said)
+
+    def test_a_debugger_finds_the_engines_in_the_process_that_it_has_started(self) -> None:
+        if not shutil.which("gdb"):
+            self.skipTest("gdb is not installed")
+        Path("s.json").write_text(json.dumps(relays("aborts")))
+        said = self.call("gdb", "-batch", "-readnever", "-ex", "run", "--args", HANSE, "sim", "run", "s.json", status=None)
+        if "ptrace" in said:
+            self.skipTest("no process may be traced here")
+        self.assertIn("received signal SIGABRT", said)
+
     def test_a_scenario_may_allow_it(self):
         for runner in "sim", "cluster":
             self.run_scenario(runner, relays("throws", PAUSE, LOAD, engines_may_fail=True))
@@ -73,6 +90,20 @@ class KilledRuns(SimCase):
         kill_runs(1)
         self.assertIn("no failure", self.sim("search", relays("is_killed"), "--seeds", "2", status=0))
         self.assertEqual(list(Path("kills").iterdir()), [])
+
+    def test_a_single_run_is_made_again_too_and_then_blames_no_engine(self) -> None:
+        kill_runs(3)
+        self.assertEqual(self.run_scenario("sim", relays("is_killed"), status=1)["verdict"], "could_not_run")
+        self.run_scenario("sim", relays("is_killed"))
+
+    def test_a_real_node_that_the_machine_kills_blames_no_engine(self) -> None:
+        arm = {"do": "run", "command": "mkdir '${dir}/front/kills' && touch '${dir}/front/kills/1'"}
+        load = {**LOAD, "seconds": 1, "failed_max": 0}
+        for steps in [load], [{"do": "background", "name": "calls", "steps": [load]}]:
+            report = self.run_scenario("cluster", relays("is_killed", arm, *steps), status=1)
+            self.assertEqual(report["verdict"], "could_not_run")
+            self.assertRegex(report["reason"], "front was ended by signal 9.*the machine has killed it")
+        self.assertEqual(self.run_scenario("cluster", relays("aborts", load), status=1)["verdict"], "failed")
 
     def test_a_shard_whose_run_is_killed_twice_blames_no_engine_and_tries_again(self):
         kill_runs(2)
@@ -106,7 +137,7 @@ class Experiments(SimCase):
 
     def test_an_experiment_has_the_verdict_and_the_notes_of_its_run(self):
         idle_attack = {"schedule": [{"do": "drop", "handler": "unheard"}], "steps_begin": "with_faults"}
-        for scenario, status in (relays("throws", PAUSE, LOAD), 1), (relays("none", **idle_attack), 1), (relays("none", {**PAUSE, "node": "front"}, LOAD), 0):
+        for scenario, status in (relays("throws", PAUSE, LOAD), 1), (relays("none", **idle_attack), 1), (relays("none", {**PAUSE, "node": "front"}, LOAD), 1):
             alone = self.run_scenario("sim", scenario, status=status)
             said = self.call(HANSE, "--json", "sim", "compare", "s.json", "--repeat", "1", status=status)
             summary = json.loads(said[said.index("{\n"):])
@@ -114,6 +145,22 @@ class Experiments(SimCase):
             self.assertIn(alone["reason"], summary["reason"])
             self.assertEqual(summary["notes"], ["s, seed 1: " + note for note in alone["notes"]])
         self.assertIn("got no answer", summary["notes"][0])
+
+
+class Pictures(SimCase):
+    def test_a_message_without_an_atom_has_the_name_of_its_type(self) -> None:
+        self.run_scenario("sim", relays("none"), "--trace", "run.html")
+        sent = {m["text"] for m in trace_of("run.html")["moments"] if m["what"] == "sent" and not m["own"]}
+        self.assertEqual(sent, {"int32_t(1) relay/1.0", "reply to int32_t: 1 relay/1.0"})
+
+    def test_the_summary_shows_the_engine_events_that_led_to_the_failure_among_many_faults(self) -> None:
+        chain = json.loads((ROOT / "test/search/chain.json").read_text())
+        unheard = {"do": "drop", "node": "server3", "to": "master", "handler": "alive", "at_ms": 100, "until_ms": 3000}
+        brief = [{"do": "pause", "node": "server2", "at_ms": at_ms, "until_ms": at_ms + 1} for at_ms in range(200, 1000, 40)]
+        chain |= {"set": {"plugin": PLUGIN, "bug": "old_tail_reads"}, "steps_begin": "with_faults", "schedule": [unheard, *brief]}
+        self.run_scenario("sim", chain, "--trace", "run.html", status=1)
+        shown = in_browser("run.html", 'return all("#picture text.event").map((label) => label.textContent);')
+        self.assertIn("view epoch=2 head=server1", shown)
 
 
 main()

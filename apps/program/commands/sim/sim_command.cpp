@@ -4,16 +4,17 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/lab/record/run_record.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/check_command.hpp"
-#include "hanse/program/commands/sim/exit_guard.hpp"
 #include "hanse/program/commands/sim/failing_run.hpp"
 #include "hanse/program/commands/sim/measure_command.hpp"
 #include "hanse/program/commands/sim/merge_command.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fstream>
+#include <iostream>
 
 namespace hanse::app {
 namespace {
@@ -22,6 +23,7 @@ namespace fs = std::filesystem;
 using clock = std::chrono::steady_clock;
 
 constexpr auto progress_every = std::chrono::seconds{10};
+constexpr auto report_grace = std::chrono::seconds{10}; // for an interrupted run to write its report
 
 constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
 
@@ -122,32 +124,92 @@ expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_
   return document;
 }
 
+/// Makes a run in this process, prints it and writes its files. Returns the invariant that does not hold, if any.
+std::string run_here(command_context& c, const run_arguments& a, const scenario_file& file) {
+  const auto report = run_cluster(c, a, file, scenario_runner::simulator);
+  if (!report) return {};
+  if (a.keeps_log)
+    write_trace(c, a.trace, report->history.log, file.scenario);
+  else if (!a.trace.empty())
+    write_picture(c, a.trace, file, *report);
+  if (!a.record.empty()) {
+    const auto record = record_of(report->history, file.scenario, file.actions, *file.seed);
+    if (const auto written = replace_file(a.record, to_line(record) + '\n'); !written)
+      c.fail("write the record", written.error());
+  }
+  if (const auto& violation = report->simulated->violation) return std::string{to_string(violation->what)};
+  const auto kind = verdict_of(*report).kind;
+  const bool is_worth_seeing = kind == verdict_kind::failed || kind == verdict_kind::no_evidence;
+  if (!a.trace.ends_with(".html") && is_worth_seeing && !c.json)
+    c.out << "To see what led to it, repeat the command with --trace trace.html\n";
+  return {};
+}
+
+/// Reports a run whose process has ended without a result.
+void report_death(command_context& c, const run_arguments& a, const scenario_file& file, verdict_kind kind,
+                  const error& why) {
+  run_report report;
+  report.scenario = file.scenario.name;
+  report.seed = *file.seed;
+  report.notes = file.notes;
+  if (why.code == errc::engine_down)
+    report.notes.emplace_back(
+        "an engine has ended the process, and a debugger shows where; let it quit or throw instead");
+  report.interrupted = kind == verdict_kind::interrupted;
+  report.problem = why.detail;
+  report.problem_kind = kind;
+  c.print(to_json(report), [&] {
+    for (const auto& note : report.notes) c.out << "Note: " << note << '\n';
+    c.out << verdict_form_of(kind).word << ": " << why.detail << '\n';
+  });
+  exit_by(c, kind);
+  write_reports(c, a, report);
+}
+
+/// Does what `run_here` does in a new process, as searches and experiments make their runs. Passes signals on to it.
+std::string run_isolated(command_context& c, const run_arguments& a, const scenario_file& file) {
+  stop_signals signals{stop_signals::if_ignored::leave};
+  stop_event at_once, gives_up;
+  at_once.set();
+  auto deadline = clock::time_point::max();
+  trial_runs runs{c, a, 1, gives_up, [&] {
+                    if (const int signal = signals.wait(at_once)) {
+                      runs.processes().signal_all(signal);
+                      deadline = std::min(deadline, clock::now() + report_grace);
+                    }
+                    if (clock::now() >= deadline) gives_up.set();
+                  }};
+  runs.processes().leaves_files = true;
+  runs.expect_scenario(file);
+  runs.set_patience(trial_runs::patience::generous);
+  const auto ended = runs.run_work([&] {
+    const auto broken = run_here(c, a, file);
+    return nlohmann::json{{"broken", broken}, {"exit_code", c.exit_code}};
+  });
+  signals.discard();
+  if (gives_up.is_set())
+    report_death(c, a, file, verdict_kind::interrupted, {errc::cancelled, "the run did not stop, and was killed"});
+  if (!ended) return {};
+  if (!*ended) {
+    report_death(c, a, file, verdict_of_death(ended->error()), ended->error());
+    return {};
+  }
+  c.exit_code = (*ended)->at("exit_code").get<int>();
+  return (*ended)->at("broken").get<std::string>();
+}
+
 void run_command(command_context& c, run_arguments a) {
-  const exit_guard guard;
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
   if (!file->seed) file->seed = 1;
   a.keeps_log = !a.trace.empty() && !a.trace.ends_with(".html");
-  const auto report = run_cluster(c, a, *file, scenario_runner::simulator);
-  if (!report) return;
-  const auto kind = verdict_of(*report).kind;
-  const bool is_worth_seeing = kind == verdict_kind::failed || kind == verdict_kind::no_evidence;
-  if (a.keeps_log)
-    write_trace(c, a.trace, report->history.log, file->scenario);
-  else if (!a.trace.empty())
-    write_picture(c, a.trace, *file, *report);
-  if (!a.record.empty()) {
-    const auto record = record_of(report->history, file->scenario, file->actions, *file->seed);
-    if (const auto written = replace_file(a.record, to_line(record) + '\n'); !written)
-      c.fail("write the record", written.error());
-  }
-  if (const auto& violation = report->simulated->violation) {
-    auto document = document_of(a, *file);
-    if (!document) return c.fail("read the scenario", document.error());
-    report_failure(c, a, *document, *file, to_string(violation->what), a.failures, interrupt_watch{}.abort);
-  } else if (!a.trace.ends_with(".html") && is_worth_seeing && !c.json) {
-    c.out << "To see what led to it, repeat the command with --trace trace.html\n";
-  }
+  // A new process would escape a debugger, and could not print into the memory of a caller in this one.
+  const bool stays_here = is_debugged() || &c.raw != &std::cout;
+  const auto broken = stays_here ? run_here(c, a, *file) : run_isolated(c, a, *file);
+  if (broken.empty()) return;
+  const auto document = document_of(a, *file);
+  if (!document) return c.fail("read the scenario", document.error());
+  report_failure(c, a, *document, *file, broken, a.failures, interrupt_watch{}.abort);
 }
 
 nlohmann::json soak_document(std::uint64_t seed) {

@@ -44,6 +44,14 @@ constexpr std::array<hang_limit, 4> hang_limits{{{std::chrono::seconds{1}, 4},
                                                  {std::chrono::seconds{20}, 50},
                                                  {std::chrono::seconds{60}, 100}}};
 
+milliseconds longest_history_check(const std::vector<scenario_step>& steps) {
+  milliseconds longest{0};
+  for (const auto& step : steps)
+    longest = std::max({longest, longest_history_check(step.steps),
+                        step.kind == "check_history" ? milliseconds{step.timeout} : longest});
+  return longest;
+}
+
 /// Returns a line for each moment, without what may differ between equal runs.
 std::vector<std::string> story_of(const run_report& report) {
   const auto directory = report.directory.string();
@@ -158,6 +166,7 @@ trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs
 
 void trial_runs::expect_scenario(const scenario_file& plan) {
   waits_for_python_ = has_step(plan.steps, "check_python") || has_programs(plan);
+  checking_max_ = std::chrono::ceil<std::chrono::seconds>(longest_history_check(plan.steps));
 }
 
 void trial_runs::expect_time(double seconds) {
@@ -230,7 +239,7 @@ void trial_runs::limit_steps() const {
     ::setenv("HANSE_STEP_SECONDS", std::to_string(step_seconds_).c_str(), 1);
   if (!usual_processor_time_) // nothing tells yet how long a whole run may take
     forked_runs::limit_standstill(given ? std::chrono::seconds{std::max(1L, std::strtol(given, nullptr, 10))}
-                                        : hang_limits.back().least);
+                                        : std::max(hang_limits.back().least, 2 * checking_max_));
 }
 
 /// Runs in the new process.

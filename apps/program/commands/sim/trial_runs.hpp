@@ -51,6 +51,7 @@ public:
              std::function<void()> idle);
 
   std::size_t jobs() const noexcept { return runs_.jobs(); }
+  forked_runs& processes() noexcept { return runs_; }
 
   /// Says which runs tell their story. That takes time.
   enum class story_choice : std::uint8_t { none, failing, all };
@@ -95,8 +96,9 @@ private:
   std::string picture_;
   std::optional<std::chrono::milliseconds> usual_processor_time_;
   std::chrono::milliseconds usual_real_time_{0};
-  bool waits_for_python_ = false;  ///< then a run that is blocked may only be slow
-  std::uint32_t step_seconds_ = 0; ///< how long a program may compute at a time; 0: its own limit
+  std::chrono::seconds checking_max_{0}; ///< how long a check may compute while virtual time stands still
+  bool waits_for_python_ = false;        ///< then a run that is blocked may only be slow
+  std::uint32_t step_seconds_ = 0;       ///< how long a program may compute at a time; 0: its own limit
 };
 
 } // namespace hanse::app

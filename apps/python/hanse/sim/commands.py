@@ -184,6 +184,9 @@ class _Command:
             shutil.rmtree(_path_of(report["directory"]), ignore_errors=True)  # a failure leaves it
         if report["interrupted"]:
             raise KeyboardInterrupt
+        if not record.exists():  # the process of the run has died
+            self.check_judged(report)
+            raise Failure(f"seed {report['seed']}: {report['reason']}")
         done = Run(json.loads(record.read_bytes()))
         done.report, done._page = report, self.picture.read_text(encoding="utf-8")
         done.logs = {log.stem: log.read_text(encoding="utf-8", errors="replace") for log in sorted(logs.glob("*.log"))}
