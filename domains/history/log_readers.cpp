@@ -107,12 +107,18 @@ void log_readers::take(const identity& from, log_start_answer answer) {
 }
 
 /// The other node cannot put the start beyond the events that this one sees being published. It may also lack events
-/// that this one had before the subscription, and which are not new either.
+/// that this one had before the subscription, and which are not new either. A chain has ended if its publisher
+/// has a later one.
 expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) const {
   topic_cursor start{context_.host.topic, std::min(s.offered->since_ms, s.began_ms)};
-  for (const auto& [chain, seq] : s.offered->marks) {
-    const auto live = context_.host.live_mark(chain);
-    start.pass(chain, live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain))));
+  HANSE_TRY(const auto had, log_->stored_between(0, s.history == 0 ? s.began_ms : 0));
+  const auto& offered = s.offered->marks;
+  for (const auto& [chain, seq] : offered) {
+    const auto next = offered.upper_bound(chain);
+    const bool has_ended = next != offered.end() && next->first.publisher == chain.publisher;
+    const auto live = has_ended ? 0 : context_.host.live_mark(chain);
+    const auto believed = live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain)));
+    start.pass(chain, std::max(believed, had.mark_of(chain)));
   }
   HANSE_TRY(const auto old, log_->stored_between(start.since_ms, s.began_ms));
   std::uint64_t old_events = 0;

@@ -108,6 +108,9 @@ void departed_keeper(fleet& f) {
   f.w.run_for(news_ms);
   f.expel(last);
   f.w.run_for(news_ms);
+  f.kill(founder);
+  f.repair(founder);
+  f.w.run_for(news_ms);
   f.keep(founder, {});
   f.w.expect(history_at(f, founder, number).contains(number), "the departure of a keeper erases nothing");
 }
@@ -165,6 +168,27 @@ void loss_behind_a_keeper(fleet& f) {
   f.w.expect(history_at(f, founder, number).contains(number), "a keeper's record speaks for it while it is absent");
 }
 
+/// The keeper has once read a sync file. Two other nodes meet without it, after their tails have dropped an event.
+void meeting_after_a_file(fleet& f) {
+  if (f.members().size() < 3) return;
+  auto &founder = founder_of(f), &writer = *f.members().at(1), &laptop = *f.members().back();
+  leave_it_to_the_founder(f);
+  f.keep(writer, {});
+  f.calm_down();
+  f.carry_file(writer, founder, false);
+  leave_it_to_the_founder(f);
+  f.kill(laptop);
+  const auto number = publish_one(f, writer);
+  f.w.run_for(news_ms);
+  for (auto* at : f.members()) f.kill(*at);
+  f.w.sleep(8 * 86'400'000);
+  f.repair(laptop);
+  const auto last = publish_one(f, writer);
+  f.w.after(news_ms, [&] { f.repair(founder); });
+  f.w.expect(history_at(f, laptop, last).contains(number), "a sync file makes no reader skip what a keeper has");
+  f.w.run_for(news_ms);
+}
+
 void expired_large_event(fleet& f) {
   auto& founder = founder_of(f);
   leave_it_to_the_founder(f);
@@ -182,14 +206,15 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 8> endings{{{"removed_topic", removed_topic},
+constexpr std::array<ending, 9> endings{{{"removed_topic", removed_topic},
                                          {"ended_keeping", ended_keeping},
                                          {"departed_keeper", departed_keeper},
                                          {"expiry_behind_a_keeper", expiry_behind_a_keeper},
                                          {"loss_behind_a_keeper", loss_behind_a_keeper},
                                          {"expired_large_event", expired_large_event},
                                          {"keeper_behind_a_departure", keeper_behind_a_departure},
-                                         {"ended_under_a_fast_clock", ended_under_a_fast_clock}}};
+                                         {"ended_under_a_fast_clock", ended_under_a_fast_clock},
+                                         {"meeting_after_a_file", meeting_after_a_file}}};
 
 } // namespace
 
