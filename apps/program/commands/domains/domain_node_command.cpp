@@ -7,6 +7,8 @@
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/watch/lace_picture.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstring>
 #include <thread>
@@ -24,6 +26,7 @@ using nlohmann::json;
 using std::chrono::milliseconds;
 
 constexpr milliseconds join_poll_interval{100};
+constexpr std::chrono::seconds expel_pause{5};      // at a terminal; a question would stop scripts that have one
 constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
 
 std::string clock_text(const json& ms) {
@@ -203,6 +206,25 @@ request_command about_domain(CLI::App& domain, command_context& context, std::st
   return r;
 }
 
+struct expel_options {
+  std::string domain, member;
+};
+
+/// This node cannot know what others hold for that member, so it always warns. It waits only for a person.
+void expel(command_context& c, const expel_options& o) {
+  if (!c.json)
+    c.err << "hanse: expelling " << o.member << " ends all replicas of the content that it has put.\n"
+          << "       To keep a file, `hanse get` it and `hanse put` it at another member first.\n"
+          << "       To keep all of them, use `hanse domain replace` instead.\n";
+  if (!c.json && ::isatty(STDERR_FILENO) == 1 && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp()) {
+    c.err << "Press Ctrl-C within " << expel_pause.count() << " seconds to keep it.\n" << std::flush;
+    std::this_thread::sleep_for(expel_pause);
+  }
+  const auto answer =
+      c.ask("expel the member", {{"command", "domain_expel"}, {"domain", o.domain}, {"member", o.member}});
+  if (answer) c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n'; });
+}
+
 void add_operations(CLI::App& domain, command_context& context) {
   const auto add = [&](const char* name, const char* about, const std::string& example, const char* doing) {
     return about_domain(domain, context, name, about, example, doing);
@@ -213,7 +235,10 @@ void add_operations(CLI::App& domain, command_context& context) {
     return r;
   };
   add("leave", "Leave a domain", "", "leave the domain");
-  add_with_member("expel", "Expel a member, which then cannot join again by itself", "", "expel the member");
+  auto [expelling, e] = add_command(domain, context, "expel", "Expel a member, which then cannot join again by itself",
+                                    expel, "Example:\n  hanse domain expel lab node3");
+  expelling.add_option("DOMAIN", e.domain, "The domain's identity, or its name")->required();
+  expelling.add_option("MEMBER", e.member, "The node's identity, or its name")->required();
   add_with_member("replace", "Give a member's place to another identity, as its key was lost or stolen", " hk1…",
                   "replace the member")
       .add("IDENTITY", "successor", "The identity of the node that takes its place")
