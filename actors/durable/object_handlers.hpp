@@ -61,6 +61,37 @@ Result as_caf_result(expected<T> value) {
     return Result{*std::move(value)};
 }
 
+/// Returns the error in what a handler has returned, if there is one.
+template <class T>
+caf::error error_in_result([[maybe_unused]] const T& result) {
+  if constexpr (std::is_same_v<T, error>)
+    return result.code == errc::none ? caf::error{} : error_for_caller(result);
+  else if constexpr (std::is_same_v<T, caf::error> || (std::is_enum_v<T> && std::is_constructible_v<caf::error, T>))
+    return caf::error{result};
+  else
+    return {};
+}
+
+template <class T>
+caf::error error_in_result(const expected<T>& result) {
+  return result ? caf::error{} : error_for_caller(result.error());
+}
+
+template <class T>
+caf::error error_in_result(const caf::expected<T>& result) {
+  return result ? caf::error{} : result.error();
+}
+
+template <class... Ts>
+caf::error error_in_result(const caf::result<Ts...>& result) {
+  using std::get_if; // CAF 0.18 has its own variant
+  const auto* why = get_if<caf::error>(&result.get_data());
+  return why ? *why : caf::error{};
+}
+
+/// Makes a dead letter of the timer or continuation of the open turn.
+void decline_own_message(const caf::error& why);
+
 /// Reads a state as its earlier type, and converts it.
 template <class State, class Earlier>
 object_turn::state_reader upgrading_reader(State& value, State (*upgrade)(Earlier)) {
@@ -179,10 +210,18 @@ private:
     if (!arguments) return arguments.error();
     object_turn turn{message.key, std::nullopt};
     turn.set_outcomes(message.outcomes);
+    caf::error why;
     run(turn, [&](object<State>& o) {
-      static_cast<void>(handler(o, Atom{}, std::get<I>(*arguments)...,
-                                outcome_parameter<parameter<plain + K>>::read(message.outcomes, K)...));
+      const auto call = [&]() -> decltype(auto) {
+        return handler(o, Atom{}, std::get<I>(*arguments)...,
+                       outcome_parameter<parameter<plain + K>>::read(message.outcomes, K)...);
+      };
+      if constexpr (std::is_void_v<decltype(call())>)
+        call();
+      else
+        why = internal::error_in_result(call());
     });
+    if (why) decline_own_message(why);
     return ok();
   }
 };

@@ -142,6 +142,13 @@ void run_object_message(std::span<const object_handler> handlers, byte_view wire
                      "the object \"" + message->key + "\" cannot go on with \"" + message->handler + "\": " + why}};
 }
 
+void decline_own_message(const caf::error& why) {
+  use_objects([&why](turn_objects&, turn_machine& machine) {
+    if (const auto* message = machine.message()) machine.set_refused(*message, to_hanse(why));
+    return ok();
+  });
+}
+
 // --- promises ---
 
 namespace {

@@ -391,6 +391,11 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
 expected<inbound> turn_machine::for_handlers(const inbound& original, const admission&) const {
   auto in = original;
   if (moves_.is_sibling(in.message.destination)) in.message.destination = config_.engine;
+  // The gateway reports the result of a kept message. The id tells this turn from that of an earlier timer.
+  if (is_actor_ && kind_of_turn() == input_kind::timer && !is_object_message(in.message)) {
+    in.was_kept = true;
+    if (in.message.id == 0) in.message.id = turn_->input->arrival;
+  }
   if (is_actor_) return in;
   if (in.message.protocol.name == actors_protocol().name)
     return error{errc::unsupported_protocol, "only a C++ engine takes this message"};
@@ -660,7 +665,8 @@ void turn_machine::set_unreadable(const error& why) {
 /// The promise of an earlier turn may bring such an error, too.
 void turn_machine::set_refused(const envelope& stored, const error& why) {
   const auto* open = check_turn() ? message() : nullptr;
-  if (open && open->source == stored.source && open->id == stored.id && !objects_.keeps_message())
+  if (!open || open->source != stored.source || objects_.keeps_message()) return;
+  if (stored.id == open->id || (open->id == 0 && stored.id == turn_->input->arrival))
     set_aside(turn_result::declined, why);
 }
 

@@ -12,6 +12,7 @@
 CAF_BEGIN_TYPE_ID_BLOCK(fates_types, caf::first_custom_type_id + 3050)
 CAF_ADD_ATOM(fates_types, fates, work_atom)
 CAF_ADD_ATOM(fates_types, fates, later_atom)
+CAF_ADD_ATOM(fates_types, fates, remind_atom)
 CAF_ADD_ATOM(fates_types, fates, nudge_atom)
 CAF_ADD_ATOM(fates_types, fates, tries_atom)
 CAF_ADD_ATOM(fates_types, fates, effects_atom)
@@ -23,6 +24,7 @@ namespace fates {
 using job_actor = caf::typed_actor<caf::result<void>(work_atom, std::string key, std::string plan)>;
 using planned_actor =
     job_actor::extend<caf::result<void>(later_atom, std::string key, std::string plan),
+                      caf::result<void>(remind_atom, std::string key, std::string plan),
                       caf::result<void>(nudge_atom, std::string key), caf::result<void>(listen_atom, std::string topic),
                       caf::result<std::uint64_t>(tries_atom, std::string key),
                       caf::result<std::uint64_t>(effects_atom, std::string key)>;
@@ -44,6 +46,9 @@ struct planned {
         [this](job& o, work_atom, const std::string& plan) { return work(o, plan); },
         [this](later_atom, const std::string& key, const std::string& plan) {
           context.set_timer(key, std::chrono::milliseconds{0}, work_atom_v, key, plan);
+        },
+        [](job& o, remind_atom, const std::string& plan) {
+          o.set_timer("work", std::chrono::milliseconds{0}, work_atom_v, plan);
         },
         [](job& o, nudge_atom) { *o += '.'; }, [this](listen_atom, const std::string& topic) { listen(topic); },
         [this](tries_atom, const std::string& key) { return tries[key]; },

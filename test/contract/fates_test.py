@@ -41,7 +41,7 @@ def table_of_manual():
     head, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     table = {KINDS[row[0]]: dict(zip(head[1:], row[1:], strict=True)) for row in rows}
     assert list(table) == list(KINDS.values()) and head[1:] == list(STEPS)
-    return table | {"postponed-message": table["timer"]}
+    return table | {"postponed-message": table["timer"], "object-timer": table["timer"]}
 
 
 class Planned:
@@ -65,6 +65,12 @@ class Planned:
 
     def later(self, caller, key: str, plan: str) -> None:
         self._context.set_timer(key, 0, "work", key, plan)
+
+    def remind(self, caller, job: hanse.Object[str], plan: str) -> None:
+        job.set_timer("work", 0, self._work, plan)
+
+    def _work(self, job: hanse.Object[str], plan: str) -> None:
+        return self.work(None, job, plan)
 
     def nudge(self, caller, job: hanse.Object[str]) -> None:
         job.state += "."
@@ -118,7 +124,7 @@ class Fates(NodeTest):
 
     async def dead_letters(self, engine, key):
         listed = json.loads(await self.shell("--json", "engine", "failed", engine))["messages"]
-        return [m["number"] for m in listed if "number" in m and key in m["body"]]
+        return [m["number"] for m in listed if "number" in m and key in json.dumps(m["body"])]
 
     async def until(self, ask, what):
         for _ in range(1200):
@@ -144,6 +150,8 @@ class Fates(NodeTest):
             return lambda key, plan: self.sender.ask(key, identity, plan)
         if kind == "timer":
             return self.remote(identity).later
+        if kind == "object-timer":
+            return self.remote(identity).remind
         if kind.endswith("event"):
             topic = await self.lab.topic(kind)
             await self.remote(identity).listen(kind)
@@ -185,8 +193,6 @@ class Fates(NodeTest):
     async def check_kind(self, kind, fates):
         identity = await self.host(kind)
         send = await self.way_to(kind, identity)
-        if (self.language, kind) == ("C++", "timer"):  # a handler that returns an error commits its turn, and a timer has no sender
-            fates = fates | {"declined": "rejected"}
         return [await self.check_job(kind, self.remote(identity), send, result, fate) for result, fate in fates.items()]
 
     async def check_table(self, language):
