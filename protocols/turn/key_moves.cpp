@@ -16,6 +16,16 @@ constexpr std::size_t congested_lane_size = 256;                         ///< th
 constexpr time_ms congested_pause_ms = 20;                               ///< for each key
 constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< between two offers of a key that stays
 constexpr time_ms claim_patience_ms = 1000; ///< a continuation waits so long for a claim, so that it can move, too
+constexpr time_ms keys_pause_ms = 100;
+
+/// How long after a start requests with idempotency keys wait for those of the siblings. One on Hanse 0.6 never
+/// answers.
+constexpr time_ms keys_patience_ms = 5000;
+
+/// Only a change that Hanse 0.6 has stored lacks this row.
+std::string upgrade_row() {
+  return row_key(row_kind::spread, "u");
+}
 
 question_id question_of_request(const envelope& message) {
   const auto call = read_call(message.body.view());
@@ -28,7 +38,8 @@ time_ms lag_of_sender(const envelope& message) {
 }
 
 bool is_about_change(sibling_word word) {
-  return word != sibling_word::message && word != sibling_word::answer;
+  return word != sibling_word::message && word != sibling_word::answer && word != sibling_word::keys_wanted &&
+         word != sibling_word::keys;
 }
 
 } // namespace
@@ -38,6 +49,20 @@ bool is_about_change(sibling_word word) {
 expected<unit> key_moves::load() {
   HANSE_TRY(spread_, read_spread(m_.rows));
   if (!spread_) return ok();
+  take_up_spread();
+  HANSE_TRY(const auto stored, m_.rows.get(upgrade_row()));
+  HANSE_TRY(ask_until_ms_, stored.empty() ? now() + idempotency_ms : only_number_in(stored));
+  if (stored.empty()) m_.state.add_between_turns(upgrade_row(), encode_array(ask_until_ms_));
+  const bool has_moved_keys = spread_->at != spread_stage::greeting || spread_->earlier != digest{};
+  if (now() >= ask_until_ms_) return ok();
+  asked_ = {spread_->siblings.begin(), spread_->siblings.end()};
+  for (const auto& lost : spread_->lost) asked_.erase(lost);
+  if (has_moved_keys) await_until_ms_ = now() + keys_patience_ms;
+  sweep_ms_ = 0;
+  return ok();
+}
+
+void key_moves::take_up_spread() {
   name_ = spread_->name();
   const auto others = spread_->at == spread_stage::greeting ? spread_->others(engine_) : std::vector<identity>{};
   unheard_ = {others.begin(), others.end()};
@@ -45,7 +70,6 @@ expected<unit> key_moves::load() {
   swept_.clear();
   sweep_pause_ms_ = sweep_pause_min_ms;
   sweep_ms_ = spread_->at == spread_stage::offered ? now() + sweep_pause_ms_ : 0;
-  return ok();
 }
 
 expected<key_spread> key_moves::plan(const key_change& wish) const {
@@ -64,15 +88,19 @@ expected<unit> key_moves::change(const key_change& wish) {
   HANSE_TRY(const auto next, plan(wish));
   if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
+  if (!spread_) HANSE_CHECK(m_.state.overwrite(upgrade_row(), encode_array(0U)));
   has_shared_old_keys_ = false;
-  return load();
+  spread_ = next;
+  take_up_spread();
+  return ok();
 }
 
 expected<unit> key_moves::reach(spread_stage next) {
   if (spread_->at >= next) return ok();
   spread_->at = next;
   HANSE_CHECK(write_spread(m_.state, *spread_));
-  return load();
+  take_up_spread();
+  return ok();
 }
 
 expected<unit> key_moves::check_finished() {
@@ -135,26 +163,30 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   HANSE_TRY(const auto at, place_of(key));
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
   HANSE_TRY(auto state, m_.objects.open(key));
-  if (!state || at.is == place::kind::here) return state;
-  if (at.is != place::kind::leaving) {
+  if (!state) return state;
+  if (at.is != place::kind::here && at.is != place::kind::leaving) {
     HANSE_CHECK(send_away(key, at));
     return std::optional<bytes>{};
   }
+  const auto wait = [&](time_ms delay_ms) -> expected<std::optional<bytes>> {
+    m_.objects.waive_limits();
+    HANSE_CHECK(m_.objects.hold_back(key, delay_ms));
+    HANSE_CHECK(m_.objects.postpone());
+    HANSE_CHECK(m_.objects.close(std::nullopt));
+    return std::optional<bytes>{};
+  };
+  if (awaits_keys()) return wait(keys_pause_ms);
   // An object that goes from one conversation to the next can move only now.
-  if (!m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
+  if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
   HANSE_TRY(const auto may_move, is_idle(key));
   if (!may_move) return state;
   tell(at.engine, sibling_word::offer, key);
-  m_.objects.waive_limits();
-  HANSE_CHECK(m_.objects.hold_back(key, claim_patience_ms));
-  HANSE_CHECK(m_.objects.postpone());
-  HANSE_CHECK(m_.objects.close(std::nullopt));
-  return std::optional<bytes>{};
+  return wait(claim_patience_ms);
 }
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
   HANSE_TRY(const auto at, place_of(key));
-  if (at.is != place::kind::here) return std::optional<bytes>{};
+  if (at.is != place::kind::here || awaits_keys()) return std::optional<bytes>{};
   return m_.objects.peek(key);
 }
 
@@ -257,6 +289,10 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
   auto& [word, change, key] = part.of;
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
   if (!payload) return std::optional<inbound>{};
+  if (word == sibling_word::keys_wanted || word == sibling_word::keys) {
+    HANSE_CHECK(word == sibling_word::keys ? take_keys(from, *payload, lag_of_sender(message)) : give_keys(from));
+    return std::optional<inbound>{};
+  }
   const bool is_present = change == name_;
   if (is_present && !is_greeting(word)) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
   if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
@@ -328,6 +364,41 @@ expected<unit> key_moves::share_old_keys() {
   return m_.keys.for_each_old_page([this](byte_view records) {
     for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::stays, {}, records);
   });
+}
+
+/// Whether the turn's request may repeat one that only a sibling knows. A sibling has checked what it passes on.
+bool key_moves::awaits_keys() const {
+  if (asked_.empty() || now() >= await_until_ms_) return false;
+  const auto* in = m_.objects.message();
+  return in && in->message.idempotency_key() && in->message.destination == engine_;
+}
+
+void key_moves::ask_for_keys() {
+  if (now() >= ask_until_ms_) asked_.clear();
+  if (asked_.empty()) return;
+  if (now() >= ask_ms_) {
+    for (const auto& sibling : asked_) tell(sibling, sibling_word::keys_wanted);
+    ask_ms_ = now() + (now() < await_until_ms_ ? keys_pause_ms : hello_pause_ms);
+  }
+  sweep_ms_ = std::min(sweep_ms_, ask_ms_);
+}
+
+/// The sibling passes a repetition on if its object is here.
+expected<unit> key_moves::give_keys(const identity& to) {
+  const auto may_be_away = [this](const auto& object) {
+    return !object || rendezvous(*object, spread_->to) != engine_;
+  };
+  const auto give = [&](byte_view records) { tell(to, sibling_word::keys, {}, records); };
+  const bool is_first = supplied_.insert(to).second;
+  if (is_first) HANSE_CHECK(m_.keys.for_each_old_page(give, may_be_away));
+  if (is_first || !is_congested(to)) give({});
+  return ok();
+}
+
+/// The sibling may have been upgraded so long ago that it asks no more.
+expected<unit> key_moves::take_keys(const identity& from, byte_view records, time_ms behind_ms) {
+  if (!records.empty()) return m_.keys.adopt(std::nullopt, records, behind_ms, now());
+  return asked_.erase(from) > 0 && !supplied_.contains(from) ? give_keys(from) : ok();
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {
@@ -464,6 +535,12 @@ bool key_moves::begin_sweep() {
 }
 
 expected<unit> key_moves::sweep() {
+  HANSE_CHECK(sweep_stage());
+  ask_for_keys();
+  return ok();
+}
+
+expected<unit> key_moves::sweep_stage() {
   switch (spread_->at) {
   case spread_stage::greeting:
     sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);

@@ -11,7 +11,7 @@ constexpr std::size_t sibling_part_bytes = body_size_max / 2;
 constexpr std::uint32_t sibling_parts_max = 4 * message_size_max / sibling_part_bytes;
 
 constexpr auto sibling_part_fields = [](auto& p, const auto& f) {
-  f(field(p.of.word, sibling_word::hello), p.of.change, field(p.of.key, object_key_size_max), p.number, p.index,
+  f(field(p.of.word, sibling_word::keys), p.of.change, field(p.of.key, object_key_size_max), p.number, p.index,
     field(p.count, sibling_parts_max), field(p.payload, sibling_part_bytes));
 };
 
@@ -27,7 +27,7 @@ std::vector<post> sibling_posts(const identity& from, const identity& to, const 
     auto out = msgpack_writer::appending_to(hanse::encode(call_header{.kind = call_kind::sibling}));
     transfer(out, part, sibling_part_fields);
     auto& p = posts.emplace_back(note_to(from, to, actors_protocol(), shared_bytes{std::move(out).take()}));
-    p.reliable = p.is_patient = !is_greeting(message.word);
+    p.reliable = p.is_patient = is_reliable(message.word);
   }
   return posts;
 }
@@ -40,7 +40,7 @@ expected<sibling_part> read_sibling_part(const envelope& e) {
   HANSE_CHECK(in.finish());
   const bool is_numbered = e.stream && call.header.position.number != 0;
   if (part.index >= part.count || part.of.key.find('\0') != std::string::npos ||
-      is_numbered == is_greeting(part.of.word))
+      is_numbered != is_reliable(part.of.word))
     return errc::bad_value;
   return part;
 }

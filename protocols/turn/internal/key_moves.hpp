@@ -14,6 +14,9 @@
 //
 // An object stays while it has a conversation or undelivered messages. Only its old engine can take the answers and
 // withdraw the questions, and nothing that the object sends later may overtake those.
+//
+// Hanse 0.6 has moved objects without their idempotency keys. So for an hour after its upgrade, an engine asks its
+// siblings for those, and then gives them its own.
 #pragma once
 
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
@@ -126,6 +129,7 @@ private:
   time_ms now() const noexcept { return m_.now_us / 1000; }
   expected<object_head> head_of_key(std::string_view key) const;
   expected<place> place_of(std::string_view key) const;
+  void take_up_spread();
   expected<unit> reach(key_spread::stage next);
   expected<unit> check_finished();
   void tell(const identity& sibling, sibling_word word, std::string_view key = {}, byte_view payload = {});
@@ -141,6 +145,10 @@ private:
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
   expected<unit> share_old_keys();
+  bool awaits_keys() const;
+  void ask_for_keys();
+  expected<unit> give_keys(const identity& to);
+  expected<unit> take_keys(const identity& from, byte_view records, time_ms behind_ms);
   expected<unit> take_offer(const identity& from, std::string_view key);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
@@ -150,6 +158,7 @@ private:
   expected<std::optional<inbound>> take_carried(const identity& from, std::string key, byte_view wire, time_ms behind);
   expected<unit> take_answer(byte_view wire);
 
+  expected<unit> sweep_stage();
   expected<std::optional<std::string>> next_key_to_sweep() const;
   expected<unit> offer_next_objects();
   expected<unit> offer_again();
@@ -163,6 +172,9 @@ private:
   std::set<identity> unheard_;
   sibling_rules rules_{engine_, node_};
   bool has_shared_old_keys_ = false;
+  std::set<identity> asked_;    ///< the siblings whose idempotency keys it lacks
+  std::set<identity> supplied_; ///< the siblings that have its own
+  time_ms ask_ms_ = 0, ask_until_ms_ = 0, await_until_ms_ = 0;
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on
   time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;
