@@ -141,7 +141,7 @@ expected<bytes> read_object_state(node& n, const identity& engine, std::string_v
 }
 
 expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states) {
-  return internal::replace_states(n, engine, std::move(states), internal::state_check{}, false);
+  return internal::replace_states(n, engine, std::move(states), internal::state_check{});
 }
 
 expected<unit> internal::check_state_types(node& n, const identity& engine, const std::vector<object_state>& states) {
@@ -166,7 +166,7 @@ expected<unit> internal::check_siblings(node& n, const identity& engine) {
 }
 
 expected<unit> internal::replace_states(node& n, const identity& engine, std::vector<object_state> states,
-                                        state_check check, bool only_checks) {
+                                        state_check check) {
   for (const auto& [key, state] : states) {
     msgpack_reader in{state, store_value_size_max};
     in.allow_arguments();
@@ -175,7 +175,7 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
       return error{errc::bad_value,
                    "the state of \"" + key + "\" is not one msgpack value: " + to_string(read.error())};
   }
-  auto replace = [=, states = std::move(states), check = std::move(check)](turn_machine& machine) -> expected<unit> {
+  auto replace = [states = std::move(states), check = std::move(check)](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
     HANSE_TRY(const auto* rows, machine.rows());
     for (const auto& next : states) {
@@ -183,7 +183,7 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
       HANSE_TRY(const auto stored, rows->get(object_row(next.key, object_part::head)));
       HANSE_TRY(const auto head, decode_object_head(stored));
       if (check) HANSE_CHECK(check(next, head.state));
-      if (!only_checks) HANSE_CHECK(objects->set_state(next.key, next.state));
+      HANSE_CHECK(objects->set_state(next.key, next.state));
     }
     return ok();
   };

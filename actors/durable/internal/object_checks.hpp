@@ -9,8 +9,7 @@ namespace hanse::internal {
 using state_check = std::function<expected<unit>(const object_state& next, byte_view stored)>;
 
 /// As `write_object_states`. It also fails with the error of `check`, which runs under the engine's lock.
-expected<unit> replace_states(node& n, const identity& engine, std::vector<object_state> states, state_check check,
-                              bool only_checks);
+expected<unit> replace_states(node& n, const identity& engine, std::vector<object_state> states, state_check check);
 
 /// Error: `schema_mismatch` if the engine is in C++, and none of its handlers reads one of the states.
 expected<unit> check_state_types(node& n, const identity& engine, const std::vector<object_state>& states);

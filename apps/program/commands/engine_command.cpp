@@ -27,6 +27,10 @@ void print_engine_name(command_context& c, const json& answer) {
   if (answer.value("exposes_key", false))
     c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
              "key, or import it here and export it with --encrypt\n";
+  if (answer.value("may_share_keys", false))
+    c.err
+        << "hanse: if callers pick this engine with engine_for, its keys now belong to other engines. Before a caller "
+           "uses the new list, run `hanse engine spread` with that list as both --from and --to\n";
   if (answer.contains("generation"))
     c.err << "hanse: this copy has taken over as generation " << answer.at("generation")
           << ". It goes on from where it parted from other copies. " << what_may_repeat << '\n';
@@ -238,6 +242,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                          "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},
                          print_engine_name, engine_data_timeout);
   remove.add("ENGINE", "engine", engine_help)->required();
+  remove.add_flag("--force", "force", "Even if it holds messages for the objects of other engines");
 
   const request_command list(e, context, "list", "List the engines that a node keeps, also stopped ones",
                              "hanse engine list", "list the engines", {{"command", "stored_engines"}},

@@ -4,7 +4,6 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/control/control_client.hpp"
 #include "hanse/common/json/json_document.hpp"
-#include "hanse/crypto/hash.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 #include <map>
@@ -15,28 +14,21 @@ namespace {
 using nlohmann::json;
 
 constexpr std::size_t state_bytes_per_request = 256 * 1024; ///< so that it fits a message to another node
-constexpr std::size_t state_overhead_bytes = 256;           ///< so that a program checks a request's states in time
-constexpr std::size_t state_digest_size = 16;               ///< hexadecimal digits
-constexpr std::chrono::seconds state_request_timeout{10};
+constexpr std::size_t state_overhead_bytes = 32;
+constexpr std::chrono::hours state_import_timeout{1};
 
 struct state_line {
   std::string key;
   bytes state;
-  std::string version; ///< empty: it replaces any state
 };
 
 struct set_states_options {
   std::string engine, file;
+  bool is_forced = false;
 };
 
-/// A node of 0.6 gives no versions.
 void print_states(command_context& c, const json& answer) {
-  const auto& states = answer.at("states");
-  for (std::size_t i = 0; i < states.size(); ++i) {
-    auto line = states[i];
-    if (answer.contains("versions")) line["version"] = answer["versions"].at(i);
-    c.out << line.dump() << '\n';
-  }
+  for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
 }
 
 /// Reads the state with `body_from_text`, which refuses a number that would change. `parse_json` only checks the
@@ -46,18 +38,15 @@ expected<state_line> state_in_line(const std::string& line) {
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));
   std::optional<std::string> key;
   bytes state;
-  std::string version;
   if (body.size() > body_size_max)
     return error{errc::too_long, "a key with its state has at most " + std::to_string(body_size_max) + " bytes"};
   msgpack_reader in{body, SIZE_MAX};
   in.allow_arguments();
   in.array_exactly(1);
-  for (auto members = in.map(3); members > 0; --members) {
+  for (auto members = in.map(2); members > 0; --members) {
     const auto name = in.text(codec_size_max);
     if (name == "key")
       key = in.text(codec_size_max);
-    else if (name == "version")
-      version = in.text(codec_size_max);
     else if (name == "state")
       state = to_bytes(in.raw());
   }
@@ -66,7 +55,7 @@ expected<state_line> state_in_line(const std::string& line) {
   if (key->size() > object_key_size_max || key->find('\0') != key->npos)
     return error{errc::bad_value, "a key has at most " + std::to_string(object_key_size_max) + " bytes, and no zero"};
   HANSE_CHECK(check_values(state));
-  return state_line{*std::move(key), std::move(state), std::move(version)};
+  return state_line{*std::move(key), std::move(state)};
 }
 
 expected<std::vector<state_line>> read_states(const std::string& file) {
@@ -89,64 +78,52 @@ expected<std::vector<state_line>> read_states(const std::string& file) {
   return states;
 }
 
-/// An export in which no line is edited can only be meant to take the objects back to it.
-std::vector<json> requests_for(const std::string& engine, const std::vector<state_line>& states) {
-  json pattern{{"command", "engine_set_states"}, {"engine", engine}, {"states", json::array()}};
-  const auto is_as_exported = [](const state_line& s) { return s.version.ends_with(digest_of_state(s.key, s.state)); };
-  if (!states.empty() && std::ranges::all_of(states, is_as_exported)) pattern["rolls_back"] = true;
-  std::vector<json> requests{pattern};
+/// Returns at least one part.
+std::vector<json> parts_of(const std::vector<state_line>& states) {
+  std::vector<json> parts(1, json::array());
   std::size_t size = 0;
-  for (const auto& [key, state, version] : states) {
+  for (const auto& [key, state] : states) {
     if (size >= state_bytes_per_request) {
-      requests.push_back(pattern);
+      parts.push_back(json::array());
       size = 0;
     }
-    auto& item = requests.back()["states"].emplace_back(json{{"key", key}, {"msgpack", to_hex(state)}});
-    if (!version.empty()) item["version"] = version;
+    parts.back().push_back({{"key", key}, {"msgpack", to_hex(state)}});
     size += key.size() + state.size() + state_overhead_bytes;
   }
-  return requests;
+  return parts;
 }
 
-/// A node of 0.6 cannot check states.
-expected<unit> check_at_node(command_context& c, json request) {
-  request["check_only"] = true;
-  const auto answer = ask_node(c.socket(), request, state_request_timeout);
-  if (answer || answer.error().detail.find("check_only: unknown key") != std::string::npos) return ok();
-  return answer.error();
+/// A node of 0.6 can only write each part as it comes.
+bool collects_parts(command_context& c, json empty_request) {
+  empty_request["more"] = true;
+  const auto answer = ask_node(c.socket(), empty_request, state_import_timeout);
+  return answer || answer.error().detail.find("more: unknown key") == std::string::npos;
 }
 
-/// Reads the whole file and lets the node check all its parts first, so that a wrong line changes nothing.
+/// The node writes nothing before it has the last part, so that a wrong line changes nothing.
 void set_states(command_context& c, const set_states_options& o) {
   const auto states = read_states(o.file);
   if (!states) return c.fail("read " + o.file, states.error());
-  const auto requests = requests_for(o.engine, *states);
-  // An empty request waits for a node that is still starting.
-  if (requests.size() > 1 && !c.ask("set the states", requests_for(o.engine, {}).front())) return;
-  for (std::size_t i = 1; i < requests.size(); ++i)
-    if (const auto checked = check_at_node(c, requests[i]); !checked)
-      return c.fail_to_ask("set the states", checked.error());
-  std::size_t sent = 0;
-  for (const auto& request : requests) {
-    const auto doing = sent == 0 ? "set the states" : "set more than the first " + std::to_string(sent) + " states";
-    if (!c.ask(doing, request)) return;
-    sent += request["states"].size();
+  auto parts = parts_of(*states);
+  json request{{"command", "engine_set_states"}, {"engine", o.engine}, {"states", json::array()}};
+  if (parts.size() > 1 && !c.ask("set the states", request)) return; // it waits for a node that is still starting
+  const bool is_collected = parts.size() > 1 && collects_parts(c, request);
+  if (o.is_forced) request["force"] = true; // a node of 0.6 refuses this argument
+  std::size_t written = 0;
+  for (auto& part : parts) {
+    request["states"] = std::move(part);
+    if (is_collected) request["more"] = &part != &parts.back();
+    const auto doing =
+        written == 0 ? std::string{"set the states"} : "set more than the first " + std::to_string(written) + " states";
+    const auto answer = c.ask(doing, request, state_import_timeout);
+    if (!answer) return;
+    if (answer->contains("import")) request["import"] = answer->at("import");
+    written += answer->value("written", std::size_t{0});
   }
-  c.print(json{{"written", states->size()}}, [&] { c.out << "states written: " << states->size() << '\n'; });
+  c.print(json{{"written", written}}, [&] { c.out << "states written: " << written << '\n'; });
 }
 
 } // namespace
-
-std::string digest_of_place(const identity& engine, const std::string& key) {
-  return to_hex(blake2b_256({engine.wire(), as_byte_view(key)}).view()).substr(0, state_digest_size);
-}
-
-/// It reads the state as JSON, because a line may come back with its members in another order.
-std::string digest_of_state(const std::string& key, byte_view state) {
-  const auto value = body_to_json(state);
-  const auto text = key + '\0' + (value ? value->dump() : std::string{as_text(state)});
-  return to_hex(blake2b_256(as_byte_view(text)).view()).substr(0, state_digest_size);
-}
 
 void add_object_state_commands(CLI::App& engine, command_context& context) {
   const auto* engine_help = "The name or identity of an engine of the node";
@@ -160,6 +137,7 @@ void add_object_state_commands(CLI::App& engine, command_context& context) {
                               set_states, "Example:\n  hanse engine set-states orders orders.jsonl");
   set.add_option("ENGINE", o.engine, engine_help)->required();
   set.add_option("FILE", o.file, "Lines as `hanse engine states` prints them; - reads them from stdin")->required();
+  set.add_flag("--force", o.is_forced, "Even if objects have changed since their export");
 }
 
 } // namespace hanse::app

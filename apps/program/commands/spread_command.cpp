@@ -25,7 +25,7 @@ void print_spread_of(command_context& c, const json& e) {
   if (e.at("open_questions") != 0)
     c.out << "  has to pass on the answers to " << e.at("open_questions") << " questions\n";
   if (e.value("holds_messages", false))
-    c.out << "  holds undelivered messages or dead letters, which `hanse engine delete` would lose\n";
+    c.out << "  holds undelivered messages or dead letters, so `hanse engine delete` refuses\n";
 }
 
 void print_spread(command_context& c, const json& answer) {

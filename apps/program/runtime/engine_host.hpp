@@ -6,6 +6,7 @@
 #include "hanse/common/tasks/tasks.hpp"
 #include "hanse/program/runtime/engine_key_files.hpp"
 #include "hanse/program/runtime/engine_transfers.hpp"
+#include "hanse/program/runtime/state_imports.hpp"
 
 #include <mutex>
 
@@ -41,6 +42,10 @@ public:
   engine_folder& records() noexcept { return records_; }
   engine_transfers<engine_data_reader>& exports() noexcept { return exports_; }
   engine_transfers<engine_data_writer>& imports() noexcept { return imports_; }
+  unfinished_imports& state_imports() noexcept { return state_imports_; }
+
+  /// The engines that have shared keys, and were deleted since the node's start. Nobody needs to keep their messages.
+  std::set<identity>& deleted_siblings() noexcept { return deleted_siblings_; }
 
 private:
   hanse::node* node_ = nullptr;
@@ -49,6 +54,8 @@ private:
   engine_folder records_;
   engine_transfers<engine_data_reader> exports_;
   engine_transfers<engine_data_writer> imports_;
+  unfinished_imports state_imports_;
+  std::set<identity> deleted_siblings_;
 };
 
 /// An engine_host with its lock. Thread-safe.

@@ -5,6 +5,7 @@
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/actors/objects.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/directory.hpp"
@@ -69,6 +70,7 @@ expected<unit> copy_idempotency_keys(node& host, const identity& from, const ide
 expected<double> chance_of_placement(node& host, const identity& engine, const std::vector<engine_info>& alike,
                                      std::vector<identity>& peers) {
   HANSE_TRY(const auto own_keys, object_keys(host, engine));
+  if (own_keys.empty()) return 1.0;
   std::size_t other_count = 0;
   for (const auto& other : alike) {
     const std::vector both{engine, other.id};
@@ -79,33 +81,52 @@ expected<double> chance_of_placement(node& host, const identity& engine, const s
     peers.push_back(other.id);
     other_count += keys.size();
   }
-  if (peers.empty() || own_keys.empty()) return 1.0;
+  if (peers.empty()) return 1.0;
   const auto all = static_cast<double>(alike.size()), some = static_cast<double>(peers.size());
   const auto choices_of_peers = std::pow(all, std::min(some, all - some));
   return choices_of_peers * std::pow(some + 1, -static_cast<double>(own_keys.size())) *
          std::pow(all / (all + 1), static_cast<double>(other_count));
 }
 
+struct likeness {
+  double chance = 1.0; ///< of such a placement if the engine shares no keys
+  identity peer = {};  ///< none: no list of known engines places its keys at it
+};
+
 /// Only the callers know their list of engines. But `engine_for` leaves a pattern in the keys of the engines that speak
 /// one protocol. A stopped engine may have spoken any.
-expected<unit> check_shares_no_keys(node& host, const engine_record& engine) {
+expected<likeness> likeness_to_share(node& host, const identity& engine) {
   HANSE_TRY(const auto known, host.engines());
-  const auto own = std::ranges::find(known, engine.id, &engine_info::id);
+  const auto own = std::ranges::find(known, engine, &engine_info::id);
   const auto protocol = own == known.end() || own->protocols.empty() ? std::string{} : own->protocols.front().name;
   std::map<std::string, std::vector<engine_info>> by_protocol;
   for (const auto& other : known)
-    if (other.id != engine.id && !other.protocols.empty() && (protocol.empty() || other.protocols[0].name == protocol))
+    if (other.id != engine && !other.protocols.empty() && (protocol.empty() || other.protocols[0].name == protocol))
       by_protocol[other.protocols[0].name].push_back(other);
+  likeness best;
   for (const auto& [name, alike] : by_protocol) {
     std::vector<identity> peers;
-    HANSE_TRY(const auto chance, chance_of_placement(host, engine.id, alike, peers));
-    if (chance * static_cast<double>(by_protocol.size()) < false_alarm_chance)
-      return error{errc::permission_denied,
-                   engine.name + " seems to share its keys with " + to_short_string(peers.front()) +
-                       ", and callers would miss its objects under a new identity; replace it by a new engine with "
-                       "`hanse engine spread`, or use `hanse engine rekey --force` if no caller uses engine_for"};
+    HANSE_TRY(auto chance, chance_of_placement(host, engine, alike, peers));
+    chance *= static_cast<double>(by_protocol.size());
+    if (!peers.empty() && (!best.peer || chance < best.chance)) best = {chance, peers.front()};
   }
-  return ok();
+  return best;
+}
+
+/// `copy_data` refuses an engine that has stored a change itself. But it may have been stopped when the others got it.
+expected<unit> check_shares_no_keys(engine_host& h, const engine_record& engine) {
+  const auto refuse = [&engine](const char* how, const identity& peer) {
+    return error{errc::permission_denied,
+                 engine.name + how + " its keys with " + to_short_string(peer) +
+                     ", and callers would miss its objects under a new identity; replace it by a new engine with "
+                     "`hanse engine spread`, or use `hanse engine rekey --force` if no caller uses engine_for"};
+  };
+  if (spread_of(h.node(), engine.id)) return ok();
+  for (const auto& [id, other] : h.records().all())
+    if (const auto spread = spread_of(h.node(), id); spread && std::ranges::count(spread->others(id), engine.id) != 0)
+      return refuse(" shares", id);
+  HANSE_TRY(const auto found, likeness_to_share(h.node(), engine.id));
+  return found.chance < false_alarm_chance ? expected<unit>{refuse(" seems to share", found.peer)} : ok();
 }
 
 /// Erases the data and the record of an identity, but neither its children nor the key file that has its name.
@@ -114,10 +135,16 @@ expected<unit> discard(engine_host& h, engine_record e) {
   e.key_file.clear();
   HANSE_CHECK(h.records().save(e));
   HANSE_CHECK(complete_move(h, e.id));
+  forget_exports(h.node(), e.id);
   return h.records().remove(e.id);
 }
 
 } // namespace
+
+bool may_share_keys(node& host, const identity& engine) {
+  const auto found = likeness_to_share(host, engine);
+  return found && found->peer;
+}
 
 expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine, bool is_forced) {
   if (engine.place != engine_place::here) return cannot_run(engine);
@@ -127,7 +154,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   const bool was_running = h.is_running(engine.id);
   if (was_running && engine.type.empty())
     return error{errc::permission_denied, "a program runs " + engine.name + "; stop that program first"};
-  if (!is_forced) HANSE_CHECK(check_shares_no_keys(h.node(), engine));
+  if (!is_forced) HANSE_CHECK(check_shares_no_keys(h, engine));
   HANSE_CHECK(h.keys().key_of(engine));
   HANSE_TRY(const auto copy, copy_of(h.node(), engine.id));
   if (copy.stopped != errc::none) return copy.stopped;

@@ -12,4 +12,7 @@ namespace hanse::app {
 /// that seems to get its objects by `engine_for`.
 expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine, bool is_forced = false);
 
+/// Whether the engine has objects, and `engine_for` would place them all at it, if only by chance.
+bool may_share_keys(node& host, const identity& engine);
+
 } // namespace hanse::app

@@ -8,6 +8,9 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/sibling_messages.hpp"
+#include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
 #include <thread>
 
@@ -22,13 +25,55 @@ constexpr std::size_t given_up_per_page = 16;       ///< their list fits a messa
 constexpr std::size_t conversations_examined = 64;
 constexpr int delivery_polls = 100; ///< a delivered message leaves the disk a second later
 constexpr std::chrono::milliseconds delivery_poll_pause{40};
+constexpr std::size_t held_rows_at_once = 64;
 
-/// Damaged data counts as none, because it must not keep an engine from being deleted.
-bool has_rows(node& n, const identity& engine, internal::row_kind kind) {
+/// Whether a message to a sibling has an object, or a message for one. A part that cannot be read may have.
+bool carries_data(const envelope& message) {
+  using word = internal::sibling_word;
+  const auto part = internal::read_sibling_part(message);
+  return !part || part->of.word == word::message || (part->of.word == word::object && !part->payload.empty());
+}
+
+/// Whether a stored message of this kind is `wanted`. Damaged rows count as none, because they must not keep an engine
+/// from being deleted.
+bool has_message(const internal::turn_rows& rows, internal::row_kind kind,
+                 const std::function<bool(const envelope&)>& wanted) {
+  for (std::string from;;) {
+    const auto page = rows.scan(internal::row_key(kind), from, held_rows_at_once);
+    if (!page || page->empty()) return false;
+    for (const auto& [row, value] : *page) {
+      if (kind == internal::row_kind::unsent) {
+        if (const auto unsent = decode_envelope(shared_bytes::copy_of(value)); unsent && wanted(*unsent)) return true;
+      } else if (const auto dead = internal::decode_given_up_row(value); dead && wanted(dead->message)) {
+        return true;
+      }
+    }
+    from = page->back().first + '\0';
+  }
+}
+
+/// Returns none for damaged data, too.
+std::optional<internal::key_spread> stored_spread(const internal::turn_rows& rows) {
+  auto spread = internal::read_spread(rows);
+  return spread ? *std::move(spread) : std::nullopt;
+}
+
+/// A retired engine has given all its objects away, so its other messages belong to objects that live on, too.
+bool holds_for_siblings(node& n, const identity& engine, const std::set<identity>& deleted, internal::row_kind kind) {
   const auto disk = n.core()->durable->disk();
   if (!disk) return false;
-  const auto first = internal::rows_of(*disk, engine).scan(internal::row_key(kind), {}, 1);
-  return first && !first->empty();
+  const auto rows = internal::rows_of(*disk, engine);
+  const auto spread = stored_spread(rows);
+  if (!spread) return false;
+  const auto is_left = [&](const identity& sibling) { return !spread->is_lost(sibling) && !deleted.contains(sibling); };
+  const bool has_heirs = spread->at == internal::key_spread::stage::finished &&
+                         std::ranges::count(spread->to, engine) == 0 && std::ranges::any_of(spread->to, is_left);
+  return has_message(rows, kind, [&](const envelope& message) {
+    const auto call = internal::read_call(message.body.view());
+    if (call && internal::is_sibling_message(message, call->header))
+      return is_left(message.destination) && carries_data(message);
+    return has_heirs && !internal::is_any_answer(message);
+  });
 }
 
 json with_failed_body(json item, byte_view body) {
@@ -82,14 +127,20 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
   return answer;
 }
 
-bool holds_messages(node& n, const identity& engine) {
-  return has_rows(n, engine, internal::row_kind::unsent) || has_rows(n, engine, internal::row_kind::given_up);
+bool holds_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
+  return holds_for_siblings(n, engine, deleted, internal::row_kind::unsent) ||
+         holds_for_siblings(n, engine, deleted, internal::row_kind::given_up);
 }
 
-void await_forwarded_messages(node& n, const identity& engine) {
-  if (!has_rows(n, engine, internal::row_kind::spread)) return;
-  for (int polls = 0; polls < delivery_polls && has_rows(n, engine, internal::row_kind::unsent); ++polls)
+void await_forwarded_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
+  for (int polls = 0; polls < delivery_polls && holds_for_siblings(n, engine, deleted, internal::row_kind::unsent);
+       ++polls)
     std::this_thread::sleep_for(delivery_poll_pause);
+}
+
+std::optional<internal::key_spread> spread_of(node& n, const identity& engine) {
+  const auto disk = n.core()->durable->disk();
+  return disk ? stored_spread(internal::rows_of(*disk, engine)) : std::nullopt;
 }
 
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {

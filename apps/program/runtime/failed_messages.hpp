@@ -4,6 +4,9 @@
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/common/control/control_backend.hpp"
+#include "hanse/protocols/turn/internal/key_spread.hpp"
+
+#include <set>
 
 namespace hanse::app {
 
@@ -15,11 +18,15 @@ nlohmann::json describe_failed(const failed_object& turn);
 /// an object. `after` is 0 at first, and then the "continue_after" of the last page.
 control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after);
 
-/// Whether the engine has undelivered messages or dead letters.
-bool holds_messages(node& n, const identity& engine);
+/// Whether the engine has undelivered messages or dead letters of objects that live on at other engines than the
+/// `deleted` ones.
+bool holds_messages(node& n, const identity& engine, const std::set<identity>& deleted = {});
 
 /// Gives an engine that has shared keys a few seconds to deliver what it has confirmed for their objects.
-void await_forwarded_messages(node& n, const identity& engine);
+void await_forwarded_messages(node& n, const identity& engine, const std::set<identity>& deleted);
+
+/// Returns the last change that an engine has stored, also if it does not run.
+std::optional<internal::key_spread> spread_of(node& n, const identity& engine);
 
 /// What a durable engine cannot get on with by itself.
 struct engine_troubles {

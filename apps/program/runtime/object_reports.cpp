@@ -1,14 +1,10 @@
 // See object_reports.hpp.
 #include "hanse/program/runtime/object_reports.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/durable/internal/object_checks.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
-#include "hanse/program/commands/object_states.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
-#include "hanse/protocols/routing/local_messages.hpp"
-#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/program/runtime/state_imports.hpp"
 
 namespace hanse::app {
 
@@ -19,8 +15,6 @@ namespace {
 constexpr std::size_t objects_per_page = 128;           ///< their list fits a message to an operator's node
 constexpr std::size_t conversations_per_page = 6;       ///< likewise, although each may wait for a thousand engines
 constexpr std::size_t state_bytes_per_page = 64 * 1024; ///< then a page takes no further state
-
-constexpr std::uint32_t state_check_patience_ms = 5000;
 
 json describe_conversation(const waiting_conversation& c) {
   return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for, unreached);
@@ -51,23 +45,6 @@ json describe_kept(const std::vector<stored_object::message>& messages) {
   return list;
 }
 
-/// A program that does not know this question answers with its description.
-expected<unit> check_states(node& n, const identity& engine, const std::vector<object_state>& states) {
-  const protocol_id description{"hanse.description", 1, 0};
-  HANSE_TRY(const auto running, n.local_engines());
-  const auto entry = std::ranges::find(running, engine, &engine_entry::id);
-  if (entry == running.end() || std::ranges::count(entry->protocols, description) == 0)
-    return internal::check_state_types(n, engine, states);
-  for (const auto& [key, state] : states) {
-    auto question = note_to(n.id(), engine, description, shared_bytes{internal::encode_array("?", key, state)});
-    question.message.kind = message_kind::ask;
-    question.message.ttl_ms = state_check_patience_ms;
-    if (question.message.body.size() > body_size_max) return errc::too_long;
-    if (const auto fault = n.send(std::move(question)).get().fault) return error{fault->code, fault->detail};
-  }
-  return ok();
-}
-
 } // namespace
 
 control_result list_objects(node& n, const identity& engine, const std::string& prefix,
@@ -81,41 +58,20 @@ control_result list_objects(node& n, const identity& engine, const std::string& 
 control_result list_object_states(node& n, const identity& engine, const std::string& prefix,
                                   const std::optional<std::string>& after) {
   HANSE_TRY(const auto keys, object_keys(n, engine, prefix, after ? *after + '\1' : "", objects_per_page));
-  json answer{{"states", json::array()}, {"versions", json::array()}};
+  json answer{{"states", json::array()}};
+  std::vector<object_state> page;
   std::size_t size = 0, count = 0;
   for (; count < keys.size() && size < state_bytes_per_page; ++count) {
     HANSE_TRY(const auto stored, read_object_state(n, engine, keys[count]));
     if (stored.empty()) continue;
     HANSE_TRY(auto state, body_to_json(stored));
     answer["states"].push_back({{"key", keys[count]}, {"state", std::move(state)}});
-    answer["versions"].push_back(digest_of_place(engine, keys[count]) + digest_of_state(keys[count], stored));
+    page.push_back({keys[count], stored});
     size += stored.size();
   }
+  note_exported(n, engine, page, !after);
   if (count < keys.size() || count == objects_per_page) answer["continue_after"] = keys[count - 1];
   return answer;
-}
-
-/// Whatever an engine has stored is taken back without a check of its type. The version of another place belongs to a
-/// copy, and says nothing about this object.
-expected<unit> import_states(node& n, const identity& engine, state_import wish) {
-  std::erase_if(wish.versions, [&](const auto& v) { return !v.second.starts_with(digest_of_place(engine, v.first)); });
-  const auto was_exported = [versions = std::move(wish.versions)](const std::string& key, byte_view state) {
-    const auto version = versions.find(key);
-    return version == versions.end() ? std::nullopt
-                                     : std::optional{version->second.ends_with(digest_of_state(key, state))};
-  };
-  auto edited = wish.states;
-  std::erase_if(edited, [&](const object_state& s) { return was_exported(s.key, s.state) == true; });
-  HANSE_CHECK(check_states(n, engine, edited));
-  const auto check_unchanged = [was_exported](const object_state& next, byte_view stored) -> expected<unit> {
-    if (was_exported(next.key, stored) != false || digest_of_state({}, stored) == digest_of_state({}, next.state))
-      return ok();
-    return error{errc::stale, "the object \"" + next.key +
-                                  "\" has changed since its export; leave it out or export it "
-                                  "again, or remove its \"version\" to overwrite the change"};
-  };
-  return internal::replace_states(n, engine, std::move(wish.states),
-                                  wish.rolls_back ? internal::state_check{} : check_unchanged, wish.only_checks);
 }
 
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after) {

@@ -1,8 +1,10 @@
 // The control commands that start, stop, show and delete engines.
+#include "hanse/actors/base/services.hpp"
 #include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/program/runtime/engine_rekeying.hpp"
@@ -44,6 +46,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   if (e.place == engine_place::here) { // otherwise its callers wait for the copy that has left
     if (auto own = h.keys().key_of(e)) signer = *std::move(own);
     HANSE_CHECK(internal::end_with_last_answers(h.node(), e.id, signer));
+    if (spread_of(h.node(), e.id)) h.deleted_siblings().insert(e.id);
   }
   e.place = engine_place::gone;
   HANSE_CHECK(h.records().save(e));
@@ -54,6 +57,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
       HANSE_CHECK(delete_for_good(h, record, internal::key_of_child(h.node(), e.id, child)));
   }
   HANSE_CHECK(complete_move(h, e.id));
+  forget_exports(h.node(), e.id);
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
   const auto first_key = h.keys().of_name(e.name); // release 0.3 has left it when the engine moved away
   if (const auto key = h.keys().load(first_key); key && key->identity() == e.id) HANSE_CHECK(remove_file(first_key));
@@ -153,20 +157,43 @@ control_result rekey(guarded_engines& engines, control_request& r) {
   const auto h = engines.lock();
   HANSE_TRY(const auto before, h->records().find(name));
   const bool was_running = h->is_running(before.id);
+  const bool may_share = !is_forced && may_share_keys(h->node(), before.id);
   HANSE_TRY(const auto e, rekey_engine(*h, before, is_forced));
   if (was_running) HANSE_CHECK(h->run(e));
-  return json{{"name", e.name}, {"identity", e.id}};
+  json answer{{"name", e.name}, {"identity", e.id}};
+  if (may_share) answer["may_share_keys"] = true;
+  return answer;
+}
+
+/// An engine that passes messages on confirms them until it pauses, so only a look after that is final.
+expected<unit> check_holds_no_messages(engine_host& h, const engine_record& e) {
+  if (e.place != engine_place::here || !spread_of(h.node(), e.id)) return ok();
+  const error refusal{errc::permission_denied,
+                      e.name + " has the only copy of messages for objects that live on; let it run until its " +
+                          "receivers have them, and retry or drop what `hanse engine failed " + e.name +
+                          "` lists. `hanse engine delete --force` loses them"};
+  const auto& core = *h.node().core();
+  const auto running = h.is_running(e.id) ? core.durable->find(e.id) : nullptr;
+  if (running) await_forwarded_messages(h.node(), e.id, h.deleted_siblings());
+  if (holds_messages(h.node(), e.id, h.deleted_siblings())) return refusal;
+  if (!running) return ok();
+  HANSE_CHECK(internal::drain(core, *running));
+  if (!holds_messages(h.node(), e.id, h.deleted_siblings())) return ok();
+  HANSE_CHECK(h.node().release(e.id, true));
+  if (!e.type.empty()) HANSE_CHECK(h.run(e));
+  return refusal;
 }
 
 control_result delete_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
+  const auto is_forced = r.in.flag("force");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
-  if (h->is_running(e.id)) await_forwarded_messages(h->node(), e.id);
   internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
+  if (!is_forced) HANSE_CHECK(check_holds_no_messages(*h, e));
   HANSE_CHECK(delete_for_good(*h, e));
   return json{{"name", e.name}, {"identity", e.id}};
 }
@@ -238,23 +265,26 @@ control_result engine_objects(guarded_engines& engines, control_request& r) {
 
 control_result engine_set_states(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
-  state_import wish;
-  wish.only_checks = r.in.flag("check_only");
-  wish.rolls_back = r.in.flag("rolls_back");
+  const auto has_more = r.in.flag("more"), is_forced = r.in.flag("force");
+  const auto number = r.in.number("import", 0, wire_number_max, 0);
+  std::vector<object_state> part;
   r.in.each("states", [&](object_reader& item) {
     auto key = item.text("key");
     auto state = from_hex(item.required_text("msgpack"));
     if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
-    if (item.has("version")) wish.versions[key] = item.text("version");
-    wish.states.push_back({std::move(key), *std::move(state)});
+    part.push_back({std::move(key), *std::move(state)});
   });
   HANSE_CHECK(r.check());
   auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
   auto& host = h->node();
+  const auto now = host.services().now_ms();
+  HANSE_TRY(auto states, h->state_imports().take(e.id, number, now));
+  std::ranges::move(part, std::back_inserter(states));
+  if (has_more) return json{{"import", h->state_imports().keep(e.id, std::move(states), now)}};
   h.reset(); // a change waits for the end of the engine's open turn
-  const auto count = wish.only_checks ? 0 : wish.states.size();
-  HANSE_CHECK(import_states(host, e.id, std::move(wish)));
+  const auto count = states.size();
+  HANSE_CHECK(import_states(host, e.id, std::move(states), is_forced));
   return json{{"written", count}};
 }
 

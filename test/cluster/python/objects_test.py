@@ -418,7 +418,7 @@ class ObjectsTest(NodeTest):
         calls = [asyncio.ensure_future(tanks.drain("north")) for _ in range(2)]
         await tanks.pour("south", 2**63)
         exported = await self.shell("engine", "states", "tanks")
-        self.assertRegex(exported, r'^{"key":"south","state":\[9223372036854775808\],"version":"\w+"}\n$')
+        self.assertEqual(exported, '{"key":"south","state":[9223372036854775808]}\n')
         lines = '{"key": "north", "state": [1, 2, 3]}\n' + exported.replace("south", "west")
         for wrong in ("{}", "[", json.dumps({"key": "k" * 257, "state": []}), json.dumps({"key": "k", "state": "x" * 2**21})):
             self.assertIn("line 3", await self.shell("engine", "set-states", "tanks", "-", given=lines + wrong, fails=True))

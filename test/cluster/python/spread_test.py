@@ -217,14 +217,47 @@ class SpreadTest(NodeTest):
         await self.remote(self.three).wake(key)
         self.assertEqual([await first, await self.remote(self.three, key=1).wait(key)], ["awake"] * 2)
 
-    async def test_the_command_shows_that_an_engine_has_a_message_to_pass_on_and_an_operator_can_still_delete_it(self):
+    async def retire_one_with_a_message_to_pass_on(self):
         await self.shell("engine", "spread", "--from", "one", "--to", "three")
         await self.wait_for_progress("one", lambda progress: progress["stage"] == "finished" and not progress["holds_messages"])
+        await self.wait_for_progress("three", lambda progress: progress["stage"] == "finished")
         await self.shell("engine", "stop", "three")
         await asyncio.to_thread(self.request, command="send", destination=self.one, protocol="accounts/1.0",
                                 body=["append", "ann", "$"], reliable=True)
         self.assertIn("holds undelivered messages", await self.shell("engine", "spread", "one"))
+
+    async def test_an_engine_is_deleted_only_when_it_has_passed_on_what_it_has_confirmed(self):
+        await self.retire_one_with_a_message_to_pass_on()
+        self.assertIn("has the only copy", await self.shell("engine", "delete", "one", fails=True))
+        await self.shell("engine", "stop", "one")
+        self.assertIn("has the only copy", await self.shell("engine", "delete", "one", fails=True))
+        await self.open("three")
+        await self.open("one")
         await self.shell("engine", "delete", "one")
+        self.assertEqual(await self.remote(self.three).read("ann"), "$")
+
+    async def test_an_engine_that_has_a_message_to_pass_on_is_deleted_by_force(self):
+        await self.retire_one_with_a_message_to_pass_on()
+        await self.shell("engine", "delete", "one", "--force")
+
+    async def test_an_engine_that_has_a_message_to_pass_on_is_deleted_after_its_receiver(self):
+        await self.retire_one_with_a_message_to_pass_on()
+        await self.shell("engine", "delete", "three")
+        await self.shell("engine", "delete", "one")
+
+    async def test_a_retired_engine_is_deleted_only_when_its_dead_letters_are_settled(self):
+        await self.shell("engine", "spread", "--from", "two", "--to", "one")
+        await asyncio.to_thread(self.request, command="send", destination=self.two, protocol="accounts/1.0", body=["debit", "ann"], reliable=True)
+        await self.remote(self.two).append("ann", "$")
+        for name in "one", "two":
+            await self.wait_for_progress(name, lambda progress: progress["stage"] == "finished")
+        await self.shell("engine", "spread", "--from", "one", "--to", "three")
+        await self.wait_for_progress("one", lambda progress: progress["stage"] == "finished")
+        self.assertIn("hanse engine failed one", await self.shell("engine", "delete", "one", fails=True))
+        [number] = [m["number"] for m in (await self.report("failed", "one"))["messages"] if "number" in m]
+        await self.shell("engine", "retry", "one", number)
+        await self.shell("engine", "delete", "one")
+        self.assertEqual(await self.remote(self.three).read("ann"), "")
 
     async def test_idempotency_keys_outlast_a_new_key_of_the_engine(self):
         await self.remote(self.one, key=7).append("ann", "x")
@@ -245,6 +278,23 @@ class SpreadTest(NodeTest):
             await self.remote(self.one).append(key, "x")
         await self.shell("engine", "stop", "one")
         await self.shell("engine", "rekey", "one")
+
+    async def test_an_engine_that_has_missed_the_change_of_its_siblings_keeps_its_key(self):
+        await self.shell("engine", "stop", "one")
+        await self.shell("engine", "spread", "--from", *self.new, "--to", *self.new)
+        self.assertIn("one shares its keys", await self.shell("engine", "rekey", "one", fails=True))
+
+    async def test_a_new_key_for_an_engine_that_may_share_keys_comes_with_the_command_that_finds_its_objects_again(self):
+        keys = [key for key in map(str, range(100)) if hanse.engine_for(key, self.new) == self.one][:6]
+        for key in keys:
+            await self.remote(self.one).append(key, "$")
+        await self.shell("engine", "stop", "one")
+        done = await asyncio.to_thread(subprocess.run, self.command("engine", "rekey", "one"), capture_output=True, text=True, check=True)
+        self.assertIn("as both --from and --to", done.stderr)
+        engines = [await self.open("one"), self.two, self.three]
+        await self.shell("engine", "spread", "--from", *engines, "--to", *engines)
+        await self.finish()
+        self.assertEqual([await self.remote(hanse.engine_for(key, engines)).read(key) for key in keys], ["$"] * 6)
 
     async def test_no_key_moves_to_an_engine_whose_rule_admits_more_callers(self):
         lab, other = (await self.node.create_domain("lab")).identity, (await self.node.create_domain("other")).identity
@@ -284,6 +334,40 @@ class SpreadTest(NodeTest):
         self.assertEqual(await self.remote(self.one).read("ann"), "old ann")
         await self.shell(*command, given=repaired.splitlines()[0] + "\r" + json.dumps({"key": "cid", "state": "new"}))
         self.assertEqual([await self.remote(self.one).read(key) for key in ("ann", "bob", "cid")], ["mended", "old bob!", "new"])
+
+    async def test_an_import_notices_a_change_after_a_restart_and_a_later_export_and_overwrites_it_only_by_force(self):
+        for key in "ann", "bob":
+            await self.remote(self.one).append(key, "old " + key)
+        repaired = (await self.shell("engine", "states", "one")).replace("old ann", "mended")
+        await self.remote(self.one).append("bob", "!")
+        await self.node.stop()
+        self.node = await self.start()
+        await self.open("one")
+        await self.shell("engine", "states", "one")
+        self.assertIn('"bob" has changed', await self.shell("engine", "set-states", "one", "-", given=repaired, fails=True))
+        await self.shell("engine", "set-states", "one", "-", "--force", given=repaired)
+        self.assertEqual(await self.shell("engine", "states", "one"), repaired)
+
+    async def test_a_line_can_be_repaired_again_until_a_handler_changes_its_object(self):
+        await self.remote(self.one).append("ann", "old")
+        exported = await self.shell("engine", "states", "one")
+        for state in "first", "second":
+            await self.shell("engine", "set-states", "one", "-", given=exported.replace("old", state))
+        await self.remote(self.one).append("ann", "!")
+        self.assertIn('"ann" has changed', await self.shell("engine", "set-states", "one", "-", given=exported.replace("old", "third"), fails=True))
+
+    async def test_a_script_replaces_states_that_nobody_has_exported(self):
+        for state in "first", "second":
+            await self.remote(self.one).append("ann", "!")
+            await self.shell("engine", "set-states", "one", "-", given=json.dumps({"key": "ann", "state": state}))
+            self.assertEqual(await self.remote(self.one).read("ann"), state)
+
+    async def test_a_large_import_beyond_the_quota_leaves_all_states_as_they_are(self):
+        await self.open("small", store_quota_bytes=1_000_000)
+        lines = [json.dumps({"key": str(i), "state": "x" * 200_000}) for i in range(6)]
+        self.assertIn("quota", await self.shell("engine", "set-states", "small", "-", given="\n".join(lines), fails=True))
+        self.assertEqual((await self.report("objects", "small"))["objects"], [])
+        self.assertEqual(await self.shell("engine", "set-states", "small", "-", given="\n".join(lines[:4])), "states written: 4\n")
 
     async def test_an_import_of_an_unedited_export_rolls_the_states_back(self):
         await self.shell("engine", "set-states", "one", "-", given='{"key": "bob", "state": "old"}')
@@ -437,6 +521,36 @@ class UpgradeTest(NodeTest):
         self.assertEqual(await self.remote(self.a, key=1).wait("ann"), "awake")
         self.assertEqual([await self.remote(self.a, key=2).extend("bob", "$"), await self.remote(self.a).read("bob")], [2, "x$"])
         await asyncio.gather(*calls, return_exceptions=True)
+
+    async def move_ann_on_0_6(self):
+        """Returns the node c and its engine, to which the engine b has given an object with the idempotency key 7."""
+        other_node, other = await self.begin("c", program=PREVIOUS)
+        await other_node.join((await self.node.create_domain("branch")).ticket)
+        await self.remote(self.b, key=7).append("ann", "$")
+        for name in "bc":
+            await self.shell("engine", "spread", "--from", self.b, "--to", other, at=name)
+        self.assertEqual(await self.remote(other).read("ann"), "$")
+        return other_node, other
+
+    async def test_the_idempotency_keys_of_a_change_on_0_6_follow_when_the_new_engine_is_upgraded_last(self):
+        other_node, other = await self.move_ann_on_0_6()
+        await self.upgrade()
+        self.assertEqual(await self.remote(self.b, key=8).append("ann", "$"), 2)
+        await other_node.stop()
+        await self.begin("c")
+        self.assertEqual([await self.remote(other, key=key).append("ann", "$") for key in (7, 8, 9)], [1, 2, 3])
+
+    async def test_the_idempotency_keys_of_a_change_on_0_6_follow_when_the_old_engine_is_upgraded_last(self):
+        other_node, other = await self.move_ann_on_0_6()
+        await other_node.stop()
+        await self.begin("c")
+        self.assertEqual(await self.remote(other, key=8).append("ann", "$"), 2)
+        await self.upgrade()
+        self.assertEqual([await self.remote(engine, key=key).append("ann", "$") for engine in (self.b, other) for key in (8, 7)], [2, 1, 2, 1])
+
+    async def test_a_node_of_0_6_takes_a_large_import(self):
+        lines = [json.dumps({"key": str(i), "state": "x" * 200_000}) for i in range(4)]
+        self.assertEqual(await self.shell("engine", "set-states", "b", "-", given="\n".join(lines), at="b"), "states written: 4\n")
 
     async def test_a_change_that_has_begun_on_0_6_goes_on_while_one_node_is_upgraded(self):
         other_node, other = await self.begin("c", program=PREVIOUS)

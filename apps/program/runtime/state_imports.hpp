@@ -1,0 +1,42 @@
+// Imports the states of objects without overwriting what has happened since their export. An exported line has only a
+// key and a state, so the node remembers digests of what it has exported:
+//
+//   DATA_DIR/exports/ENGINE/TIME   a digest of the key and one of the state for each line, and for each later import
+#pragma once
+
+#include "hanse/actors/object_data.hpp"
+
+#include <map>
+
+namespace hanse::app {
+
+/// Remembers a page of an export. It only logs an error, because an export must also work on a full disk.
+void note_exported(node& n, const identity& engine, const std::vector<object_state>& page, bool is_first_page);
+void forget_exports(node& n, const identity& engine);
+
+/// Writes all states in one turn, or none. Errors: those of `write_object_states`, `schema_mismatch` if the engine
+/// cannot read a state with its own types, and unless it `is_forced`, `stale` if an object has changed since its
+/// export.
+expected<unit> import_states(node& n, const identity& engine, std::vector<object_state> states, bool is_forced);
+
+/// The imports whose last parts have yet to come. Not thread-safe.
+class unfinished_imports {
+public:
+  /// Returns the number that the next part names.
+  std::uint64_t keep(const identity& engine, std::vector<object_state> states, time_ms now);
+
+  /// Returns no states for the number 0. Error: `stale`.
+  expected<std::vector<object_state>> take(const identity& engine, std::uint64_t number, time_ms now);
+
+private:
+  struct earlier_parts {
+    identity engine;
+    time_ms kept_ms = 0;
+    std::vector<object_state> states;
+  };
+
+  std::map<std::uint64_t, earlier_parts> imports_;
+  std::uint64_t last_number_ = 0;
+};
+
+} // namespace hanse::app
