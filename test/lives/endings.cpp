@@ -22,13 +22,15 @@ std::uint64_t publish_one(fleet& f, site& at, std::size_t size = 0) {
   return f.past.events.size() - 1;
 }
 
-/// Returns what a new reader of the whole history has got when the event `last` has come, or when it gives up.
-numbers history_at(fleet& f, const site& at, std::uint64_t last) {
+/// Returns what a new reader of the whole history has got when the event `last` has come, or when it gives up. The node
+/// `late` returns meanwhile.
+numbers history_at(fleet& f, const site& at, std::uint64_t last, site* late = nullptr) {
   f.add_reader({.got = {.name = {}, .history = whole_history}, .node = at.name, .is_polling = true});
   auto& r = f.readers.back();
   numbers got;
   for (int second = 0; second < patience_s && !got.contains(last); ++second) {
     f.w.run_for(1'000);
+    if (late != nullptr && second == 40) f.repair(*late);
     f.poll(r, 1'000);
     for (const auto& x : r.got.items)
       if (!x.gap) got.insert(x.number);
@@ -182,11 +184,10 @@ void meeting_after_a_file(fleet& f) {
   f.w.run_for(news_ms);
   for (auto* at : f.members()) f.kill(*at);
   f.w.sleep(8 * 86'400'000);
-  f.repair(laptop);
+  for (auto* at : {&writer, &laptop}) f.repair(*at);
   const auto last = publish_one(f, writer);
-  f.w.after(news_ms, [&] { f.repair(founder); });
-  f.w.expect(history_at(f, laptop, last).contains(number), "a sync file makes no reader skip what a keeper has");
-  f.w.run_for(news_ms);
+  f.w.expect(history_at(f, laptop, last, &founder).contains(number),
+             "a sync file makes no reader skip what a keeper has");
 }
 
 void expired_large_event(fleet& f) {
