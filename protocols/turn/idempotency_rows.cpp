@@ -326,6 +326,7 @@ expected<unit> idempotency_rows::for_each_old_page(const std::function<void(byte
 expected<unit> idempotency_rows::adopt(const std::optional<std::string>& object, byte_view records, time_ms behind_ms,
                                        time_ms now) {
   msgpack_reader in{records, SIZE_MAX};
+  std::set<std::string> in_doubt; // for their sender, but Hanse 0.6 may have passed them on to wait here
   while (!in.rest().empty()) {
     moving_record r;
     read_array(in, field(r.name, idempotency_name_size), field(r.value, 2 * idempotent_answer_max), r.node);
@@ -334,11 +335,15 @@ expected<unit> idempotency_rows::adopt(const std::optional<std::string>& object,
     HANSE_TRY(auto record, decode_idempotency_record(r.value));
     record.forget_ms = std::min(record.forget_ms + behind_ms, now + idempotency_ms);
     HANSE_TRY(const auto own, read(name));
+    if (!own && !object && record.end.body == no_answer_yet().body) {
+      record.end = {message_kind::ask, {}};
+      in_doubt.insert(name);
+    }
     if (own && own->record.request != record.request) continue; // so a repetition is refused
     if (own && (!lacks_answer(own->record) || record.end.kind == message_kind::ask)) record.end = own->record.end;
     HANSE_CHECK(write(name, entry{std::move(record), r.node, object || !own ? object : own->object}));
   }
-  return ok();
+  return in_doubt.empty() ? ok() : note_old_runs(std::move(in_doubt));
 }
 
 } // namespace hanse::internal

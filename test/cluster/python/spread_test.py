@@ -548,6 +548,19 @@ class UpgradeTest(NodeTest):
         await self.upgrade()
         self.assertEqual([await self.remote(engine, key=key).append("ann", "$") for engine in (self.b, other) for key in (8, 7)], [2, 1, 2, 1])
 
+    async def test_a_request_that_0_6_has_passed_on_and_postponed_takes_effect_once_after_the_upgrade(self):
+        other_node, other = await self.move_ann_on_0_6()
+        call = asyncio.ensure_future(self.remote(self.b, key=8).extend("bob", "$"))
+        while "bob" not in await self.shell("engine", "objects", "c", at="c"):
+            pass
+        await self.upgrade()
+        await other_node.stop()
+        await self.begin("c")
+        await self.remote(other, key=9).append("bob", "x")
+        self.assertEqual(await self.remote(other).read("bob"), "x$")
+        self.assertEqual(await self.remote(other, key=8).extend("bob", "$"), 2)
+        await asyncio.gather(call, return_exceptions=True)
+
     async def test_a_node_of_0_6_takes_a_large_import(self):
         lines = [json.dumps({"key": str(i), "state": "x" * 200_000}) for i in range(4)]
         self.assertEqual(await self.shell("engine", "set-states", "b", "-", given="\n".join(lines), at="b"), "states written: 4\n")
