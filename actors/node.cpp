@@ -33,15 +33,24 @@ using internal::ask;
 
 namespace {
 
-/// The latest version of this node's own advert before this start. The next version must be higher, even if the clock
-/// was set back meanwhile.
-std::uint64_t last_version(const std::vector<record>& adverts, const identity& self) {
+/// This node's own advert before this start. The next version must be higher, even if the clock was set back meanwhile.
+node_advert last_advert(const std::vector<record>& adverts, const identity& self) {
   advert_store mine;
   for (const auto& r : adverts)
     if (r.key.size() > 1 && std::ranges::equal(byte_view{r.key}.subspan(1), self.wire()))
       (void)mine.restore(r.key, r.value); // the router reports what cannot be restored
   const auto* advert = mine.node(self);
-  return advert ? advert->value.version : 0;
+  return advert ? advert->value : node_advert{};
+}
+
+/// The advert stores the incarnation. One that is older than the last start from a backup is left from that backup.
+internal::incarnation incarnation_after(const node_advert& last, time_ms copied_ms, bool is_copy,
+                                        random_source& random) {
+  const auto before = internal::incarnation::in(last.protocols);
+  if (!is_copy && before.began_ms() >= copied_ms) return before;
+  auto next = before.next(copied_ms, random.next_u64());
+  next.is_new = is_copy;
+  return next;
 }
 
 /// CAF's deterministic fixtures have a clock of their own, and run actors only when their test says so.
@@ -208,10 +217,14 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   core->store = waits_for_disk ? store_actor{system.spawn<store_impl, caf::detached>(db, core->services)}
                                : store_actor{system.spawn<store_impl>(db, core->services)};
   HANSE_TRY(auto stored, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{advert_table}));
-  const auto version = next_advert_version(last_version(stored, self), core->services->now_ms());
+  const auto last = last_advert(stored, self);
+  const auto version = next_advert_version(last.version, core->services->now_ms());
   HANSE_TRY(const auto clock, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{clock_table}));
-  if (auto changes = adopt_copy(clock, core->services->now_us()); !changes.empty())
-    HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::move(changes)));
+  const auto changes = adopt_copy(clock, core->services->now_us());
+  if (!changes.empty()) HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, changes));
+  const auto incarnation = incarnation_after(last, internal::copied_ms(changes.empty() ? clock : changes),
+                                             !changes.empty(), core->services->random());
+  core->services->set_incarnation(incarnation);
   for (const auto table : router_tables) {
     if (table == advert_table) continue;
     HANSE_TRY(auto more, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{table}));
@@ -256,6 +269,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.order_through_others = options.order_through_others;
   directory.replaces_middleman = core->replaces_middleman;
   directory.has_disk = db != nullptr;
+  directory.incarnation = incarnation;
+  directory.created_ms = last.node ? 0 : core->services->now_ms();
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
@@ -277,6 +292,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
     advert.protocols.push_back(lookup_protocol());
+  incarnation.add_to(advert.protocols);
   std::vector<std::string> listening;
   for (auto& address : options.listen) {
     const auto parsed = parse_transport_address(address, transports.known);

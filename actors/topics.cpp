@@ -51,7 +51,9 @@ std::uint64_t epoch_after(byte_view stored, std::uint64_t now_us) {
 expected<std::uint64_t> begin_life(const node_core& core) {
   HANSE_TRY(const auto before, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_life_table}));
   const auto now_us = core.services->now_us();
-  const auto life = before.empty() ? now_us : std::max(now_us, epoch_after(before.front().value, now_us));
+  auto life = before.empty() ? now_us : std::max(now_us, epoch_after(before.front().value, now_us));
+  if (const auto own = core.services->incarnation(); own.is_new && life > now_us)
+    life = internal::rising_number::after_restore(life, now_us, core.services->random().next_u64());
   auto value = bytes_of(life);
   append(value, bytes_of(now_us));
   std::vector<record> now;

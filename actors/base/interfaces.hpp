@@ -197,6 +197,7 @@ using router_actor = caf::typed_actor<
     // adverts from `identity` (none: pasted by the operator); answers how many were new
     caf::result<uint64_t>(learn_atom, identity, std::vector<bytes>),
     caf::result<void>(advertise_atom, std::vector<bytes>),      // of this node
+    caf::result<void>(advertise_atom),                          // see router::take_over
     caf::result<std::vector<bytes>>(get_advert_atom, identity), // a node's signed advert; none if it is unknown
     // the adverts that a node needs to answer us if it has never heard of us: bundle_adverts_bytes_max at most
     caf::result<std::vector<bytes>>(get_introduction_atom),

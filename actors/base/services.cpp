@@ -163,6 +163,35 @@ void node_services::set_gauge(const identity& peer, std::shared_ptr<const intern
     gauges_.erase(peer);
 }
 
+internal::incarnation node_services::incarnation() const {
+  const std::lock_guard guard{state_mutex_};
+  return incarnation_;
+}
+
+void node_services::set_incarnation(const internal::incarnation& own) {
+  const std::lock_guard guard{state_mutex_};
+  incarnation_ = own;
+}
+
+void node_services::note_trouble(std::string_view event, const std::string& subject, const error& why) {
+  constexpr std::size_t troubles_max = 256;
+  std::unique_lock guard{state_mutex_};
+  const auto is_meant = [&](const trouble& t) { return t.event == event && t.subject == subject; };
+  if (const auto known = std::ranges::find_if(troubles_, is_meant); known != troubles_.end()) {
+    if (known->why.code == why.code && known->why.detail == why.detail) return;
+    troubles_.erase(known);
+  }
+  if (why.code == errc::none) return;
+  if (troubles_.size() < troubles_max) troubles_.push_back({std::string{event}, subject, why});
+  guard.unlock();
+  log(log_level::error, event, {{"subject", subject}, {"reason", to_string(why)}});
+}
+
+std::vector<node_services::trouble> node_services::troubles() const {
+  const std::lock_guard guard{state_mutex_};
+  return troubles_;
+}
+
 void node_services::log(log_level level, std::string_view event, const log_fields& fields) const {
   if (!logs(level) || !sink_) return;
   if (level >= log_level::debug) return write(level, event, fields);

@@ -9,6 +9,7 @@
 #include "hanse/actors/base/node_clock.hpp"
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/sha256.hpp"
+#include "hanse/protocols/routing/advert.hpp"
 #include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/path.hpp"
 
@@ -136,6 +137,20 @@ public:
   std::shared_ptr<const internal::path_gauge> gauge_of(const identity& peer) const;
   void set_gauge(const identity& peer, std::shared_ptr<const internal::path_gauge> gauge);
 
+  /// All parts of the node learn of a restore from here.
+  internal::incarnation incarnation() const;
+  void set_incarnation(const internal::incarnation& own);
+
+  /// Something that does not work until an operator acts. `why` says what to do.
+  struct trouble {
+    std::string event, subject;
+    error why;
+  };
+
+  /// Logs a trouble if it is new, and keeps it for `hanse node doctor`. `errc::none` ends it.
+  void note_trouble(std::string_view event, const std::string& subject, const error& why);
+  std::vector<trouble> troubles() const;
+
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
@@ -162,6 +177,7 @@ public:
   /// A peer of release 0.2 has linked. It refuses an event that names its handler, so only ambiguous ones do that.
   std::atomic<bool> has_met_0_2{false};
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
+  std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   const identity self;
   std::function<void(const error&)> on_fatal; ///< set before the actors start
   const std::shared_ptr<internal::supervisor> supervisor;
@@ -186,6 +202,9 @@ private:
   std::deque<trace_event> traces_;
   mutable std::mutex gauge_mutex_;
   std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_;
+  mutable std::mutex state_mutex_; ///< guards the two members below
+  internal::incarnation incarnation_;
+  std::vector<trouble> troubles_;
 };
 
 using services_ptr = std::shared_ptr<node_services>;

@@ -90,7 +90,7 @@ void domain_shell::load_turn_writers() {
               msgpack_reader in{r.value};
               std::uint64_t number = 0;
               internal::read_array(in, number);
-              if (in.finish()) turn_writers_[r.key] = {number, number / 1000, {}}; // a number is a time in microseconds
+              if (in.finish()) turn_writers_[r.key] = {number, internal::rising_number::time_of(number) / 1000, {}};
             }
             knows_turn_writers_ = true;
           },

@@ -68,7 +68,7 @@ public:
     if (!last_numbers_.contains(domain)) {
       HANSE_TRY(last_numbers_[domain], last_number_in(domain));
     }
-    return message->id <= last_numbers_[domain];
+    return !internal::rising_number::is_later(message->id, last_numbers_[domain]);
   }
 
 private:

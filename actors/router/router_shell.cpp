@@ -88,6 +88,7 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](const std::vector<handled>& done) { run([&] { router_.handled(done); }); },
       [this](received_atom, const identity& peer, std::vector<inbound>& messages) {
+        if (is_from_refused_link()) return;
         for (auto* observer : services_->observers()) observer->received(peer, messages);
         run([&] { router_.received(peer, std::move(messages)); });
       },
@@ -105,12 +106,16 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](link_up_atom, link_id id, const link_peer& far, const caf::strong_actor_ptr& link) {
         run([&] { router_.link_up(id, link, far); });
+        if (router_.is_refused(id)) return static_cast<void>(refused_links_.emplace(id, link->id()));
         services_->set_gauge(far.node, router_.gauge_of(far.node));
         if (router_.known().account_of(far.node).established)
           compat::send(self_, caf::actor_cast<link_actor>(link), established_atom_v);
       },
       [this](raise_ids_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
-      [this](link_down_atom, link_id id, const error& why) { run([&] { router_.link_closed(id, why); }); },
+      [this](link_down_atom, link_id id, const error& why) {
+        refused_links_.erase(id);
+        run([&] { router_.link_closed(id, why); });
+      },
       [this](keep_link_atom, const identity& peer, const std::string& address) {
         run([&] { router_.keep_link(peer, address); });
       },
@@ -191,8 +196,9 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
 
       [this](learn_atom, const identity& from, const std::vector<bytes>& wires) -> std::uint64_t {
-        return run([&] { return router_.known().learn(wires, from); });
+        return is_from_refused_link() ? 0 : run([&] { return router_.known().learn(wires, from); });
       },
+      [this](advertise_atom) { run([this] { router_.take_over(); }); },
       [this](advertise_atom, const std::vector<bytes>& wires) {
         run([&] {
           for (const auto& wire : wires)
@@ -313,6 +319,9 @@ void router_shell::take_posts(std::vector<post> posts) {
 
 void router_shell::finish() {
   auto out = router_.finish();
+  services_->is_unheard.store(router_.is_unheard(), std::memory_order_relaxed);
+  if (const auto& own = router_.own_incarnation(); std::exchange(told_incarnation_, own.id) != own.id)
+    services_->set_incarnation(own);
   for (auto* observer : services_->observers()) observer->performs(router_, out);
   for (auto& batch : out.writes) save(std::move(batch));
   if (!out.adverts.empty()) send_adverts(out.adverts);
@@ -519,6 +528,16 @@ void router_shell::dropped(const envelope* message, const error& why) {
 
 void router_shell::traced(const envelope& message, std::string_view event, const std::string& detail) {
   services_->trace(message, event, detail);
+}
+
+void router_shell::troubled(std::string_view event, const identity& subject, const error& why) {
+  services_->note_trouble(event, to_short_string(subject), why);
+}
+
+bool router_shell::is_from_refused_link() const {
+  if (refused_links_.empty()) return false;
+  const auto& sender = self_->current_sender();
+  return sender && std::ranges::any_of(refused_links_, [&](const auto& link) { return link.second == sender->id(); });
 }
 
 void router_shell::learned(const identity& subject, std::uint64_t version) {

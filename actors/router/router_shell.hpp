@@ -30,6 +30,8 @@ private:
   void dropped(const envelope* message, const error& why) override;
   void traced(const envelope& message, std::string_view event, const std::string& detail) override;
   void learned(const identity& subject, std::uint64_t version) override;
+  void troubled(std::string_view event, const identity& subject, const error& why) override;
+  bool is_from_refused_link() const;
 
   template <class F>
   auto run(F input);
@@ -63,7 +65,8 @@ private:
   std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
   std::set<identity> awaited_;                         ///< see `ask_to_dial_later`
   std::map<identity, std::string> behind_;             ///< the names of the engines of which the log says so
-  std::uint64_t told_changes_ = 0;
+  std::map<link_id, caf::actor_id> refused_links_;
+  std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
   bool is_stopping_ = false, has_stopped_ = false;
   tick_timer timer_;
 };

@@ -292,6 +292,7 @@ void link_shell::perform(link_effects& effects) {
       internal::tell_adverts(self_, peers_.router, peer_, {effects.up->theirs.advert}, {});
     link_peer far{peer_, effects.up->theirs.id_floor, effects.up->theirs.life};
     far.gauge = gauge_;
+    far.incarnation = internal::incarnation::in(effects.up->theirs.protocols);
     note_marks(effects.up->theirs);
     if (auto* filter = internal::link_filter_of(*services_); filter && !marks_.is_relayed) filter->identify(id_, peer_);
     marks_.may_hand_over = negotiate(effects.up->theirs.protocols, internal::handover_protocol).has_value();
@@ -398,7 +399,8 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
   if (holds_messages()) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))
-    internal::tell_on_this_thread(peers_.router, self_->context(), received_atom_v, peer_, std::move(messages));
+    internal::tell_on_this_thread(caf::strong_actor_ptr{self_->ctrl()}, peers_.router, self_->context(),
+                                  caf::make_message(received_atom_v, peer_, std::move(messages)));
   else
     compat::send(self_, peers_.router, received_atom_v, peer_, std::move(messages));
 }

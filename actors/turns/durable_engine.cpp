@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
@@ -124,6 +125,7 @@ private:
     explicit step(turn_shell& engine) : engine_(engine), guard_(engine.mutex_) {
       engine_.machine_->set_time(engine_.services_->now_us());
       engine_.machine_->set_domains_loading(engine_.services_->are_domains_loading);
+      engine_.machine_->set_node_unheard(engine_.services_->is_unheard.load(std::memory_order_relaxed));
       engine_.mind_backlog();
     }
     step(const step&) = delete;
@@ -167,6 +169,7 @@ private:
     std::unique_lock<std::mutex> guard_;
   };
 
+  void find_siblings();
   void mind_backlog();
   void plan_tick();
   void perform(std::vector<turn_effect> effects);
@@ -216,6 +219,8 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                  const auto alive = weak.lock();
                                  return alive ? alive->hosts_of(publisher) : std::vector<identity>{};
                                }};
+  config.has_gone_back = internal::count_restore(core, id_);
+  config.find_siblings = [this] { find_siblings(); };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();
@@ -225,6 +230,24 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 }
 
 // --- effects ---
+
+/// Engines that share keys have the same protocols.
+void turn_shell::find_siblings() {
+  const auto core = core_.lock();
+  if (!core) return;
+  auto sink = internal::make_sink(core->system, [weak = weak_from_this()](caf::message& content) {
+    const auto self = weak.lock();
+    if (!self || !content.match_elements<std::vector<engine_info>>()) return;
+    const auto& known = content.get_as<std::vector<engine_info>>(0);
+    const auto own = std::ranges::find(known, self->id_, &engine_info::id);
+    std::vector<identity> alike;
+    for (const auto& e : known)
+      if (own != known.end() && !e.protocols.empty() && e.protocols == own->protocols) alike.push_back(e.id);
+    step(*self)->ask_for_owners(alike);
+  });
+  compat::deliver(core->router, std::move(sink), caf::make_message_id(1),
+                  caf::make_message(list_engines_atom_v, identity{}), nullptr);
+}
 
 /// Keeps turns from beginning until the node's disk has caught up. Precondition: the mutex is locked.
 void turn_shell::mind_backlog() {
@@ -451,15 +474,6 @@ void internal::set_state_readers(durable_engine& engine, std::vector<new_state_r
 std::vector<internal::new_state_reader> internal::state_readers_of(durable_engine& engine) {
   auto* shell = dynamic_cast<turn_shell*>(&engine);
   return shell ? shell->state_readers() : std::vector<new_state_reader>{};
-}
-
-std::uint64_t internal::quota_of(durable_engine& engine) {
-  std::uint64_t quota = 0;
-  static_cast<void>(with_machine(engine, [&quota](turn_machine& machine) {
-    quota = machine.quota_bytes();
-    return ok();
-  }));
-  return quota;
 }
 
 void internal::refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why) {

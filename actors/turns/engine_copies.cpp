@@ -6,6 +6,7 @@
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
@@ -38,6 +39,12 @@ expected<copy_row> decode_copy_row(byte_view value) {
 record copy_record(const identity& engine, const copy_row& row) {
   return internal::engine_rows{{}, engine}.record_of(internal::row_key(internal::row_kind::generation),
                                                      internal::encode_array(row.generation, row.restore, row.stopped));
+}
+
+/// The generation rises with each take-over, also if that repeats the restore of one backup.
+std::vector<record> records_of_going_back(const identity& engine, const copy_row& row) {
+  auto [key, value] = internal::gone_back_row(row.generation / generations_per_move);
+  return {copy_record(engine, row), internal::engine_rows{{}, engine}.record_of(key, std::move(value))};
 }
 
 /// Returns a value that changes each time the node starts from a backup. It is empty if the node never has.
@@ -79,12 +86,23 @@ engine_copy copy_in(const copy_row& row) {
 
 } // namespace
 
+/// A crash before the commit is harmless: the next start counts the restore again, with the same result.
+bool internal::count_restore(const node_core& core, const identity& engine) {
+  if (!core.durable->has_disk() || core.services->incarnation().id == 0) return false;
+  const auto row = read_copy_row(core, engine);
+  if (!row || row->is_saved) return false;
+  const auto disk = core.durable->disk();
+  const auto header = disk ? engine_rows(*disk, engine).get(row_key(row_kind::header)) : disk.error();
+  const bool has_data = !header || !header->empty(); // otherwise the engine is newer than the restore
+  core.durable->write(core, has_data ? records_of_going_back(engine, *row) : std::vector{copy_record(engine, *row)},
+                      [](const error&) {});
+  return has_data;
+}
+
 void internal::describe_copy(const node_core& core, engine_entry& entry) {
   if (!core.durable->has_disk()) return;
   const auto row = read_copy_row(core, entry.id);
   entry.copy = row ? copy_in(*row) : engine_copy{0, row.error()};
-  // A crash before this commit is harmless: the next start counts the restore again, with the same result.
-  if (row && !row->is_saved) core.durable->write(core, {copy_record(entry.id, *row)}, [](const error&) {});
   entry.halt = [weak = core.weak_from_this(), id = entry.id, row](const error& why) {
     const auto alive = weak.lock();
     if (!alive) return;
@@ -124,7 +142,8 @@ expected<std::uint32_t> take_over(node& n, const identity& engine) {
   const auto highest = std::max(advertised, after_move(ours.generation)); // a copy that has left may run unheard
   HANSE_TRY(auto restore, last_restore(core));
   const copy_row row{after_move(highest), std::move(restore), {}};
-  HANSE_CHECK(core.durable->write_and_wait(core, {copy_record(engine, row)}));
+  HANSE_CHECK(core.durable->write_and_wait(core, records_of_going_back(engine, row)));
+  HANSE_CHECK(internal::ask<unit>(core, core.router, advertise_atom_v));
   return row.generation;
 }
 

@@ -125,7 +125,7 @@ void domain_overlay::add_news(const identity& subject, const identity& from) {
 void domain_overlay::spread_news(time_ms now) {
   if (std::exchange(needs_bulletin_, false)) {
     auto& own = members_.at(self_);
-    own.version = own_version_floor_ = std::max(own_version_floor_ + 1, now);
+    own.version = own_version_floor_ = internal::rising_number::after(own_version_floor_, now);
     own.signed_bulletin = sign_bulletin({domain_, self_, own.version, to_bytes(own.roster.view())}, own_);
     add_news(self_, self_);
   }

@@ -6,6 +6,7 @@
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 namespace hanse {
 
@@ -16,6 +17,11 @@ using internal::field, internal::list_of;
 static_assert(ticket_size_max >= ticket_prefix.size() + 1 + (advert_size_max * 8 + 4) / 5 + 6);
 
 constexpr std::string_view durable_protocol_name = "hanse.durable";
+constexpr std::string_view incarnation_prefix = "hanse.incarnation-";
+
+bool names_incarnation(const protocol_id& p) {
+  return p.name.starts_with(incarnation_prefix);
+}
 
 std::uint32_t generation_in(const std::vector<protocol_id>& protocols) {
   if (protocols.empty() || protocols.back().name != durable_protocol_name || protocols.back().major == 0) return 0;
@@ -82,6 +88,25 @@ protocol_id durable_protocol(std::uint32_t generation) {
 
 std::uint32_t generation_of(const engine_advert& advert) {
   return generation_in(advert.protocols);
+}
+
+internal::incarnation internal::incarnation::next(std::uint64_t now_ms, std::uint64_t random) const noexcept {
+  return {rising_number::after(began_ms(), now_ms) << random_bits | random % (1U << random_bits),
+          static_cast<std::uint16_t>(std::min(restores + 1, UINT16_MAX)), true};
+}
+
+void internal::incarnation::add_to(std::vector<protocol_id>& protocols) const {
+  std::erase_if(protocols, names_incarnation);
+  if (id != 0 && protocols.size() < protocol_count_max)
+    protocols.push_back({std::string{incarnation_prefix} + std::to_string(id), 1, restores});
+}
+
+internal::incarnation internal::incarnation::in(const std::vector<protocol_id>& protocols) {
+  const auto named = std::ranges::find_if(protocols, names_incarnation);
+  if (named == protocols.end()) return {};
+  incarnation found{0, named->minor};
+  std::from_chars(named->name.data() + incarnation_prefix.size(), named->name.data() + named->name.size(), found.id);
+  return found;
 }
 
 std::strong_ordering compare_copies(const engine_advert& a, const engine_advert& b) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/crypto/signatures/signature.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <algorithm>
@@ -30,7 +31,7 @@ inline constexpr std::uint64_t advert_ahead_max_ms = 24 * 3600 * 1000;
 /// The version after `last` at the time `now_ms`. It is higher than `last` even if the clock was set back, unless
 /// `last` is so far ahead that no node has accepted it.
 constexpr std::uint64_t next_advert_version(std::uint64_t last, std::uint64_t now_ms) noexcept {
-  return last > now_ms + advert_ahead_max_ms ? now_ms : std::max(last + 1, now_ms);
+  return last > now_ms + advert_ahead_max_ms ? now_ms : internal::rising_number::after(last, now_ms);
 }
 
 /// Binds a node to its transport addresses; signed by the node.
@@ -68,6 +69,27 @@ constexpr std::strong_ordering compare_generations(std::uint32_t a, std::uint32_
 /// Orders two adverts of an engine by generation. Twins may sign the same version; then their nodes decide, so that all
 /// peers keep the same advert. If the result is `equal`, the version decides.
 std::strong_ordering compare_copies(const engine_advert& a, const engine_advert& b);
+
+namespace internal {
+
+/// The time of a node from one restore to the next. A node that was restored names it among the protocols of its advert
+/// and its hellos. Of two incarnations, the one with the higher id replaces the other; see router_copies.cpp.
+struct incarnation {
+  static constexpr int random_bits = 20;
+
+  std::uint64_t id = 0;       ///< the milliseconds of its beginning, and random bits; 0: it was never restored
+  std::uint16_t restores = 0; ///< that its data has been through
+  bool is_new = false;        ///< it begins with this start; not sent
+
+  std::uint64_t began_ms() const noexcept { return id >> random_bits; }
+  incarnation next(std::uint64_t now_ms, std::uint64_t random) const noexcept;
+
+  /// Puts it among the protocols, in place of another one. Does nothing if the id is 0 or the list is full.
+  void add_to(std::vector<protocol_id>& protocols) const;
+  static incarnation in(const std::vector<protocol_id>& protocols);
+};
+
+} // namespace internal
 
 /// An advert with its signed bytes, which are stored and passed on.
 template <class Advert>

@@ -94,7 +94,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
   for (const auto& earlier : keepings(topic)) {
     (earlier.by == k.by ? has_kept : has_other_keeper) |= earlier.keeps;
     if (earlier.by != k.by) continue;
-    k.at_ms = std::max(now, earlier.at_ms + 1);
+    k.at_ms = internal::rising_number::after(earlier.at_ms, now);
     k.gets_files = k.keeps && (gets_files || earlier.gets_files);
   }
   const auto inherited_ms = erased_by_ending(topic, false);

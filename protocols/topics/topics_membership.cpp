@@ -111,7 +111,7 @@ bool topics::impl::heard_all(const domain_state& d) const {
 void topics::impl::roster_changed(const identity& domain, time_ms now, topics_effects&) {
   const auto it = domains_.find(domain);
   if (it == domains_.end()) return;
-  it->second.version = std::min(std::max(it->second.version + 1, now), wire_number_max);
+  it->second.version = std::min(internal::rising_number::after(it->second.version, now), wire_number_max);
   const auto pause_ms = instances_.size() > short_roster_max ? instances_.size() / 4 : 0;
   for (auto& [id, m] : it->second.members)
     if (!m.is_distant) tell_roster(it->second, m, std::max(now, m.sent_ms + pause_ms));

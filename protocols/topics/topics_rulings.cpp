@@ -115,7 +115,7 @@ void topics::impl::rule(const topic_advert& advert, topic_verdict verdict, const
   const auto d = domains_.find(advert.domain);
   const bool must_be_later =
       before != nullptr && d != domains_.end() && may_remove_in(d->second.view, before->ruling.value.by);
-  const auto at_ms = must_be_later ? std::max(now, before->ruling.value.at_ms + 1) : now;
+  const auto at_ms = must_be_later ? internal::rising_number::after(before->ruling.value.at_ms, now) : now;
   keep_ruling(sign(topic_ruling{self_, at_ms, advert.domain, advert.topic, verdict}, key), now, out);
   if (d != domains_.end()) tell_digests(d->second, false, now);
 }

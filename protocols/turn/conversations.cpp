@@ -86,6 +86,14 @@ expected<bool> conversations::take_outcome(const question_id& question, const id
   return true;
 }
 
+expected<bool> conversations::waits_for(const question_id& question) const {
+  auto loaded = load(question.conversation);
+  if (loaded.code() == errc::not_found) return false;
+  HANSE_TRY(const auto c, std::move(loaded));
+  return c.row.at == stage::waits && question.index < c.row.asked.size() &&
+         c.row.outcomes[question.index] == heard::nothing;
+}
+
 // --- the end of a wait ---
 
 /// Returns whether it has sent any notice.

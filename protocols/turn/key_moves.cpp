@@ -99,6 +99,7 @@ expected<unit> key_moves::reach(spread_stage next) {
   if (spread_->at >= next) return ok();
   spread_->at = next;
   HANSE_CHECK(write_spread(m_.state, *spread_));
+  if (next == spread_stage::finished) HANSE_CHECK(m_.doubts.finish_change(name_));
   take_up_spread();
   return ok();
 }
@@ -141,6 +142,13 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
   return owner == engine_ ? place{kind::unclaimed, former} : place{kind::elsewhere, owner};
 }
 
+expected<key_moves::place> key_moves::place_for_turn(std::string_view key) const {
+  HANSE_TRY(const auto at, place_of(key));
+  if (at.is != place::kind::here && at.is != place::kind::leaving) return at;
+  HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
+  return rival ? place{place::kind::doubted, rival} : at;
+}
+
 expected<unit> key_moves::check_here(std::string_view key) const {
   HANSE_TRY(const auto at, place_of(key));
   if (at.is == place::kind::here || at.is == place::kind::leaving) return ok();
@@ -159,8 +167,8 @@ expected<unit> key_moves::check_alive(byte_view message) const {
 // --- messages for objects ---
 
 expected<std::optional<bytes>> key_moves::open(std::string_view key) {
-  if (!spread_) return m_.objects.open(key);
-  HANSE_TRY(const auto at, place_of(key));
+  if (!spread_ && m_.doubts.owners().empty()) return m_.objects.open(key);
+  HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
   HANSE_TRY(auto state, m_.objects.open(key));
   if (!state) return state;
@@ -185,14 +193,17 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
 }
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
-  HANSE_TRY(const auto at, place_of(key));
+  HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is != place::kind::here || awaits_keys()) return std::optional<bytes>{};
   return m_.objects.peek(key);
 }
 
 /// Ends the turn of an open object that is not here.
 expected<unit> key_moves::send_away(std::string_view key, const place& to) {
-  turn_.is_too_early = to.is == place::kind::unsettled;
+  turn_.is_too_early = to.is == place::kind::unsettled || to.is == place::kind::doubted;
+  if (to.is == place::kind::doubted)
+    return error{errc::table_full, "this engine was restored, and the key \"" + std::string{key} + "\" may be at " +
+                                       to_short_string(to.engine) + " by now; see `hanse node doctor`"};
   if (turn_.is_too_early)
     return error{errc::table_full, "the key \"" + std::string{key} + "\" is at " + to_short_string(to.engine) +
                                        ", and no key moves before `hanse engine spread` has reached every engine"};
@@ -269,6 +280,27 @@ std::vector<post> key_moves::relay(const post& answer) {
 }
 
 // --- what siblings say ---
+
+/// An engine that still greets has the keys of the change before.
+expected<unit> key_moves::take_word_about_owners(const inbound& in, const sibling_part& part) {
+  const auto& from = in.message.source;
+  const auto& change = part.of.change;
+  if (part.of.word == sibling_word::owners) {
+    std::vector<identity> owners;
+    msgpack_reader payload{part.payload};
+    read_array(payload, list_of(owners, spread_engines_max));
+    HANSE_CHECK(payload.finish());
+    const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
+    if (!is_known && in.sender_node.established) m_.doubts.hear_of_owners(from, change, std::move(owners));
+    return ok();
+  }
+  if (!is_sibling(from)) return ok();
+  const bool has_begun = spread_->at != spread_stage::greeting;
+  const sibling_message answer{sibling_word::owners, has_begun ? name_ : spread_->earlier};
+  if (answer.change != digest{})
+    m_.send(sibling_posts(engine_, from, answer, 0, encode_array(has_begun ? spread_->to : spread_->from)).front());
+  return ok();
+}
 
 /// `queue_full` lets a sender wait until the operator has told this engine of the change.
 expected<std::optional<errc>> key_moves::screen(const envelope& message) const {
@@ -449,6 +481,7 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   if (!packed || (!may_move && !has_sent_nothing) || !std::ranges::all_of(packed->promised, can_leave) ||
       !std::ranges::all_of(packed->waiting, can_leave)) {
     tell(from, sibling_word::stays, key);
+    m_.doubts.keep_key(key);
     return write_key_mark(m_.state, {std::string{key}, key_mark::kind::kept, from});
   }
   for (auto* messages : {&packed->promised, &packed->waiting})
@@ -609,7 +642,8 @@ expected<unit> key_moves::offer_again() {
     if (spread_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
     if (is != key_mark::kind::kept || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
-    if (may_move) tell(other, sibling_word::offer, key);
+    HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
+    if (may_move || rival) tell(other, sibling_word::offer, key);
   }
   const bool is_at_end = marks.size() < keys_swept_at_once;
   swept_ = is_at_end ? std::string{} : marks.back().key + '\1';

@@ -63,7 +63,7 @@ bool sender_marks::forget_oldest(const identity& node, time_ms now) {
   std::vector<std::pair<std::uint64_t, identity>> idle;
   for (const auto& [sender, mark] : marks_)
     if (mark.node == node && mark.stream.retain_until_ms <= now && !changed_.contains(sender))
-      idle.emplace_back(mark.number, sender);
+      idle.emplace_back(rising_number::time_of(mark.number), sender);
   if (idle.empty()) return false;
   std::ranges::sort(idle);
   idle.resize(std::min(idle.size(), marks_forgotten_at_once));
@@ -83,9 +83,10 @@ std::optional<errc> sender_marks::screen(const inbound& in, const outbox_positio
   if (known == marks_.end() && !make_room(in.sender_node, now)) return errc::table_full;
   if (position.number != 0) {
     const auto last = known == marks_.end() ? 0 : known->second.number;
-    const bool is_beyond_memory = position.number / 1000 + durable_memory_ms <= now ||
-                                  (last == 0 && position.number <= forgotten_number(in.sender_node.node));
-    if (is_beyond_memory && (last == 0 || position.number <= last)) return errc::in_doubt;
+    const auto sent_us = rising_number::time_of(position.number);
+    const bool is_beyond_memory =
+        sent_us / 1000 + durable_memory_ms <= now || (last == 0 && sent_us <= forgotten_number(in.sender_node.node));
+    if (is_beyond_memory && (last == 0 || !rising_number::is_later(position.number, last))) return errc::in_doubt;
     return screen_number(in.message.kind, position, last);
   }
   if (known == marks_.end()) return std::nullopt;
@@ -114,7 +115,7 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   stream.errors.erase(stream.errors.begin(), std::ranges::lower_bound(stream.errors, oldest, {}, &settled_error::seq));
   stream.mark = std::max(stream.mark, seq);
   stream.retain_until_ms = std::max(stream.retain_until_ms, std::max(now, in.message.expires_ms()) + clock_skew_max_ms);
-  mark.number = std::max(mark.number, position.number);
+  if (rising_number::is_later(position.number, mark.number)) mark.number = position.number;
   changed_.insert(in.message.source);
 }
 

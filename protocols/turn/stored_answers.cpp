@@ -19,14 +19,14 @@ post notice_about(const identity& asked, const question_id& question, question_n
   const call_header header{
       .kind = call_kind::answer, .handler = static_cast<std::uint64_t>(what), .question = question};
   auto p = note_to({}, asked, actors_protocol(), shared_bytes{hanse::encode(header)});
-  p.reliable = p.is_patient = what != question_notice::inquiry;
+  p.reliable = p.is_patient = what != question_notice::inquiry && what != question_notice::unwanted;
   return p;
 }
 
 /// A notice of a later release counts as an inquiry, which changes nothing.
 question_notice notice_in(const envelope& message, const call_header& header) {
   if (header.kind != call_kind::answer || !is_note_between_actors(message)) return question_notice::none;
-  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::parting);
+  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::unwanted);
   return is_known ? static_cast<question_notice>(header.handler) : question_notice::inquiry;
 }
 
@@ -83,6 +83,11 @@ post stored_answer(const identity& engine, const identity& asker, const question
   auto p = note_to(engine, asker, actors_protocol(), shared_bytes{std::move(body)});
   p.reliable = true;
   return p;
+}
+
+post doubt_about(const identity& engine, const identity& asker, const question_id& question) {
+  const call_header header{.kind = call_kind::answer, .question = question};
+  return note_to(engine, asker, actors_protocol(), shared_bytes{hanse::encode(header)});
 }
 
 post as_stored_answer(const post& reply, const question_id& question) {

@@ -75,7 +75,7 @@ void turn_inputs::add(inbound&& in, time_ms now) {
   if (const auto& m = input.in.message; input.in.delivery) {
     const auto number = input.position.number;
     input.name = row_key(row_kind::mark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
-    input.made_ms = number != 0 ? number / 1000 : m.sent_ms;
+    input.made_ms = number != 0 ? rising_number::time_of(number) / 1000 : m.sent_ms;
   }
   if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) {
     input.heard_ms = now;

@@ -10,7 +10,8 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
-constexpr time_ms members_poll_ms = 20;    ///< how often an engine looks whether its node has loaded its domains
+constexpr time_ms members_poll_ms = 20;    ///< how often an engine looks whether its node is ready
+constexpr std::size_t words_in_chores_max = 256; ///< their senders repeat the others
 
 /// Whether the input stands for a message that the engine has skipped or postponed.
 bool is_stored_message(const turn_input& input) {
@@ -39,6 +40,8 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(keys_.load());
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(moves_.load());
+  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.has_gone_back, moves_.spread(), now_us_));
+  if (has_gone_back) commits_.require(now_us_);
   HANSE_CHECK(sender_.load());
   reopen_keys();
   return inputs_.load();
@@ -148,7 +151,8 @@ bool turn_machine::survives(const expected<unit>& read) {
 }
 
 bool turn_machine::may_begin() const {
-  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_;
+  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_ && !is_node_unheard_ &&
+         !doubts_.holds_turns();
 }
 
 bool turn_machine::may_work() const {
@@ -162,6 +166,8 @@ void turn_machine::push(std::vector<inbound> messages) {
   for (auto& in : messages) {
     if (life_ == life::paused && !in.delivery)
       turn_away(in);
+    else if (!in.delivery && is_about_owners(in))
+      continue;
     else if (in.count != 1)
       for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one), now());
     else
@@ -177,6 +183,12 @@ std::uint64_t turn_machine::push(const turn_event& event) {
   const auto missed = inputs_.add(event, own_message_);
   if (!missed) halt(missed.error());
   return missed ? *missed : 0;
+}
+
+void turn_machine::ask_for_owners(const std::vector<identity>& engines) {
+  if (life_ != life::open) return;
+  for (auto& question : doubts_.ask_for_owners(engines)) ready_.effects.emplace_back(std::move(question));
+  ready_.wakes = true;
 }
 
 void turn_machine::committed(bool is_durable) {
@@ -201,6 +213,11 @@ void turn_machine::tick() {
       inquiry.message.source = config_.engine;
       ready_.effects.emplace_back(std::move(inquiry));
     }
+    auto doubts = is_node_unheard_ ? std::vector<post>{} : doubts_.ask();
+    if (!doubts) return halt(doubts.error());
+    for (auto& doubt : *doubts) ready_.effects.emplace_back(std::move(doubt));
+    if (!is_node_unheard_ && doubts_.begin_search())
+      config_.find_siblings ? void(ready_.effects.emplace_back(config_.find_siblings)) : ask_for_owners({});
     if (moves_.begin_sweep()) chores_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
@@ -237,8 +254,9 @@ time_ms turn_machine::next_timer() const {
   if (life_ == life::open) {
     due = std::min(due, std::min(sender_.callers().next_timer(), inputs_.next_notices_ms()));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
+    if (!is_node_unheard_) due = std::min(due, doubts_.next_timer());
   }
-  if (gate_.lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
+  if (gate_.lacks_members() || is_node_unheard_) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), inputs_.next_retry_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
   return due;
@@ -331,12 +349,19 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
   return result.has_value();
 }
 
-/// The sender learns nothing of whether the answer was awaited.
+/// The sender learns nothing of whether the answer was awaited, unless it asks with `doubt_about`.
 void turn_machine::take_stored_answer(const inbound& in) {
   turn_ = open_turn{};
   if (const auto answer = read_stored_answer(in.message)) {
     const auto taken = waits_.take_outcome(answer->first, in.message.source, answer->second);
     if (!taken) return halt(taken.error());
+  } else if (const auto call = read_call(in.message.body.view()); call && call->arguments.empty()) {
+    const auto waits = waits_.waits_for(call->header.question);
+    if (!waits) return halt(waits.error());
+    auto word = notice_about(in.message.source, call->header.question,
+                             *waits ? question_notice::inquiry : question_notice::unwanted);
+    word.message.source = config_.engine;
+    send(std::move(word));
   }
   if (in.delivery) turn_->outputs.emplace_back(handled{*in.delivery, errc::none});
   end_turn();
@@ -363,6 +388,11 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
     send(std::move(p));
     return ok();
   };
+  if (const bool is_wanted = notice.notice == question_notice::inquiry;
+      is_wanted || notice.notice == question_notice::unwanted) {
+    HANSE_TRY(const auto doubted, doubts_.settle(asker, notice.question, is_wanted));
+    if (doubted || !is_wanted) return doubted ? try_again(*doubted) : ok();
+  }
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
   const auto what = is_numbered ? notice.notice : question_notice::inquiry;
   if (!notice.question || sender_.outbox()->has_answer(asker, notice.question)) return ok();
@@ -386,6 +416,52 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   }
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
   return reply({withdrawal()}, true);
+}
+
+expected<unit> turn_machine::try_again(const kept_message& question) {
+  if (const auto of_object = parse_object_row(question.row)) return objects_.go_on(of_object->key);
+  inputs_.note_skipped(0);
+  return ok();
+}
+
+expected<unit> turn_machine::end_doubts() {
+  HANSE_TRY(const auto questions, doubts_.end_waiting());
+  for (const auto& question : questions) HANSE_CHECK(try_again(question));
+  return ok();
+}
+
+/// Ends the open turn and returns true if its question is from a backup, and its asker has not confirmed it.
+bool turn_machine::is_doubted() {
+  const auto& input = *turn_->input;
+  const auto doubt =
+      input.in.was_kept ? doubts_.about(input.in.message.source, input.question) : restore_doubts::doubt::none;
+  if (!doubt) halt(doubt.error());
+  if (!doubt || *doubt == restore_doubts::doubt::none) return !doubt;
+  if (*doubt == restore_doubts::doubt::unwanted) {
+    const error why{errc::in_doubt, "the engine was restored, and the asker has not said that it still waits. It may "
+                                    "have been told that the question was withdrawn, or handled"};
+    doubts_.forget(input.in.message.source, input.question);
+    turn_->input->outcome = request_outcome::in_doubt;
+    keep_as_dead_letter(why);
+    reject(turn_result::failed, why);
+    return true;
+  }
+  turn_->is_skipped = !input.skipped.empty();
+  if (!turn_->is_skipped) objects_.leave_postponed();
+  if (survives(finish_handling())) end_turn();
+  return true;
+}
+
+/// Takes a word about owners in a chore, because turns may be waiting for it.
+bool turn_machine::is_about_owners(const inbound& in) {
+  if (in.message.kind != message_kind::tell || in.message.protocol.name != actors_protocol().name) return false;
+  const auto call = read_call(in.message.body.view());
+  const auto part =
+      call && is_sibling_message(in.message, call->header) ? read_sibling_part(in.message) : errc::bad_type;
+  if (!part || !internal::is_about_owners(part->of.word)) return false;
+  if (life_ == life::open && chores_.size() < words_in_chores_max)
+    chores_.emplace_back([in, part = *part](turn_machine& m) { return m.moves_.take_word_about_owners(in, part); });
+  return true;
 }
 
 expected<inbound> turn_machine::for_handlers(const inbound& original, const admission&) const {
@@ -422,6 +498,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
     take_notice();
     return std::nullopt;
   }
+  if (is_doubted()) return std::nullopt;
   const auto decided = gate_.judge(turn_->input->in);
   if (!decided) {
     refuse_at_gate(decided.why);
@@ -929,7 +1006,11 @@ void turn_machine::set_aside(turn_result result, const error& why) {
   const auto& input = *turn_->input;
   sender_.dead().note_set_aside(input.in.message, why, now());
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
-  if (fate_of(kind_of_turn(), result) != fate::dead_letter) return;
+  if (fate_of(kind_of_turn(), result) == fate::dead_letter) keep_as_dead_letter(why);
+}
+
+void turn_machine::keep_as_dead_letter(const error& why) {
+  const auto& input = *turn_->input;
   // If the row of the share cannot be read, `survives` halts the engine.
   if (!turn_->given_up)
     static_cast<void>(state_.change_share(holder_of(input, config_.engine), kept_cost(input.in.message)));

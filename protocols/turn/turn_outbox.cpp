@@ -287,7 +287,7 @@ std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us 
       erase(open.mapped().number);
       if (open.mapped().question) message = as_stored_answer(message, open.mapped().question);
     }
-  const auto number = e.id = header_.next_number(now);
+  const auto number = e.id = rising_number::with_restores(header_.next_number(now), header_.restores);
   e.sent_ms = now / 1000;
   rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(head_of(e));
   for (auto& [key, value] : tail_rows_of(e)) rows_.next[key] = std::move(value);

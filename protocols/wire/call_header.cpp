@@ -170,8 +170,9 @@ expected<call_header> decode_call_header(byte_view header) {
 }
 
 std::optional<errc> screen_number(message_kind kind, const outbox_position& position, std::uint64_t last) {
-  if (position.number <= last) return kind == message_kind::ask ? errc::replayed : errc::none;
-  if (position.previous > last) return errc::queue_full;
+  using internal::rising_number;
+  if (!rising_number::is_later(position.number, last)) return kind == message_kind::ask ? errc::replayed : errc::none;
+  if (rising_number::is_later(position.previous, last)) return errc::queue_full;
   return std::nullopt;
 }
 

@@ -25,6 +25,43 @@ inline constexpr std::size_t arguments_tokens_max = 16 * 1024 * 1024;
 /// The largest time, id or sequence number on the wire: what SQLite stores in an integer.
 inline constexpr std::uint64_t wire_number_max = INT64_MAX;
 
+namespace internal {
+
+/// The rules for all numbers that must never be used twice. Such a number follows the clock, so it goes on rising after
+/// a restore. That fails only if a clock was ahead. For this case, the bits above the time can count the restores.
+struct rising_number {
+  static constexpr int time_bits = 52; ///< microseconds until the year 2112
+  static constexpr std::uint64_t restores_max = wire_number_max >> time_bits;
+  static constexpr std::uint64_t skip_max = 1U << 24;
+
+  /// `now` may have any unit.
+  static constexpr std::uint64_t after(std::uint64_t last, std::uint64_t now) noexcept {
+    return last < now ? now : last + 1;
+  }
+
+  /// Returns where to go on after a restore. A number that is ahead has risen by ones since the backup, so it skips
+  /// more than these, and `random` keeps two restores of one backup apart.
+  static constexpr std::uint64_t after_restore(std::uint64_t last, std::uint64_t now_us,
+                                               std::uint64_t random) noexcept {
+    return last < now_us ? last : last + skip_max / 16 + random % skip_max;
+  }
+
+  static constexpr std::uint64_t with_restores(std::uint64_t number, std::uint64_t restores) noexcept {
+    return number | restores << time_bits;
+  }
+  static constexpr std::uint64_t time_of(std::uint64_t number) noexcept {
+    return number & ((std::uint64_t{1} << time_bits) - 1);
+  }
+
+  /// Whether a receiver that has had `last` cannot have had `number`. The time counts by itself, because an outdated
+  /// copy of the sender may have been restored more often than the sender.
+  static constexpr bool is_later(std::uint64_t number, std::uint64_t last) noexcept {
+    return number > last || time_of(number) > time_of(last);
+  }
+};
+
+} // namespace internal
+
 /// Whether `text` is well-formed UTF-8 (RFC 3629: no surrogates, no overlong forms).
 bool is_utf8(std::string_view text) noexcept;
 

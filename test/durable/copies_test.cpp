@@ -3,7 +3,6 @@
 
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/test/disk.hpp"
-#include "hanse/transport/router/router.hpp"
 
 namespace durable_test {
 namespace {
@@ -36,11 +35,8 @@ struct copies_world {
     return spawn(place);
   }
 
-  /// Starts "a" from a backup of its tables.
-  void restore(const decltype(test::disk::tables)& backup) {
-    w.crash("a");
-    w.disk_of("a").tables = backup;
-    REQUIRE(w.disk_of("a").write({copy_mark()}));
+  void restore(const test::node_backup& backup) {
+    w.restore(backup);
     w.restart("a");
   }
 
@@ -115,7 +111,7 @@ TEST_CASE("twins stop although their adverts have the same version") {
 
 TEST_CASE("a backup from before a move is stale, although its advert is the later one") {
   copies_world t;
-  const auto backup = t.w.disk_of("a").tables;
+  const auto backup = t.w.back_up("a");
   REQUIRE(t.arrive("b", t.leave("a")));
   REQUIRE(t.note("2") == "12");
   t.restore(backup);
@@ -144,7 +140,7 @@ TEST_CASE("a backup from before a move is stale, although its advert is the late
 
 TEST_CASE("an older copy stays stale after the newest copy has ended") {
   copies_world t;
-  const auto backup = t.w.disk_of("a").tables;
+  const auto backup = t.w.back_up("a");
   const auto file = t.leave("a");
   REQUIRE(t.arrive("c", file));
   REQUIRE(t.arrive("b", t.leave("c")));
@@ -182,7 +178,7 @@ TEST_CASE("an engine that has moved and ended starts again with its data") {
 TEST_CASE("a restored engine that has not moved goes on, and only a restore raises its generation") {
   copies_world t;
   for (const std::uint32_t generation : {101U, 102U}) {
-    t.restore(decltype(test::disk::tables){t.w.disk_of("a").tables});
+    t.restore(t.w.back_up("a"));
     REQUIRE(t.spawn("a"));
     REQUIRE(t.places() == "a");
     reboot(t.w, "a");
@@ -190,6 +186,109 @@ TEST_CASE("a restored engine that has not moved goes on, and only a restore rais
     CHECK(copy_of(t.w["a"], t.id)->generation == generation);
   }
   CHECK(t.note("2") == "12");
+}
+
+TEST_CASE("a replaced machine that comes back is fenced, until it takes over") {
+  copies_world t;
+  t.w.restore(t.w.back_up("a"), "new");
+  t.w.crash("a");
+  t.w.restart("new");
+  REQUIRE(t.spawn("new"));
+  REQUIRE(t.note("2") == "12");
+  t.w.run_for(2000);
+  SUBCASE("while its successor runs") {}
+  SUBCASE("while its successor is down") {
+    t.w.crash("new");
+  }
+  t.w.restart("a");
+  t.w.run_for(60'000);
+  CHECK(mentions(t.spawn("a").error().detail, "fenced"));
+  CHECK(t.w["a"].services().troubles().at(0).event == "node_fenced");
+  if (!t.w.is_up("new")) {
+    t.w.restart("new");
+    REQUIRE(t.spawn("new"));
+  }
+  CHECK(t.note("3") == "123");
+
+  t.w.run_for(2000);
+  REQUIRE(take_over(t.w["a"], t.id));
+  REQUIRE(t.spawn("a"));
+  CHECK(t.places() == "a");
+  CHECK(t.w["new"].local_engines()->empty());
+  CHECK(t.note("4") == "14");
+}
+
+TEST_CASE("of two restores of one backup, the first goes on while it runs") {
+  copies_world t;
+  const auto backup = t.w.back_up("a");
+  t.w.crash("a");
+  for (const auto* machine : {"one", "two"}) {
+    t.w.restore(backup, machine);
+    t.w.restart(machine);
+    REQUIRE(t.spawn(machine));
+    t.w.run_for(5000);
+  }
+  const auto local = t.w.call<std::string>(t.w["two"].remote<scripted_actor>(t.id), run_atom_v, std::string{"lost"});
+  t.w.run_for(90'000);
+  CHECK(!local->value());
+  CHECK(t.w["two"].local_engines()->empty());
+  CHECK(t.note("2") == "12");
+
+  t.w.crash("one");
+  t.w.restore(backup, "two");
+  t.w.restart("two");
+  REQUIRE(t.spawn("two"));
+  t.w.run_for(90'000);
+  CHECK(t.note("3") == "13");
+}
+
+TEST_CASE("a node that has lost its disk is not fenced by its earlier restore") {
+  copies_world t;
+  t.restore(t.w.back_up("a"));
+  t.w.run_for(5000);
+  t.w.crash("a");
+  t.w.disk_of("a").tables.clear();
+  for (int start = 0; start < 2; ++start) {
+    reboot(t.w, "a");
+    t.w.run_for(30'000);
+    CHECK(t.w["a"].services().troubles().empty());
+    CHECK(t.w["client"].services().gauge_of(t.w["a"].id()) != nullptr);
+  }
+}
+
+TEST_CASE("a receiver takes the new messages of a sender that was restored after its clock was ahead") {
+  for (const bool is_whole_node : {true, false}) {
+    world w{test::seed()};
+    w.start("client");
+    host_script(w, "payee", only_note);
+    const script pay = [&w](scripted& e, const std::string& word) {
+      compat::send(e.self, w["payer"].remote<scripted_actor>(id_of(w, "payee"), reliably), word);
+      return word;
+    };
+    host_script(w, "payer", pay);
+    w.run_for(2000);
+    REQUIRE(run(w, "payer", "1") == "1");
+    w.run_for(2000);
+    const auto backup = w.back_up("payer");
+    w.set_clock("payer", 3'600'000);
+    reboot(w, "payer");
+    REQUIRE(w.ask<std::string>(w["payer"].remote<scripted_actor>(id_of(w, "payer")), run_atom_v, std::string{"2"}));
+    w.set_clock("payer", 0);
+    reboot(w, "payer");
+    w.run_for(60'000);
+    REQUIRE(run(w, "payee", "") == "12");
+    if (is_whole_node) {
+      w.restore(backup);
+      w.restart("payer");
+    } else {
+      REQUIRE(w.restore_engine(backup, id_of(w, "payer"), "payer"));
+      reboot(w, "payer");
+    }
+    w.run_for(5000);
+    REQUIRE(run(w, "payer", "3", reliably) == "3");
+    w.run_for(5000);
+    CHECK(run(w, "payee", "") == "123");
+  }
 }
 
 TEST_CASE("a damaged engine goes on from its earlier rows, but not while their restore is incomplete") {

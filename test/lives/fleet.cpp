@@ -221,6 +221,8 @@ void fleet::keep(site& at, const hanse::topic_retention& retention) {
   past.least.size_bytes = std::min(past.least.size_bytes, retention.size_bytes);
   at.least = {std::min(at.least.age_ms, retention.age_ms), std::min(at.least.size_bytes, retention.size_bytes)};
   past.keeping_nodes.insert(at.name);
+  for (auto& r : readers) // a new keeper may get old events late, and then decide where a reader has begun
+    if (!at.keeps && r.is_polling && !r.has_start && r.got.history != 0) r.got.old.clear();
   at.keeps = retention;
   state_keeping(at);
 }
@@ -314,20 +316,16 @@ void fleet::stop(site& at) {
 }
 
 backup fleet::back_up(site& at) {
-  w.note(at.name + " is backed up");
   at.has_backup = true;
-  hanse::test::disk copy;
-  copy.tables = w.disk_of(at.name).tables;
-  done(w, copy.write({hanse::copy_mark()}), "a backup is marked");
-  return {at.disks, at.keeps, std::move(copy.tables)};
+  return {at.disks, at.keeps, w.back_up(at.name)};
 }
 
 void fleet::restore(site& at, const backup& copy) {
   if (copy.disk != at.disks || !at.has_backup) return;
   at.has_backup = false;
-  w.note(at.name + " is restored");
-  replace_disk(at, copy.tables);
-  for (const auto number : outbox_in(copy.tables)) past.events.at(number).may_repeat = true;
+  replace_disk(at, copy.data.tables);
+  w.restore(copy.data);
+  for (const auto number : outbox_in(copy.data.tables)) past.events.at(number).may_repeat = true;
   at.must_keep_again = at.keeps || copy.keeps; // the operator says again what the node is to keep
   if (!at.keeps) at.keeps = copy.keeps;
 }

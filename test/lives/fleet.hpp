@@ -45,7 +45,7 @@ struct site {
 struct backup {
   std::uint64_t disk = 0; ///< which one of its node
   std::optional<hanse::topic_retention> keeps;
-  hanse::test::disk_tables tables;
+  hanse::test::node_backup data;
 };
 
 class fleet {

@@ -158,12 +158,8 @@ void bank::import_account(const exported_account& data, const std::string& node)
 
 node_backup bank::back_up(const std::string& node) {
   repair(node);
-  node_backup backup{node, {}, {}};
+  node_backup backup{w.back_up(node), {}};
   for (const auto& account : accounts_at(node)) backup.accounts[account] = ledger_of(account);
-  hanse::test::disk copy;
-  copy.tables = w.disk_of(node).tables;
-  done(w, copy.write({hanse::copy_mark()}), "a backup is marked");
-  backup.tables = std::move(copy.tables);
   backup_bytes += bytes_in(backup.tables);
   return backup;
 }
@@ -172,20 +168,14 @@ void bank::restore(const node_backup& backup) {
   for (const auto& account : accounts_at(backup.node)) // the backup would replace them with nothing
     if (!backup.accounts.contains(account))
       import_account(export_account(account), node_names.at(backup.node == node_names.front() ? 1 : 0));
-  w.crash(backup.node);
-  w.disk_of(backup.node).tables = backup.tables;
+  w.restore(backup);
   for (const auto& [account, entries] : backup.accounts) copies_[account].insert(backup.node);
   for (const auto& [account, entries] : backup.accounts) settle_copies(account, entries);
 }
 
 void bank::restore_account(const node_backup& backup, const std::string& account) {
-  std::vector<hanse::key_value_write> rows;
-  for (const auto& [key, value] : backup.tables.at("state"))
-    if (is_row_of(id(account), key)) rows.push_back({{key.begin() + hanse::identity::size_bytes, key.end()}, value});
   auto& node = repair(home(account));
-  done(w, node.release(id(account), true), "an account stops for its restore");
-  done(w, hanse::restore_engine_data(node, id(account), std::move(rows), true), "an account is restored");
-  done(w, hanse::take_over(node, id(account)), "a restored account takes over");
+  done(w, w.restore_engine(backup, id(account), home(account)), "an account is restored");
   open(account, node);
   excuse_turns_after(account, backup.accounts.at(account));
 }

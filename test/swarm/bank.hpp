@@ -35,10 +35,8 @@ struct exported_account {
   std::vector<hanse::key_value_write> rows;
 };
 
-struct node_backup {
-  std::string node;
+struct node_backup : hanse::test::node_backup {
   std::map<std::string, ledger> accounts;
-  decltype(hanse::test::disk::tables) tables;
 };
 
 /// Returns the bytes that this process has allocated. That is 0 with a sanitizer, which has its own allocator.

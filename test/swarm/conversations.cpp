@@ -202,11 +202,9 @@ public:
     repair();
     send(any_plan());
     if (!w.run_until([this] { return has_all_answers(); }, recovery_ms)) return;
-    const auto backup = w.disk_of("desk").tables;
+    const auto backup = w.back_up("desk");
     w.run_for(below(15'000));
-    w.crash("desk");
-    w.disk_of("desk").tables = backup;
-    done(w.disk_of("desk").write({hanse::copy_mark()}));
+    w.restore(backup);
     w.restart("desk");
     restored_ms_.push_back(w.now_ms());
   }

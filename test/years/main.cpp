@@ -185,12 +185,11 @@ void power_cut(step& s) {
 
 void restored_backup(step& s) {
   const auto& p = s.any_guest();
-  const auto backup = s.c.w.disk_of(p.name).tables;
+  const auto backup = s.c.w.back_up(p.name);
   s.write_some(s.c.members());
   s.c.await_agreement();
   s.c.w.run_for(100); // for the disks
-  s.c.w.crash(p.name);
-  s.c.w.disk_of(p.name).tables = backup;
+  s.c.w.restore(backup);
   s.c.restart(p);
 }
 

@@ -326,6 +326,8 @@ bool directory::is_known(byte_view advert) const {
   if (const auto last = forgotten_.find(claim->subject); last != forgotten_.end())
     if (claim->version < last->second.version && claim->generation <= last->second.generation) return true;
   const auto is_there = [&](const auto* known) { return known && known->value.version >= claim->version; };
+  if (const auto* own = claim->subject == scope_.self ? store_.node(scope_.self) : nullptr)
+    return equal(own->wire, advert);
   if (!claim->is_engine) return is_there(store_.node(claim->subject));
   const auto* engine = store_.engine(claim->subject);
   if (!is_there(engine)) return false;
@@ -480,13 +482,21 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
   if (auto* node = std::get_if<signed_node_advert>(&advert)) {
     subject = node->value.node;
     version = node->value.version;
-    if (origin == advert_origin::learned && subject == scope_.self) return false;
+    if (origin == advert_origin::learned && subject == scope_.self) {
+      scope_.namesakes.push_back(std::move(node->value));
+      return false;
+    }
     if (origin == advert_origin::pinned) {
       pinned_.insert(subject);
       publish_standing(subject);
     }
     if (from != subject && !connected(subject)) former_.erase(subject); // another node vouches for it
-    was_known = store_.node(subject) != nullptr;
+    const auto* known = store_.node(subject);
+    // Only a link that the router has accepted shows that an earlier incarnation is the node again.
+    if (known && origin != advert_origin::own && (from != subject || !connected(subject)) &&
+        internal::incarnation::in(node->value.protocols).id < internal::incarnation::in(known->value.protocols).id)
+      *node = *known;
+    was_known = known != nullptr;
     done = store_.put(std::move(*node), origin, effects, from);
   } else {
     auto& engine = std::get<signed_engine_advert>(advert);
@@ -499,6 +509,8 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     if (origin != advert_origin::own && local_.contains(subject) && known &&
         (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);
+    if (options_.incarnation.is_new && !known && origin == advert_origin::learned && engine.value.node == scope_.self)
+      scope_.forgotten.push_back(engine.value);
     was_known = known != nullptr;
     done = store_.put(std::move(engine), origin, effects, from);
     if (done) shown_.erase(subject);

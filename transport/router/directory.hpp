@@ -38,6 +38,8 @@ struct directory_options {
   bool order_through_others = true; ///< as in node_options
   bool replaces_middleman = false;  ///< as in node_tuning
   bool has_disk = true;             ///< false: reliable messages need not wait for their marks
+  internal::incarnation incarnation = {};
+  time_ms created_ms = 0; ///< when the node has started without any data; 0: it had some
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once

@@ -20,18 +20,24 @@ record clock_record(std::string_view key, message_id value) {
   return {std::string{clock_table}, to_bytes(key), std::move(out).take()};
 }
 
+std::optional<std::uint64_t> clock_value(const std::vector<record>& clock, std::string_view key) {
+  for (const auto& r : clock)
+    if (as_text(r.key) == key) return msgpack_reader{r.value}.unsigned_integer();
+  return std::nullopt;
+}
+
 } // namespace
+
+time_ms internal::copied_ms(const std::vector<record>& clock) {
+  return clock_value(clock, copied_key).value_or(0);
+}
 
 record copy_mark() {
   return clock_record(copied_key, 0);
 }
 
 std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now) {
-  const auto value_of = [&clock](std::string_view key) -> std::optional<std::uint64_t> {
-    for (const auto& r : clock)
-      if (as_text(r.key) == key) return msgpack_reader{r.value}.unsigned_integer();
-    return std::nullopt;
-  };
+  const auto value_of = [&clock](std::string_view key) { return clock_value(clock, key); };
   if (value_of(copied_key) != 0) return {};
   return {clock_record(lease_key, std::max(value_of(lease_key).value_or(0), now + message_lease_us)),
           clock_record(mark_key, std::max(value_of(mark_key).value_or(0), now + replay_mark_step_us)),
@@ -71,6 +77,7 @@ std::vector<error> router::restore(const std::vector<record>& records) {
     if (const auto done = restore(r); !done)
       failures.push_back({done.code(), "a record of table " + r.table + ": " + to_string(done.error())});
   directory_.restored();
+  begin_incarnation();
   return failures;
 }
 
@@ -130,7 +137,7 @@ void router::audit() const {
 
 /// When something has changed, looks again at messages without a route and at watches without a node.
 void router::follow_directory() {
-  for (const auto& rival : std::exchange(scope_.rivals, {})) meet_rival(rival);
+  follow_copies();
   for (const auto& moved : directory_.take_moves()) {
     run<unicast_effects>([&](auto& fx) {
       if (is_durable(moved.engine) || withdraw_unsent_calls(moved.engine))
@@ -160,6 +167,7 @@ std::optional<time_ms> router::next_timer() const {
   by(requests_.next_retry());
   by(backlogs_.next_timer());
   by(lookup_->next_timer());
+  if (is_unheard()) by(copies_.heard_ms);
   if (!unrouted_.empty())
     by(std::max(unrouted_.front().since_ms + route_patience_ms, last_.sought_ms + resolve_again_ms));
   if (!delayed_ends_.empty()) by(delayed_ends_.front().until_ms);
@@ -386,6 +394,7 @@ void router::add_engine(engine_entry e) {
     run<unicast_effects>([&](auto& fx) { unicast_.host_durable(id, std::exchange(e.streams, {}), scope_.now(), fx); });
   e.advert_version = advertise(e, e.advert_version);
   if (e.is_leased) watches_.lease(id, scope_.now());
+  check_key(e);
   engines_.add(std::move(e));
   watches_.hosted(id);
   std::erase_if(departed_, [&id](const auto& engine) { return engine.key.identity() == id; });
@@ -407,7 +416,7 @@ std::uint64_t router::advertise(const engine_entry& e, std::uint64_t above) {
 
 /// An advert without protocols tells all nodes that an engine has ended.
 bytes router::advertise_end(const engine_entry& e) {
-  last_.advert_version = std::max(last_.advert_version + 1, scope_.now());
+  last_.advert_version = internal::rising_number::after(last_.advert_version, scope_.now());
   const auto name = e.access && e.access->is_hidden() ? std::string{} : e.name;
   const auto advert = sign(engine_advert{e.id, scope_.self, last_.advert_version, {}, name}, *e.key);
   directory_.add_own(advert);
@@ -433,6 +442,7 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
     if (engines_.find(engine)->is_durable) unicast_.release_durable(engine, scope_.now(), fx); // it has its own marks
   });
   idempotent_.engine_removed(engine);
+  if (copies_.inherited.contains(engine)) scope_.observer.troubled("retired_key", engine, {});
   auto entry = engines_.take(engine);
   const auto watchers = watches_.take_watchers(engine);
   if (reason.code == errc::none) {

@@ -72,6 +72,11 @@ record copy_mark();
 /// Its ids and its replay floor start above all that the node may have used after it was copied.
 std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now);
 
+namespace internal {
+/// Returns when the node with these records of `clock_table` has last started from a copy, or 0.
+time_ms copied_ms(const std::vector<record>& clock);
+} // namespace internal
+
 class router {
 public:
   /// `random` and `observer` must outlive the router.
@@ -119,6 +124,13 @@ public:
   } ///< this node dropped its last handle
   /// A handle to an engine of this node was sent. An engine with a lease stays until the handle has arrived.
   void handle_sent(const identity& engine) { watches_.renew(engine, scope_.now()); }
+
+  // --- incarnations; see router_copies.cpp ---
+  const internal::incarnation& own_incarnation() const noexcept { return copies_.own; }
+  bool is_unheard() const noexcept { return scope_.now() < copies_.heard_ms; } ///< then durable engines wait
+  void take_over(); ///< from the incarnation that has replaced this one
+  /// Whether `link_up` has refused this link. What arrives on it does not count.
+  bool is_refused(link_id id) const { return copies_.refused_links.contains(id); }
 
   // --- links ---
   void received(const identity& peer, std::vector<inbound> messages);
@@ -181,6 +193,7 @@ private:
     std::shared_ptr<const internal::path_gauge> gauge = {};
     std::uint64_t life = 0; ///< of the peer
     link_id first_id = 0;   ///< `id`, or that of the relayed link from which it has taken over
+    internal::incarnation incarnation = {};
   };
   struct delayed_end {
     std::vector<std::shared_ptr<const envelope>> earlier;
@@ -295,7 +308,6 @@ private:
   bool waits_for_link(message_id id);
   void keep_busy_links();
   void drop_repeats(const identity& peer);
-  void tell_of_successor(const identity& node, const receiver& link);
   void note_kept_link(const identity& peer);
   void forget_link(link_id id);
   void peer_up(const identity& peer);
@@ -335,7 +347,17 @@ private:
   bool report_delayed_ends();
 
   // router_copies.cpp
+  void begin_incarnation();
+  void follow_copies();
   void meet_rival(const engine_advert& rival);
+  void meet_namesake(const node_advert& other);
+  void advertise_incarnation(std::uint64_t above);
+  bool is_replaced(const link_peer& far);
+  bool refuses_link(link_id id, const receiver& link, const link_peer& far);
+  void tell_of_successor(const identity& node, const receiver& link);
+  void note_hearing(const identity& peer, const error& refusal);
+  void fence(const std::string& by);
+  void check_key(const engine_entry& e);
 
   // router.cpp
   std::uint64_t advertise(const engine_entry& e, std::uint64_t above);
@@ -400,6 +422,17 @@ private:
     std::set<identity> late_watchers = {}; ///< these nodes hear of its end behind its messages
   };
   std::map<identity, lingering_sender> lingering_; ///< engines that have ended, and whose messages wait in `windows_`
+  struct {
+    internal::incarnation own, other; ///< `other`: the latest one that this node has heard of
+    error fenced;                     ///< why this node takes no part any more
+    time_ms heard_ms = 0;             ///< from then on, a peer would have objected to this incarnation
+    time_ms refused_ms = 0;           ///< since when peers prefer a twin
+    std::set<link_id> refused_links;
+    std::map<identity, std::pair<std::uint64_t, time_ms>> warned; ///< the lives of peers that may be replaced
+    std::set<identity> inherited;                                 ///< the engines of the backup
+    std::uint64_t backup_version = 0;                             ///< of their last advert
+    std::map<std::string, identity> later_keys;                   ///< of engines after the backup, by name
+  } copies_;
   const time_ms started_ms_;
   struct {
     time_ms tended_ms = 0, swept_ms = 0, renewed_ms = 0, kept_links_ms = 0;

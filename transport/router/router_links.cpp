@@ -16,6 +16,7 @@ constexpr time_ms note_use_ms = 1000; ///< how often the pool hears that a link 
 } // namespace
 
 expected<link_id> router::accept(const std::string& source) {
+  if (copies_.fenced.code != errc::none) return copies_.fenced;
   pool_effects fx;
   auto id = pool_.accept(scope_.now(), fx, source);
   perform(std::move(fx));
@@ -26,12 +27,13 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   const auto& peer = far.node;
   if (directory_.adverts().trust(peer) == trust_banned)
     return scope_.out.close.push_back({id, {errc::untrusted, "banned"}, false});
+  if (refuses_link(id, link, far)) return;
   pool_effects fx;
   pool_.link_up(id, peer, far.life, scope_.now(), fx, far.marks);
   if (pool_.link_of(peer) == id) {
     raise_ids(far.id_floor);
-    link_entry entry{link,      id,       far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last()),
-                     far.gauge, far.life, id};
+    link_entry entry{link,      id,       far.channel, scope_.now(),   false, std::min(far.id_floor, clock_.last()),
+                     far.gauge, far.life, id,          far.incarnation};
     if (const auto old = links_.find(peer); old != links_.end() && pool_.is_handing_over(peer)) {
       entry.channel = old->second.channel; // a proof that is bound to it may be under way
       entry.first_id = old->second.first_id;
@@ -60,17 +62,6 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   drop_repeats(peer);
 }
 
-/// An earlier copy of a node is back, and gets no link. Its durable engines must still learn of their higher
-/// generations.
-void router::tell_of_successor(const identity& node, const receiver& link) {
-  const auto& known = directory_.adverts();
-  std::vector<bytes> wires;
-  for (const auto& engine : known.engines_of(node))
-    if (const auto* advert = known.newest_copy(engine); generation_of(advert->value) != 0)
-      wires.push_back(advert->wire);
-  if (!wires.empty()) scope_.out.adverts.push_back({std::move(wires), {}, node, {link}});
-}
-
 /// Only the link in use counts. One that was replaced may still hear the clock of the peer's last life.
 void router::link_measured(link_id id, const link_metrics& metrics, const link_load& load) {
   const auto peer = pool_.peer_of(id);
@@ -81,6 +72,8 @@ void router::link_measured(link_id id, const link_metrics& metrics, const link_l
 void router::link_closed(link_id id, const error& why) {
   const auto peer = pool_.peer_of(id);
   forget_link(id);
+  copies_.refused_links.erase(id);
+  if (peer && why == errc::already_exists) note_hearing(*peer, why);
   run<pool_effects>([&](auto& fx) { pool_.link_closed(id, why, scope_.now(), fx); });
   const bool is_banned_there = why == errc::untrusted && peer && directory_.adverts().trust(*peer) != trust_banned;
   if (peer && (is_banned_there || why == errc::already_exists)) directory_.not_dialled(*peer, why);
@@ -224,6 +217,7 @@ void router::forget_link(link_id id) {
 
 void router::peer_up(const identity& peer) {
   directory_.set_connected(peer, true);
+  note_hearing(peer, {});
   watches_.found(peer);
   run<unicast_effects>([&](auto& fx) {
     unicast_.destination_reachable(peer, scope_.now(), fx, true);
@@ -353,7 +347,10 @@ void router::perform(pool_effects&& fx) {
     unsent(pool_.take_reroutable(peer, scope_.now()), {errc::link_closed, "not dialled"});
   }
   std::ranges::move(fx.failed, std::back_inserter(out.not_dialled));
-  std::ranges::move(fx.dial, std::back_inserter(out.dial));
+  if (copies_.fenced.code == errc::none)
+    std::ranges::move(fx.dial, std::back_inserter(out.dial));
+  else
+    for (const auto& request : fx.dial) link_closed(request.link, copies_.fenced);
 }
 
 } // namespace hanse

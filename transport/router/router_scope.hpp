@@ -51,6 +51,7 @@ struct link_peer {
   channel_ptr channel = {};                               ///< for services
   std::shared_ptr<const internal::path_gauge> gauge = {}; ///< null: nothing is known about the path
   internal::link_marks marks = {};
+  internal::incarnation incarnation = {};
 };
 
 /// A link to `peer` came up or was lost.
@@ -112,6 +113,9 @@ public:
 
   /// An advert was new here.
   virtual void learned(const identity& subject, std::uint64_t version) = 0;
+
+  /// An operator has to do something about this node or engine. `errc::none` says that this is over.
+  virtual void troubled(std::string_view /*event*/, const identity& /*subject*/, const error& /*why*/) {}
 };
 
 /// Adds to the batch of `key` in a short list of (key, items) pairs.
@@ -132,6 +136,8 @@ struct router_scope {
   std::vector<engine_advert> rivals = {};      ///< of other copies of engines here; see router_copies.cpp
   std::vector<answer> own_answers = {};        ///< for `own_receiver`
   internal::identity_lookup* lookup = nullptr; ///< null unless a router owns the parts
+  std::vector<node_advert> namesakes = {};     ///< other adverts with this node's key
+  std::vector<engine_advert> forgotten = {};   ///< of unknown engines that have run at this node
 
   /// The `reply_to` of the router's own requests.
   receiver own_receiver() const { return std::shared_ptr<const void>{std::shared_ptr<void>{}, this}; }

@@ -14,11 +14,17 @@ inline bool is_lone(std::size_t messages, std::size_t size_bytes) {
 
 /// Sends a message to a link or the router. If that actor is idle, this thread handles the message before it returns.
 /// If the handler wakes other actors, they start on `next`. If `next` is null, they start on the scheduler.
+template <class Handle>
+void tell_on_this_thread(caf::strong_actor_ptr sender, const Handle& receiver, compat::host_type* next,
+                         caf::message content) {
+  held_host host{receiver->home_system(), next};
+  compat::deliver(receiver, std::move(sender), caf::make_message_id(), std::move(content), &host);
+  host.step_woken();
+}
+
 template <class Handle, class... Ts>
 void tell_on_this_thread(const Handle& receiver, compat::host_type* next, Ts&&... xs) {
-  held_host host{receiver->home_system(), next};
-  compat::deliver(receiver, nullptr, caf::make_message_id(), caf::make_message(std::forward<Ts>(xs)...), &host);
-  host.step_woken();
+  tell_on_this_thread(nullptr, receiver, next, caf::make_message(std::forward<Ts>(xs)...));
 }
 
 } // namespace hanse::internal

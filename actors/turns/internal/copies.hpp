@@ -6,6 +6,9 @@
 
 namespace hanse::internal {
 
+/// Returns whether the node was restored since the engine last ran, and then begins to store that in the engine's data.
+bool count_restore(const node_core& core, const identity& engine);
+
 /// Sets `copy` and `halt` in the entry of a durable engine that is about to be hosted.
 void describe_copy(const node_core& core, engine_entry& entry);
 

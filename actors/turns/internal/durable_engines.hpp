@@ -71,8 +71,6 @@ using new_state_reader = bool (*)(caf::deserializer&);
 void set_state_readers(durable_engine& engine, std::vector<new_state_reader> readers);
 std::vector<new_state_reader> state_readers_of(durable_engine& engine);
 
-std::uint64_t quota_of(durable_engine& engine);
-
 /// See turn_machine::set_refused.
 void refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why);
 

@@ -17,6 +17,12 @@ enum class commit_fate : std::uint8_t {
 /// The rows of some tables of a disk, by the names of the tables.
 using disk_tables = std::map<std::string, std::map<bytes, bytes>, std::less<>>;
 
+/// What world::back_up has copied from a node. Like `hanse node backup`, it lacks the node's content.
+struct node_backup {
+  std::string node;
+  disk_tables tables;
+};
+
 class disk final : public record_store {
 public:
   expected<unit> write(const std::vector<record>& records) override;

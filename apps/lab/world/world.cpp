@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/disk.hpp"
@@ -11,6 +12,7 @@
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/transport/router/router.hpp"
 #include "hanse/transport/session/plain_session.hpp"
 
 #include <caf/system_messages.hpp>
@@ -143,6 +145,7 @@ struct world::host {
   std::unique_ptr<tap> observer;
   std::optional<processor> cpu; ///< none: computing takes no time
   bool is_own = false;          ///< the world starts it, and not the caller
+  bool is_substitute = false;   ///< it has the restored node of another host, and must dial the others itself
   std::uint32_t life = 0;
   std::optional<member_node> now; ///< empty while it is down
 };
@@ -195,6 +198,44 @@ void world::start_twin(const std::string& name) {
   const std::string stored{hanse::internal::state_table};
   twin.records->tables[stored] = original.records->tables[stored];
   boot(twin_name(name), twin);
+}
+
+node_backup world::back_up(const std::string& name) {
+  note(name + " is backed up");
+  disk copy;
+  copy.tables = disk_of(name).tables;
+  expect(copy.write({copy_mark()}).has_value(), "a backup is marked");
+  return {name, std::move(copy.tables)};
+}
+
+void world::restore(const node_backup& backup, const std::string& machine) {
+  const auto& name = machine.empty() ? backup.node : machine;
+  note(backup.node + " is restored" + (name == backup.node ? "" : " on " + name));
+  auto& h = hosts_[name];
+  crash(name);
+  h.records->tables = backup.tables;
+  if (name == backup.node) return;
+  const auto& original = hosts_.at(backup.node);
+  h.is_own = original.is_own;
+  h.is_substitute = true;
+  h.engines = original.engines;
+  h.options = original.options;
+  if (!h.options.key) h.options.key = key("node " + backup.node);
+}
+
+expected<unit> world::restore_engine(const node_backup& backup, const identity& engine, const std::string& name) {
+  note("an engine of " + name + " is restored");
+  std::vector<key_value_write> rows;
+  if (const auto table = backup.tables.find(hanse::internal::state_table); table != backup.tables.end())
+    for (const auto& [row, value] : table->second)
+      if (as_text(row).starts_with(as_text(engine.wire())))
+        rows.push_back({to_bytes(byte_view{row}.subspan(identity::size_bytes)), value});
+  if (rows.empty()) return error{errc::not_found, "the backup has no data of that engine"};
+  auto& n = (*this)[name];
+  if (engines_of(name).contains(engine)) HANSE_CHECK(n.release(engine, true));
+  HANSE_CHECK(restore_engine_data(n, engine, std::move(rows), true));
+  HANSE_CHECK(take_over(n, engine));
+  return ok();
 }
 
 void world::restart(const std::string& name) {
@@ -346,10 +387,10 @@ void world::boot(const std::string& name, host& h) {
   h.now.emplace(*std::move(node));
   if (h.engines) h.engines(*h.now);
   for (auto& [other, far] : hosts_)
-    if (far.now && &far != &h && h.lan.empty() && far.lan.empty() && !faulty_->is_twin(name) &&
-        !faulty_->is_twin(other)) {
-      (void)far.now->node->add(h.now->node->ticket());
-      (void)h.now->node->add(far.now->node->ticket());
+    if (far.now && far.now->node->id() != h.now->node->id() && h.lan.empty() && far.lan.empty() &&
+        !faulty_->is_twin(name) && !faulty_->is_twin(other)) {
+      if (!h.is_substitute) (void)far.now->node->add(h.now->node->ticket());
+      if (!far.is_substitute) (void)h.now->node->add(far.now->node->ticket());
     }
   spawn_for(before);
   note(name + " is up");

@@ -56,6 +56,7 @@ struct sighting {
 using sim::engine_report;
 
 class disk;
+struct node_backup;
 class faulty_replicas;
 class wiring;
 class seed_runs;
@@ -205,6 +206,16 @@ public:
   sim_network& network() noexcept { return net_; }
   wiring& wires() noexcept { return *wires_; }
   disk& disk_of(const std::string& name);
+
+  /// Copies what a node has committed. The result is defined in disk.hpp.
+  node_backup back_up(const std::string& name);
+
+  /// Crashes a machine, and gives it the node of the backup, which `restart` then starts. By default it is the node's
+  /// own machine. With another name, the old machine stays as it is, and can come back.
+  void restore(const node_backup& backup, const std::string& machine = {});
+
+  /// Stops a durable engine of the node `name`, and gives it its data from the backup. The caller spawns it again.
+  expected<unit> restore_engine(const node_backup& backup, const identity& engine, const std::string& name);
 
   /// Makes engines Byzantine (replicas/faulty_replicas.hpp).
   faulty_replicas& faulty() noexcept { return *faulty_; }

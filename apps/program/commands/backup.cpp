@@ -296,6 +296,20 @@ expected<unit> restore_backup(const fs::path& backup, const fs::path& directory)
   return ok();
 }
 
+std::string what_a_backup_lacks(const fs::path& backup) {
+  std::error_code ignored;
+  std::string text = "The backup lacks:\n";
+  if (!fs::exists(backup / content_databases.front(), ignored))
+    text +=
+        "  - Stored content. Other members copy their replicas here again. Get and put again what this node had put.\n";
+  return text +
+         "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"
+         "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`. "
+         "Repeat them.\n"
+         "After the start, `hanse node doctor` names what still waits for you. The old machine is fenced if it "
+         "returns.\n";
+}
+
 control_result restore_engine_from(const node_asker& node, const std::string& engine, const fs::path& backup) {
   HANSE_TRY(const auto id, stored_engine_named(node, engine));
   HANSE_CHECK(check_backup(backup));

@@ -39,6 +39,9 @@ check_result check_stored_data(const std::filesystem::path& folder);
 /// another node's only key. Errors: `already_exists`, `bad_value` (the backup is damaged), `io_error`.
 expected<unit> restore_backup(const std::filesystem::path& backup, const std::filesystem::path& directory);
 
+/// Returns lines that tell an operator what a restore of this backup has not brought back, and what to do next.
+std::string what_a_backup_lacks(const std::filesystem::path& backup);
+
 /// Lets one engine of a running node go on from its data in a backup, after checking that. `engine` is a name or an
 /// identity. Returns the node's answer. Errors: `not_found`, `bad_value` (the backup is damaged), those of the node.
 control_result restore_engine_from(const node_asker& node, const std::string& engine,

@@ -279,6 +279,7 @@ void node_restore(command_context& c, const backup_options& o) {
   c.print({{"directory", o.directory}}, [&] {
     c.out << "restored; start it with `hanse node run " << shell_word((fs::path{o.directory} / "config.json").string())
           << "`\nIts durable engines go back to the time of the backup. " << what_may_repeat << '\n';
+    c.out << what_a_backup_lacks(o.backup);
   });
 }
 
@@ -404,7 +405,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
 
   auto [restored, s] =
       add_command(node, context, "restore", "Restore a node from a backup after its data was lost", node_restore,
-                  "Make sure that the original does not run any more: peers serve only one node with a key.\n\n"
+                  "The restored node replaces the original, which is fenced if it runs again.\n\n"
                   "Example:\n  hanse node restore /mnt/backup/alice-monday ~/.config/hanse");
   restored.add_option("BACKUP", s.backup, "What `hanse node backup` wrote")->required();
   restored.add_option("DIR", s.directory, "A new directory for the node")->required();

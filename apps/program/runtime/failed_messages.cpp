@@ -10,7 +10,7 @@
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
-#include "hanse/protocols/turn/internal/turn_outbox.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 #include <thread>
 
@@ -154,7 +154,14 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
     troubles.has_given_up = !first.empty();
     troubles.used_bytes = e.bytes;
-    if (const auto open = n.core()->durable->find(e.id)) troubles.quota_bytes = internal::quota_of(*open);
+    const auto read_machine = [&troubles](internal::turn_machine& machine) -> expected<unit> {
+      troubles.quota_bytes = machine.quota_bytes();
+      troubles.owners = machine.doubts().owners();
+      HANSE_TRY(const auto askers, machine.doubts().awaited_askers());
+      troubles.awaited_askers.assign(askers.begin(), askers.end());
+      return ok();
+    };
+    if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, read_machine));
     HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
     HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, conversations_examined));
   }

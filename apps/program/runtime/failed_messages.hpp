@@ -35,6 +35,7 @@ struct engine_troubles {
   std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
   std::vector<failed_object> failed;             ///< the oldest one, if any
   std::vector<waiting_conversation> waiting;     ///< the oldest few
+  std::vector<identity> awaited_askers, owners;  ///< see restore_doubts.hpp
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

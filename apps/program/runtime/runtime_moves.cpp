@@ -10,6 +10,7 @@
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/program/runtime/staged_restore.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 namespace hanse::app {
 
@@ -296,9 +297,16 @@ control_result take_back(engine_host& h, engine_record e) {
 control_result resume_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   const auto is_forced = r.in.flag("force"), is_asked_to_take_over = r.in.flag("take_over");
+  const auto ends_waiting = r.in.flag("end_waiting");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, h->records().find(name));
+  if (ends_waiting) {
+    if (is_forced || is_asked_to_take_over)
+      return error{errc::bad_value, "--end-waiting is for an engine that runs, so resume it first"};
+    HANSE_CHECK(internal::run_chore(*h->node().core(), e.id, &internal::turn_machine::end_doubts));
+    return json{{"identity", to_string(e.id)}, {"name", e.name}};
+  }
   const bool is_leaving = e.place == engine_place::leaving;
   const bool takes_over = is_asked_to_take_over || (is_leaving && is_forced);
   if (e.place != engine_place::here && !(is_leaving && takes_over)) return cannot_run(e);

@@ -174,6 +174,20 @@ void examine_conversations(const engine_troubles& e, time_ms now, json& findings
                         advice, e.name)));
 }
 
+void examine_doubts(const engine_troubles& e, json& findings) {
+  const auto report = [&](const std::string& says, const std::vector<identity>& engines, const char* advice) {
+    std::string names;
+    for (const auto& engine : engines) names += ' ' + to_string(engine);
+    if (!names.empty()) findings.push_back(finding("restore", false, e.name + says + names, advice, e.name));
+  };
+  report(
+      " was restored, and its stored questions wait until their askers confirm them:", e.awaited_askers,
+      "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the questions dead letters.");
+  report(" was restored, and some of its keys wait, because the keys have been spread to", e.owners,
+         "Repeat the last `hanse engine spread` at this node, and erase the objects here that the log names in "
+         "key_has_two_objects. If the other engines are gone, run `hanse engine resume --end-waiting`.");
+}
+
 void examine_durable_engines(const node_parts& n, json& findings) {
   const auto engines = troubles_of_engines(*n.node);
   if (!engines)
@@ -192,6 +206,7 @@ void examine_durable_engines(const node_parts& n, json& findings) {
           finding("objects", false,
                   "failed turns hold objects of " + e.name + ", such as \"" + turn.key + "\": " + to_string(turn.why),
                   advice, e.name));
+    examine_doubts(e, findings);
     examine_conversations(e, n.node->services().now_ms(), findings);
   }
 }
@@ -427,6 +442,8 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));
   HANSE_CHECK(examine_replicas(n, findings));
+  for (const auto& t : n.node->services().troubles())
+    findings.push_back(finding(t.event.c_str(), false, t.why.detail, "", t.subject));
   examine_copies(*engines.lock(), findings);
   examine_durable_engines(n, findings);
   return json{{"findings", findings}};

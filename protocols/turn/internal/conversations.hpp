@@ -38,6 +38,8 @@ public:
   /// Returns false unless a conversation waits for this outcome from this party.
   expected<bool> take_outcome(const question_id& question, const identity& from, const question_outcome& outcome);
 
+  expected<bool> waits_for(const question_id& question) const;
+
   /// Ends the wait like a timeout. Errors: `not_found`.
   expected<unit> cut_short(std::uint64_t number);
 

@@ -22,6 +22,7 @@
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
+#include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/sibling_rules.hpp"
 
@@ -40,6 +41,7 @@ public:
     object_packer packer;
     idempotency_rows& keys;
     const turn_outbox& outbox;
+    restore_doubts& doubts;
     const time_us& now_us;
     std::function<void(post)> send; ///< takes what the turn sends
     std::function<void(turn_report)> report;
@@ -85,6 +87,9 @@ public:
     return spread_ && std::ranges::binary_search(spread_->siblings, engine);
   }
 
+  /// Takes a word about owners, which may come from any engine. Errors: also those of msgpack_reader.
+  expected<unit> take_word_about_owners(const inbound& in, const sibling_part& part);
+
   /// Returns the result for the sender if a message of a sibling cannot be taken.
   expected<std::optional<errc>> screen(const envelope& message) const;
 
@@ -115,6 +120,7 @@ private:
       claimed,   ///< from `engine`
       unclaimed, ///< `engine` may have the key
       unsettled, ///< the same, but the change has not begun
+      doubted,   ///< here by the backup, but `engine` may have taken it since
     };
     kind is = kind::here;
     identity engine = {};
@@ -129,6 +135,7 @@ private:
   time_ms now() const noexcept { return m_.now_us / 1000; }
   expected<object_head> head_of_key(std::string_view key) const;
   expected<place> place_of(std::string_view key) const;
+  expected<place> place_for_turn(std::string_view key) const;
   void take_up_spread();
   expected<unit> reach(key_spread::stage next);
   expected<unit> check_finished();

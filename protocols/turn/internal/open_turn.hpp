@@ -13,6 +13,8 @@ struct turn_config {
   fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
   capacity limits = {};
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
+  bool has_gone_back = false;                                          ///< see restore_doubts::load
+  std::function<void()> find_siblings = {}; ///< the caller passes the engines that may be some to `ask_for_owners`
 };
 
 struct open_turn {

@@ -9,29 +9,35 @@
 
 namespace hanse::internal {
 
-/// The numbers travel. Only the greetings and `keys_wanted` are not reliable.
+/// The numbers travel. The greetings, `keys_wanted` and the words about owners are not reliable.
 enum class sibling_word : std::uint8_t {
-  old_hello = 0,    ///< the `hello` of Hanse 0.6, without rules
-  welcome = 1,      ///< answers a `hello`: the sender has the change, and these rules
-  offer = 2,        ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
-  offered_all = 3,  ///< it has offered each such key once
-  claim = 4,        ///< the sender wants the key, and passes on no more of its messages
-  object = 5,       ///< answers a claim with a packed_object, which is empty for a key that is new
-  stays = 6,        ///< answers a claim: the object cannot move now; or brings idempotency keys without an object
-  conflict = 7,     ///< answers an offer: the sender has an object with this key, too
-  message = 8,      ///< a carried_message for the key
-  answer = 9,       ///< [is_reliable, carried_message], which the receiver sends in its own name
-  hello = 10,       ///< the sender has the change and these rules, and asks whether the receiver has the change
-  keys_wanted = 11, ///< the sender has run on Hanse 0.6, which ignores this word
-  keys = 12,        ///< answers that with idempotency keys, and at last without any
+  old_hello = 0,      ///< the `hello` of Hanse 0.6, without rules
+  welcome = 1,        ///< answers a `hello`: the sender has the change, and these rules
+  offer = 2,          ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
+  offered_all = 3,    ///< it has offered each such key once
+  claim = 4,          ///< the sender wants the key, and passes on no more of its messages
+  object = 5,         ///< answers a claim with a packed_object, which is empty for a key that is new
+  stays = 6,          ///< answers a claim: the object cannot move now; or brings idempotency keys without an object
+  conflict = 7,       ///< answers an offer: the sender has an object with this key, too
+  message = 8,        ///< a carried_message for the key
+  answer = 9,         ///< [is_reliable, carried_message], which the receiver sends in its own name
+  hello = 10,         ///< the sender has the change and these rules, and asks whether the receiver has the change
+  keys_wanted = 11,   ///< the sender has run on Hanse 0.6, which ignores this word
+  keys = 12,          ///< answers that with idempotency keys, and at last without any
+  owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver; see restore_doubts.hpp
+  owners = 14,        ///< answers that with the engines that have the keys by this change
 };
+
+inline bool is_about_owners(sibling_word word) {
+  return word == sibling_word::owners_wanted || word == sibling_word::owners;
+}
 
 inline bool is_greeting(sibling_word word) {
   return word == sibling_word::old_hello || word == sibling_word::hello || word == sibling_word::welcome;
 }
 
 inline bool is_reliable(sibling_word word) {
-  return !is_greeting(word) && word != sibling_word::keys_wanted;
+  return !is_greeting(word) && word != sibling_word::keys_wanted && !is_about_owners(word);
 }
 
 struct sibling_message {

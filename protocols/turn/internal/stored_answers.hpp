@@ -21,9 +21,10 @@ enum class question_notice : std::uint8_t {
   recall = 2,      ///< the same, and withdraws the question if it is postponed or skipped
   placeholder = 3, ///< has the number of a question that was withdrawn on its way, and stands in for it
   parting = 4,     ///< nobody waits for the answer, so the question may be handled, but no handler may postpone it
+  unwanted = 5,    ///< answers `doubt_about`: the asker does not wait. If it does, it answers with an inquiry
 };
 
-/// Only an inquiry is not reliable, because the asker repeats it.
+/// An inquiry and `unwanted` are not reliable, because they are repeated.
 post notice_about(const identity& asked, const question_id& question, question_notice what);
 question_notice notice_in(const envelope& message, const call_header& header);
 bool is_notice(const envelope& message);
@@ -48,6 +49,9 @@ post stored_answer(const identity& engine, const identity& asker, const question
 
 /// Turns the reply or the fault for a question into a stored answer.
 post as_stored_answer(const post& reply, const question_id& question);
+
+/// Asks whether the asker still waits. It is a stored answer without an outcome, which release 0.6 ignores.
+post doubt_about(const identity& engine, const identity& asker, const question_id& question);
 
 bool is_stored_answer(const envelope& message);
 

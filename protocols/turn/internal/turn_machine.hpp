@@ -48,7 +48,9 @@ public:
   void set_time(time_us now) noexcept { now_us_ = now; }
   void set_domains_loading(bool are_loading) noexcept { gate_.set_domains_loading(are_loading); }
   void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
-  void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; } ///< then no turn begins
+  void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
+  void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
+  void ask_for_owners(const std::vector<identity>& engines);
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
   void after_queued(turn_action action, const identity& topic = {}) { inputs_.after_queued(std::move(action), topic); }
@@ -108,6 +110,10 @@ public:
   /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
   expected<unit> drop_holdings(const identity& holder);
 
+  /// Stops waiting for the word of others after a restore. It is a chore.
+  expected<unit> end_doubts();
+  const restore_doubts& doubts() const noexcept { return doubts_; }
+
   // --- between turns, or beside the open one ---
 
   void send_between_turns(post message);
@@ -150,6 +156,9 @@ private:
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
   void take_notice();
+  bool is_about_owners(const inbound& in);
+  bool is_doubted();
+  expected<unit> try_again(const kept_message& question);
   expected<unit> answer_notice(const turn_input& notice);
   bool is_refused_as_sibling(const turn_input& input);
   bool open_with_carried(turn_input&& input);
@@ -171,6 +180,7 @@ private:
   void hold(turn_input input, const std::string& key, const error& why);
   void reject(turn_result result, const error& why);
   void set_aside(turn_result result, const error& why);
+  void keep_as_dead_letter(const error& why);
   void answer_turn(post p);
 
   void send_first(post message, std::string_view key);
@@ -201,6 +211,7 @@ private:
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));
       }};
+  restore_doubts doubts_{config_.engine, rows_, header_, now_us_};
   key_moves moves_{config_.engine,
                    config_.node,
                    config_.limits,
@@ -211,6 +222,7 @@ private:
                     {rows_, header_, state_, timers_, objects_},
                     keys_,
                     *sender_.outbox(),
+                    doubts_,
                     now_us_,
                     [this](post p) { send(std::move(p)); },
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};
@@ -221,7 +233,7 @@ private:
   life life_ = life::open;
   error failure_;
   bool is_actor_ = true; ///< it reads call headers, and is constructed again after an undone turn
-  bool is_started_ = false, has_delivered_ = false, is_disk_behind_ = false;
+  bool is_started_ = false, has_delivered_ = false, is_disk_behind_ = false, is_node_unheard_ = false;
   std::optional<open_turn> turn_;
   bool has_lacked_room_ = false; ///< the last undone turn did
   std::uint32_t failures_ = 0;   ///< of turns without an input, since the last input that was handled

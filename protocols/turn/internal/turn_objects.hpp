@@ -116,6 +116,7 @@ public:
   /// The postponed messages of the key wait for so long, or until `go_on`, and new ones wait behind them.
   expected<unit> hold_back(std::string_view key, time_ms delay_ms);
   expected<unit> go_on(std::string_view key);
+  void leave_postponed() noexcept { turn_.is_postponed = true; } ///< the message that the turn was to try again
 
   /// Postpones a message that was postponed before, beyond any limit.
   expected<unit> put_back(std::string_view key, const inbound& in, bool is_unawaited);

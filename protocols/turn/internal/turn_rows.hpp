@@ -4,6 +4,7 @@
 
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/crypto/error.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -12,10 +13,11 @@
 
 namespace hanse::internal {
 
-/// The letters are stored. A node of 0.5 refuses to import an engine that has a row with a capital.
+/// The letters are stored. A node refuses to import an engine that has a row with a capital which it does not know.
 enum class row_kind : char {
   ordered = 'J',      ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
   spread = 'K',       ///< see key_spread.hpp and sibling_messages.hpp
+  restored = 'R',     ///< see restore_doubts.hpp
   header = 'a',       ///< engine_header
   given_up = 'b',     ///< number -> time, reason, envelope
   cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
@@ -47,7 +49,8 @@ enum class row_kind : char {
 /// Whether a key begins with a row_kind, or with a letter that any release accepts.
 inline bool is_row_key(std::string_view key) {
   const auto kind = static_cast<row_kind>(key.empty() ? '\0' : key.front());
-  return (kind >= row_kind::header && kind <= row_kind::index) || kind == row_kind::ordered || kind == row_kind::spread;
+  return (kind >= row_kind::header && kind <= row_kind::index) || kind == row_kind::ordered ||
+         kind == row_kind::spread || kind == row_kind::restored;
 }
 
 /// Returns the letter of `kind`, followed by the parts.
@@ -75,9 +78,9 @@ struct engine_header {
   std::uint64_t used_bytes = 0;
   std::uint64_t last_number = 0; ///< of a stored message, an object or a conversation
   std::uint64_t set_aside = 0;   ///< how many so far
+  std::uint64_t restores = 0;    ///< for the numbers that receivers compare; restore_doubts stores it
 
-  /// Numbers follow the clock, so that they go on rising after an older backup was restored.
-  std::uint64_t next_number(std::uint64_t now_us) { return last_number = std::max(last_number + 1, now_us); }
+  std::uint64_t next_number(std::uint64_t now_us) { return last_number = rising_number::after(last_number, now_us); }
 };
 bytes encode(const engine_header& header);
 expected<engine_header> decode_engine_header(byte_view value); ///< errors: `bad_version`, those of msgpack_reader

@@ -1,0 +1,95 @@
+// What a restored engine must ask others before it acts. Since the backup, an asker may have withdrawn a question that
+// the engine has postponed, and a sibling may have taken over some of its keys.
+//
+// A stored question waits until its asker says whether it still wants the answer. If it does not, the question may have
+// been handled or withdrawn, so it becomes a dead letter.
+//
+// A backup from before a change of the keys does not even name the siblings. So the engine asks all engines with its
+// protocols, and waits a moment. A key that belongs to a sibling then waits until that sibling has claimed it.
+//
+//   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
+//                       's'                               [restores, asks until, name of the change, its engines]
+//                       'q', asker, conversation, index   [doubt]
+//                       'k', key                          []: its new engine lacks the object, which cannot move yet
+#pragma once
+
+#include "hanse/protocols/turn/internal/kept_messages.hpp"
+#include "hanse/protocols/turn/internal/key_spread.hpp"
+
+#include <set>
+
+namespace hanse::internal {
+
+/// The row with which the host tells the next start that the data has gone back. It counts at least these restores.
+std::pair<std::string, bytes> gone_back_row(std::uint64_t restores);
+
+/// Functions that return an `expected` can fail with the errors of the disk. Not thread-safe.
+class restore_doubts {
+public:
+  /// The numbers are stored.
+  enum class doubt : std::uint8_t { none, open, unwanted };
+
+  restore_doubts(const identity& engine, turn_rows& rows, engine_header& header, const time_us& now_us)
+      : engine_(engine), rows_(rows), header_(header), now_us_(now_us) {}
+
+  /// Returns whether the data has just gone back, and has written to `rows.next` then. `has_gone_back`: the host's
+  /// `gone_back_row` may not be on the disk yet.
+  expected<bool> load(bool has_gone_back, const std::optional<key_spread>& spread, std::uint64_t random);
+
+  /// Returns the messages that are due. It writes to `rows.next`.
+  expected<std::vector<post>> ask();
+  time_ms next_timer() const noexcept;
+
+  /// Returns the engines for whose word something waits.
+  expected<std::set<identity>> awaited_askers() const;
+  const std::vector<identity>& owners() const noexcept { return owners_; } ///< of the keys, if they are in doubt
+
+  /// Gives up asking, in the open turn. Returns the questions that have waited.
+  expected<std::vector<kept_message>> end_waiting();
+
+  // --- questions; these write to the open turn ---
+
+  expected<doubt> about(const identity& asker, const question_id& question) const;
+
+  /// Returns the question if it has waited for this word.
+  expected<std::optional<kept_message>> settle(const identity& asker, const question_id& question, bool is_wanted);
+  void forget(const identity& asker, const question_id& question);
+
+  // --- keys ---
+
+  bool holds_turns() const noexcept { return now() < held_until_ms_; } ///< siblings may be about to answer
+
+  /// Whether the host shall find the engines that may be siblings, and give them to `ask_for_owners`.
+  bool begin_search();
+  std::vector<post> ask_for_owners(const std::vector<identity>& engines);
+
+  /// These write to the open turn.
+  void hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners);
+  void keep_key(std::string_view key);
+  expected<unit> finish_change(const digest& change);
+
+  /// Returns the engine that may have this key by now, or none.
+  expected<identity> rival_for(std::string_view key) const;
+
+private:
+  time_ms now() const noexcept { return now_us_ / 1000; }
+  bytes summary() const;
+  expected<unit> doubt_questions();
+  expected<unit> forget_owners();
+
+  const identity engine_;
+  turn_rows& rows_;
+  engine_header& header_;
+  const time_us& now_us_;
+
+  bool has_questions_ = false;
+  std::string asked_until_; ///< the row at which this round goes on
+  time_ms ask_ms_ = 0, ask_pause_ms_ = 0;
+
+  digest change_;
+  std::vector<identity> owners_;
+  std::set<identity> candidates_;
+  time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
+};
+
+} // namespace hanse::internal

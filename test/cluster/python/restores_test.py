@@ -1,0 +1,195 @@
+"""What a restored node asks before it acts, and what it tells its operator. Usage: run.sh HANSE restores_test.py"""
+
+import asyncio
+import itertools
+import json
+import subprocess
+import unittest
+
+import hanse
+from kit import PROGRAM, NodeTest
+
+
+class Bank:
+    def __init__(self, context):
+        self.context = context
+
+    def debit(self, caller, account: hanse.Object[str], text: str):
+        return self.book(caller, account, text) if account.state else account.postpone()
+
+    def book(self, caller, account: hanse.Object[str], text: str) -> str:
+        account.state += text
+        return account.state
+
+    def read(self, caller, account: hanse.Object[str]) -> str:
+        return account.state
+
+
+class Shop:
+    def __init__(self, context):
+        self.context = context
+
+    def charge(self, caller, order: hanse.Object[str], bank: str) -> None:
+        order.state = "waits"
+        order.ask(bank, "bank/1.0", "debit", "ann", " debit").then(self._charged, timeout=3600)
+
+    def _charged(self, order: hanse.Object[str], result: str | hanse.Failure) -> None:
+        order.state = hanse.outcome_of(result) if isinstance(result, hanse.Failure) else "paid"
+
+    def read(self, caller, order: hanse.Object[str]) -> str:
+        return order.state
+
+
+class RestoreTest(NodeTest):
+    """The node a has the bank, and is restored. The node b has the other engines."""
+
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.a, self.b = await self.start("a"), await self.start("b")
+        await self.shell("add", (await self.b.status())["ticket"])
+        await self.shell("add", (await self.a.status())["ticket"], at="b")
+        self.bank = await self.open(self.a, "bank")
+
+    async def open(self, node, name, kind=Bank):
+        return (await node.durable_engine(f"{kind.__name__.lower()}/1.0", name=name)(kind)).identity
+
+    def at(self, engine, node=None, protocol="bank/1.0"):
+        return (node or self.a).remote(engine, protocol, reliable=True, timeout=60)
+
+    async def until(self, look):
+        async with asyncio.timeout(60):
+            while not (found := await look()):
+                await asyncio.sleep(0.05)
+        return found
+
+    async def report(self, *words, at="a"):
+        done = await asyncio.to_thread(subprocess.run, self.command("--json", *words, at=at), capture_output=True)
+        return json.loads(done.stdout)
+
+    async def findings(self, about):
+        return [f["says"] for f in (await self.report("node", "doctor"))["findings"] if f["about"] == about]
+
+    async def back_up(self):
+        await self.shell("node", "backup", self.folder / "monday")
+
+    async def restore(self):
+        await self.a.stop()
+        (self.folder / "a").rename(self.folder / "old")
+        said = subprocess.check_output([PROGRAM, "node", "restore", self.folder / "monday", self.folder / "a"], text=True)
+        self.a = await self.start("a")
+        await self.open(self.a, "bank")
+        return said
+
+    async def back_up_a_postponed_debit(self):
+        self.asker = await self.open(self.b, "shop", Shop)
+        self.shop = self.at(self.asker, self.b, "shop/1.0")
+        await self.shop.charge("order", self.bank)
+
+        async def is_postponed():
+            return (await self.report("engine", "object", "bank", "ann")).get("postponed")
+
+        await self.until(is_postponed)
+        await self.back_up()
+
+    async def outcome(self):
+        async def look():
+            state = await self.shop.read("order")
+            return state != "waits" and state
+
+        return await self.until(look)
+
+    async def dead_letters(self):
+        async def look():
+            return [m for m in (await self.report("engine", "failed", "bank"))["messages"] if "number" in m]
+
+        return await self.until(look)
+
+    async def test_a_debit_that_was_withdrawn_after_the_backup_is_a_dead_letter(self):
+        await self.back_up_a_postponed_debit()
+        await self.shell("engine", "object", "shop", "order", "--end-waiting", at="b")
+        self.assertIn(await self.outcome(), ("unhandled", "in_doubt"))
+        await self.restore()
+        await self.at(self.bank).book("ann", "open")
+        (letter,) = await self.dead_letters()
+        self.assertEqual(await self.at(self.bank).read("ann"), "open")
+        await self.shell("engine", "retry", "bank", letter["number"])
+        self.assertEqual(await self.at(self.bank).read("ann"), "open debit")
+
+    async def test_a_debit_whose_asker_still_waits_is_booked(self):
+        await self.back_up_a_postponed_debit()
+        await self.restore()
+        await self.at(self.bank).book("ann", "open")
+        self.assertEqual(await self.outcome(), "paid")
+        self.assertEqual(await self.at(self.bank).read("ann"), "open debit")
+
+    async def test_the_doctor_names_an_absent_asker_and_the_operator_ends_the_wait(self):
+        await self.back_up_a_postponed_debit()
+        await self.b.stop()
+        await self.restore()
+        self.assertEqual(await self.at(self.bank).book("ann", "open"), "open")
+        self.assertEqual(await self.at(self.bank).read("ann"), "open")
+        self.assertIn(self.asker, (await self.findings("restore"))[0])
+        await self.shell("engine", "resume", "bank", "--end-waiting")
+        self.assertEqual(len(await self.dead_letters()), 1)
+        self.assertEqual(await self.findings("restore"), [])
+
+    async def spread(self, at):
+        await self.shell("engine", "spread", "--from", self.bank, "--to", self.bank, self.other, at=at)
+
+    async def back_up_before_a_spread(self):
+        """Returns a key that has moved since the backup, and one that has stayed."""
+        self.other = await self.open(self.b, "other")
+        both = [self.bank, self.other]
+        moved, stayed = (next(key for key in map(str, itertools.count()) if hanse.engine_for(key, both) == engine)
+                         for engine in (self.other, self.bank))
+        for key in (moved, stayed):
+            await self.at(self.bank).book(key, "monday")
+        await self.back_up()
+        await self.spread("a")
+        await self.spread("b")
+        self.assertEqual(await self.until(lambda: self.has_finished("other", "b")), True)
+        await self.at(self.other, self.b).book(moved, " tuesday")
+        return moved, stayed
+
+    async def has_finished(self, name, at):
+        return (await self.report("engine", "spread", name, at=at))["engines"][0]["stage"] == "finished"
+
+    async def check_that_only_the_new_copy_acts(self, moved, stayed):
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
+        self.assertIn(self.other, (await self.findings("restore"))[0])
+        await self.spread("a")
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+        await self.shell("engine", "object", "bank", moved, "--erase")
+        await self.until(lambda: self.has_finished("bank", "a"))
+        self.assertEqual(await self.at(self.bank).read(moved), "monday tuesday")
+        self.assertEqual(await self.findings("restore"), [])
+
+    async def test_an_object_that_has_moved_does_not_act_at_a_restored_node(self):
+        keys = await self.back_up_before_a_spread()
+        await self.restore()
+        await self.check_that_only_the_new_copy_acts(*keys)
+
+    async def test_an_object_that_has_moved_does_not_act_at_a_restored_engine(self):
+        keys = await self.back_up_before_a_spread()
+        await self.shell("engine", "restore", "bank", "--from", self.folder / "monday")
+        await self.open(self.a, "bank")
+        await self.check_that_only_the_new_copy_acts(*keys)
+
+    async def test_the_doctor_names_a_retired_key_that_is_back_until_it_is_retired_again(self):
+        await self.shell("engine", "spawn", "sums", "--type", "calculator")
+        await self.back_up()
+        later = (await self.report("engine", "rekey", "sums"))["identity"]
+
+        async def is_known_at_b():
+            return later in await self.shell("--json", "engines", at="b")
+
+        await self.until(is_known_at_b)
+        self.assertIn("rekey", await self.restore())
+        self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
+        await self.shell("engine", "rekey", "sums")
+        self.assertEqual(await self.findings("retired_key"), [])
+
+
+if __name__ == "__main__":
+    unittest.main()
