@@ -52,7 +52,7 @@ class KnownCosts(Case):
                 calls = callers * RATE * SECONDS
                 self.assertEqual((figures["calls"], figures["messages"]), (calls, 2 * calls))
                 self.assert_within(0.02, figures["p50_ms"], 2 * LATENCY_MS)
-                self.assert_within(0.02, figures["calls_per_second"], calls / (SECONDS - 1 / RATE + 2 * LATENCY_MS / 1000))
+                self.assert_within(0.02, figures["calls_per_second"], callers * RATE)
 
     def test_bytes_are_those_of_the_calls_however_long_the_set_up_goes_on(self):
         for shape, size in ("star", 3), ("star", 10), ("mesh", 3), ("mesh", 6):
@@ -72,10 +72,28 @@ class KnownCosts(Case):
         load = self.run_scenario("sim", scenario)["steps"][-1]["figures"]["load"]
         self.assertEqual(load["per_second"], callers * RATE)
 
+    def test_the_rate_is_that_of_the_answers_however_late_they_come(self) -> None:
+        for at_once, latency_ms, rate in (64, 1000, RATE), (1, 100, 5), (2, 500, 2):
+            with self.subTest(at_once=at_once):
+                scenario, _ = echoes("star", 2)
+                scenario["steps"][-1]["steps"][0] |= {"at_once": at_once, "seconds": 2 if at_once != 2 else 10, "timeout_s": 100}
+                scenario["links"] = [{"latency_ms": [latency_ms, latency_ms]}]
+                self.assert_within(0.02, self.figures(scenario)["calls_per_second"], rate)
+                self.assert_within(0.02, self.run_scenario("sim", scenario)["steps"][-1]["figures"]["load"]["per_second"], rate)
+
+    def test_small_calls_take_the_bytes_of_processes_with_each_seed_and_on_each_processor(self) -> None:
+        scenario, _ = echoes("star", 2, before=[{"do": "wait", "duration_ms": 500}])
+        self.env["HANSE_INSTRUCTIONS"] = "none"
+        real = self.figures(scenario, "--processes")["bytes"]
+        for seed in range(1, 7):
+            self.env["HANSE_INSTRUCTIONS"] = "sha" if seed % 2 else "none"
+            self.assert_within(0.02, self.figures(scenario, "--from-seed", str(seed))["bytes"], real)
+
     def test_processes_send_what_the_simulator_sends(self):
         for shape, size in ("star", 3), ("star", 5), ("mesh", 3):
             with self.subTest(shape=shape, size=size):
                 scenario, _ = echoes(shape, size, 1000)
+                self.env["HANSE_INSTRUCTIONS"] = "none"
                 simulated, real = self.figures(scenario), self.figures(scenario, "--processes")
                 self.assertEqual((real["calls"], real["messages"]), (simulated["calls"], simulated["messages"]))
                 self.assert_within(0.1, real["bytes"], simulated["bytes"])  # a busy machine puts more calls into one batch
@@ -91,11 +109,12 @@ class KnownCosts(Case):
                 calls = callers * RATE * SECONDS
                 self.assertEqual(figures["calls"], calls)
                 self.assertGreaterEqual(figures["p50_ms"], 2 * LATENCY_MS)
-                self.assertLessEqual(figures["calls_per_second"], calls / (SECONDS - 1 / RATE + 2 * LATENCY_MS / 1000))
+                self.assertLessEqual(figures["calls_per_second"], callers * RATE)
                 # A busy machine makes the figures worse, but it does the same to the times of the single calls.
                 times = [time for load in loads for time in times_of_calls(load["history"])]
                 self.assert_within(0.1, figures["p50_ms"], 1000 * statistics.median_low(end - due for due, end in times))
-                self.assert_within(0.1, figures["calls_per_second"], calls / (max(end for _, end in times) - min(times)[0]))
+                ends = [end for _, end in times]
+                self.assert_within(0.1, figures["calls_per_second"], calls / max(SECONDS, max(ends) - min(ends) + 1 / RATE))
 
 
 main()

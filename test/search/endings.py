@@ -1,6 +1,7 @@
 """Each way in which a run or a search can end has its own verdict, and all outputs agree on it.
 
 Usage: test/cluster/python/run.sh HANSE ../../search/endings.py HANSE"""
+import csv
 import json
 import os
 import pty
@@ -10,6 +11,7 @@ import subprocess
 import sys
 import unittest
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 import hanse
@@ -18,6 +20,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 from scenario_kit import ECHO, HANSE, ROOT, Case, main
 
 CALL = {"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}
+WAIT = {"do": "wait", "duration_ms": 1500}
 TWO_CRASHES = [{"do": "crash", "from": "s", "at_ms": [300, 1000], "length_ms": 100}]
 JUDGES = """
 import os, pathlib, signal, unittest
@@ -54,6 +57,12 @@ asyncio.run(main())
 def with_program(*steps, program=COUNTS_STARTS):
     Path("e.py").write_text(program)
     return {"nodes": [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}], "steps": list(steps)}
+
+
+def ending_with(statement: str) -> str:
+    """Returns a program whose main task performs the statement a moment after it has begun to serve."""
+    return COUNTS_STARTS.replace('await (await node.engine("starts/1.0", name="starts")(Starts)).serve()',
+                                 f'await node.engine("starts/1.0", name="starts")(Starts); await asyncio.sleep(0.5); {statement}')
 
 
 def ask(*body):
@@ -150,8 +159,9 @@ class Endings(Case):
     def test_an_exception_that_a_crash_would_hide_is_named(self):
         program = COUNTS_STARTS.replace("    def look(", "    async def fail(self): raise KeyError(7)\n"
                                         "    def begin(self, caller): self.kept = asyncio.create_task(self.fail())\n    def look(")
-        report = self.run_scenario("sim", with_program(ask("begin"), {"do": "kill", "node": "s"}, program=program))
-        self.assertIn("before it had taken the exception of a task: KeyError: 7", report["said"])
+        for last in [{"do": "kill", "node": "s"}], []:
+            report = self.run_scenario("sim", with_program(ask("begin"), *last, program=program))
+            self.assertIn("before it had taken the exception of a task: KeyError: 7", report["said"])
 
     def test_shrinking_keeps_the_exception_of_an_engine(self):
         failure = self.search(after_crashes() | with_program(ask("look")), "--listed-faults")["failure"]
@@ -202,6 +212,79 @@ class Endings(Case):
                 with self.subTest(ending=ending, runner=runner):
                     self.assertEqual(self.run_scenario(runner, given, status=1)["verdict"], verdict)
             self.assertEqual(self.search(given)["verdict"], verdict)
+
+    def test_a_program_that_dies_has_its_status_or_signal_in_the_report(self) -> None:
+        for ending, text in ("os._exit(4)", "with the status 4"), ("os._exit(0)", "with the status 0"), ("os.abort()", "of the signal 6 (Aborted)"):
+            self.refused(f"the program of s/starts has died {text}", with_program(WAIT, program=ending_with(ending)))
+        self.refused("has died with the status 4", with_program(WAIT, program="import os; os._exit(4)"))
+
+    def test_a_scenario_may_allow_a_program_to_raise_and_to_end(self) -> None:
+        def allowed(statement: str) -> dict[str, object]:
+            return with_program(WAIT, program=ending_with(statement)) | {"engines_may_fail": True}
+
+        for ending in "raise ValueError()", "raise SystemExit(3)", "os._exit(4)", "os.abort()", "pass":
+            self.run_scenario("sim", allowed(ending))
+        self.run_scenario("cluster", allowed("raise ValueError()"))
+        raises = COUNTS_STARTS.replace("value): pass", "value): raise ValueError()")
+        self.run_scenario("sim", with_program(ask("broadcast", 1) | {"expect_error": "engine_error"}, ask("look"), program=raises) | {"engines_may_fail": True})
+        for ending, verdict in ("os.fork()", "failed"), ("import no_such_module", "could_not_run"), ("os.kill(os.getpid(), 9)", "could_not_run"):
+            self.assertEqual(self.run_scenario("sim", allowed(ending), status=1)["verdict"], verdict)
+
+    def compare(self, given: dict[str, object], *options: str, status: int) -> dict[str, Any]:
+        Path("s.json").write_text(json.dumps(given))
+        said = self.call(HANSE, "--json", "sim", "compare", "s.json", *options, status=status)
+        summary: dict[str, Any] = json.loads(said[said.index("{\n"):])
+        return summary
+
+    def test_an_experiment_has_the_verdict_of_a_program_that_does_not_start(self) -> None:
+        for program, verdict in ("import no_such_module", "could_not_run"), ("raise ValueError()", "failed"):
+            given = with_program(ask("look"), program=program)
+            self.assertEqual(self.run_scenario("sim", given, status=1)["verdict"], verdict)
+            summary = self.compare(given, "--repeat=1", status=1)
+            self.assertEqual((summary["verdict"], summary["figures"]), (verdict, []))
+
+    def test_a_run_and_an_experiment_pass_with_a_note_where_only_a_search_lacks_evidence(self) -> None:
+        for given, note in (scenario() | {"steps": [WAIT]}, "no step has checked anything"), (scenario(sometimes=["elected"]), '"elected"'):
+            self.assertIn(note, self.run_scenario("sim", given)["notes"][0])
+            self.assertIn(note, self.compare(given, "--repeat=1", status=0)["notes"][0])
+            self.assertEqual(self.search(given, "--listed-faults")["verdict"], "no_evidence")
+
+    def test_a_run_that_could_not_run_counts_in_no_mean(self) -> None:
+        dies_once = "value > 2 and os.path.exists('kill') and (os.remove('kill'), os.kill(os.getpid(), 9))"
+        load = ask("broadcast", "${number}") | {"do": "load", "from": ["s"], "per_second": 5, "seconds": 1, "failed_max": 5}
+        Path("kill").touch()
+        summary = self.compare(with_program(load, program=COUNTS_STARTS.replace("value): pass", f"value): {dies_once}")), "--repeat=3", status=1)
+        self.assertEqual([figure["variants"][0]["mean"] for figure in summary["figures"] if figure["figure"] in ("calls", "failures")], [5])
+        with open("compare-runs.csv", newline="", encoding="utf-8") as file:
+            self.assertEqual([row["calls"] for row in csv.DictReader(file)], ["", "5", "5"])
+        self.assertIn("Means of 2 runs", Path("compare.svg").read_text())
+
+    def test_results_are_stale_when_a_file_has_changed_that_a_program_or_a_judge_has_read(self) -> None:
+        Path("reader.py").write_text("import pathlib\ndef judge(run): assert run.calls() and pathlib.Path('limits').read_text()")
+        program = "import pathlib; pathlib.Path('knobs').read_text(); open('product', 'a+').write('.')" + COUNTS_STARTS
+        Path("s.json").write_text(json.dumps(with_program(ask("look"), judge("reader.py:judge"), program=program)))
+        for name in "knobs", "limits", "product":
+            Path(name).write_text("1")
+        for changed, words in ("knobs", ["compare", "--repeat=2"]), ("limits", ["search", "--seeds=1", "--listed-faults"]):
+            shard = HANSE, "sim", *words, "s.json", "--shards=2", f"--out={changed}.out", "--shard"
+            merge = HANSE, "sim", "merge", f"{changed}.out"
+            self.call(*shard, "0")
+            Path(changed).write_text("2")
+            self.assertIn(f"{changed} has changed", self.call(*merge, status=1))
+            self.call(*shard, "1")
+            self.assertIn(f"differ in the file {changed}", self.call(*merge, status=1))
+            self.assertIn("has ended", self.call(*shard, "0"))
+            self.assertIn("had ended before", self.call(*shard, "1"))
+            self.call(*merge)
+
+    def test_an_experiment_that_goes_on_repeats_the_runs_whose_data_has_changed(self) -> None:
+        given = with_program(ask("look"), program="import sys; exec(open(sys.argv[1] + '.txt').read())" + COUNTS_STARTS) | {"set": {"name": "good"}}
+        given["nodes"][0]["engines"][0]["command"].append("${name}")
+        Path("s.json").write_text(json.dumps(given))
+        Path("bad.txt").write_text("import no_such_module")
+        for content, is_kept in ("1", False), ("1", True), ("2", False):
+            Path("good.txt").write_text(content)
+            self.assertEqual("ok (from" in self.call(HANSE, "sim", "compare", "s.json", "--vary=name=good,bad", "--repeat=1", status=1), is_kept)
 
     def test_a_call_whose_node_crashes_at_once_is_no_error_of_its_engine(self):
         Path("idle.json").write_text(json.dumps(scenario()))

@@ -130,6 +130,13 @@ class Experiments(SimCase):
         self.sim("compare", relays("none"), "--repeat", "3", status=0)
         self.assertEqual(self.column("events:first"), ["1"] * 3)
 
+    def test_a_merge_refuses_results_when_a_file_in_the_parameters_of_an_engine_has_changed(self) -> None:
+        Path("table.txt").write_text("1")
+        self.sim("compare", relays("table.txt"), "--repeat", "1", "--shards", "1", "--shard", "0", status=0)
+        self.call(HANSE, "sim", "merge", ".")
+        Path("table.txt").write_text("2")
+        self.assertIn("table.txt has changed", self.call(HANSE, "sim", "merge", ".", status=1))
+
     def test_an_abort_ends_only_its_run_which_has_no_figures(self):
         said = self.sim("compare", relays("none"), "--vary", "bug=aborts,none", "--repeat", "2", status=1)
         self.assertIn("FAILED: bug=aborts, seed 1: the process died: Aborted", said)
@@ -152,6 +159,17 @@ class Pictures(SimCase):
         self.run_scenario("sim", relays("none"), "--trace", "run.html")
         sent = {m["text"] for m in trace_of("run.html")["moments"] if m["what"] == "sent" and not m["own"]}
         self.assertEqual(sent, {"int32_t(1) relay/1.0", "reply to int32_t: 1 relay/1.0"})
+
+    def test_a_message_that_arrives_after_the_failure_is_not_drawn_as_lost(self) -> None:
+        Path("judge.py").write_text("def judge(run):\n    for event in run.events('first'): assert False\n")
+        self.env["PYTHONPATH"] = str(ROOT / "apps/python")
+        check = {"do": "check_python", "judge": "judge.py:judge"}
+        report = self.run_scenario("sim", relays("none", LOAD, check), "--trace", "run.html", status=1)
+        if report["verdict"] == "could_not_run":
+            self.skipTest("python3 cannot run a judge")
+        under_way = [m for m in trace_of("run.html")["moments"] if m.get("arrives_later") and not m["own"]]
+        self.assertEqual([(m["node"], m["peer"]) for m in under_way], [("front", "back")])
+        self.assertEqual(in_browser("run.html", 'return [all(".arrow").length, all(".arrow.lost").length];'), [2, 0])
 
     def test_the_summary_shows_the_engine_events_that_led_to_the_failure_among_many_faults(self) -> None:
         chain = json.loads((ROOT / "test/search/chain.json").read_text())

@@ -158,12 +158,20 @@ std::vector<std::string> figures_to_show(const comparison& c) {
   return names;
 }
 
+/// Returns how many runs of a variant count in its means, such as "5", or "4 to 5" if the variants differ.
+std::string counted_runs(const comparison& c) {
+  std::set<std::ptrdiff_t> counts;
+  for (const auto& v : c.variants)
+    counts.insert(std::ranges::count_if(v.runs, [](const measured_run& run) { return !run.figures.empty(); }));
+  return std::to_string(*counts.begin()) + (counts.size() > 1 ? " to " + std::to_string(*counts.rbegin()) : "");
+}
+
 std::string caption_of(const comparison& c) {
   const auto& runs = c.variants.front().runs;
   std::ptrdiff_t failed = 0;
   for (const auto& v : c.variants)
     failed += std::ranges::count_if(v.runs, [](const measured_run& run) { return !run.problem.empty(); });
-  return "Means of " + std::to_string(runs.size()) + " runs with 95 % confidence intervals; seeds " +
+  return "Means of " + counted_runs(c) + " runs with 95 % confidence intervals; seeds " +
          std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin +
          (names_in_runs(c, &measured_run::figures).contains(left_out_figure) ? "; INCOMPLETE" : "") +
          (failed > 0 ? "\nRuns that have not passed: " + std::to_string(failed) : "");
@@ -270,7 +278,7 @@ std::string plot_of_series(const comparison& c) {
 } // namespace
 
 text_table comparison::table() const {
-  std::vector<std::string> headings{"mean of " + std::to_string(variants.front().runs.size()) + " seeds"};
+  std::vector<std::string> headings{"mean of " + counted_runs(*this) + " seeds"};
   for (const auto& v : variants) headings.push_back(">" + v.name);
   for (std::size_t i = 1; i < variants.size(); ++i) headings.push_back(">difference of " + variants[i].name);
   text_table all{headings};

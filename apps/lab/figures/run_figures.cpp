@@ -69,11 +69,10 @@ private:
   void add_calls() {
     std::vector<double> all;
     std::vector<std::vector<double>> by_interval(intervals_);
-    auto last_us = begin_us_ + 1;
+    const auto last_us = std::max(begin_us_ + 1, history_.loads_ended_us);
     for (const auto& call : history_.calls) {
       count("calls", call.ended_us, call.is_answered ? 1 : 0);
       count("failures", call.ended_us, call.is_answered ? 0 : 1);
-      last_us = std::max({last_us, call.ended_us, call.next_due_us});
       if (!call.is_answered) continue;
       all.push_back(static_cast<double>(call.ended_us - call.due_us) / 1000);
       if (const auto index = interval_at(call.due_us)) by_interval[*index].push_back(all.back());

@@ -184,6 +184,19 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
   return std::move(finder.found);
 }
 
+std::set<fs::path> files_in_parameters(const scenario_file& plan) {
+  std::set<fs::path> files;
+  std::error_code missing; // most texts name no file
+  for (const auto& node : plan.nodes)
+    for (const auto& engine : node.config.value("engines", nlohmann::json::array())) {
+      if (!engine.contains("parameters")) continue;
+      for (const auto& value : engine.at("parameters").flatten())
+        if (value.is_string() && fs::is_regular_file(value.get<std::string>(), missing))
+          files.insert(fs::absolute(value.get<std::string>(), missing).lexically_normal());
+    }
+  return files;
+}
+
 void used_files::merge(used_files other) {
   for (const auto part : {&used_files::all, &used_files::named, &used_files::plugins, &used_files::folders})
     (this->*part).merge(other.*part);

@@ -23,6 +23,9 @@ struct used_files {
 /// `io_error`.
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);
 
+/// Returns the existing files whose paths are values in the `parameters` of engines.
+std::set<std::filesystem::path> files_in_parameters(const scenario_file& plan);
+
 /// Returns the entries of `PYTHONPATH`, as absolute paths.
 std::vector<std::filesystem::path> python_path();
 

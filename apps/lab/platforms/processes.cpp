@@ -439,7 +439,7 @@ expected<unit> local_processes::find_ended_process(step_scope& scope) {
       return note_end(*n.process, {errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"});
     }
     for (auto& [engine, program] : n.programs) {
-      if (!program.ended()) continue;
+      if (!program.ended() || (plan_.engines_may_fail && !program.was_killed())) continue;
       scope.involve(name);
       return note_end(program, {errc::engine_down,
                                 "the program of " + name + "/" + engine + " " + program.how_it_ended() + " by itself"});

@@ -34,6 +34,11 @@ std::int64_t run_journal::work_began_us() const {
   return history_.work_began_us.value_or(0);
 }
 
+void run_journal::load_ends(steady_time end) {
+  std::lock_guard lock{mutex_};
+  history_.loads_ended_us = std::max(history_.loads_ended_us, micros_at(end));
+}
+
 void run_journal::fault_begins(const std::string& kind, const std::string& place, const std::string& detail) {
   std::lock_guard lock{mutex_};
   history_.faults.push_back({kind, place, now_us(), {}, detail});

@@ -23,7 +23,6 @@ namespace hanse::app {
 struct call_sample {
   std::int64_t due_us = 0, ended_us = 0;
   bool is_answered = false;
-  std::int64_t next_due_us = 0; ///< of its caller's next call, even if the load ends before that
 };
 
 struct fault_span {
@@ -89,6 +88,7 @@ struct trace_moment {
 struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
   std::int64_t ended_us = 0;
+  std::int64_t loads_ended_us = 0; ///< the end of the time over which the rate of calls counts
   std::vector<fault_span> faults;
   std::vector<sim::action> event_faults; ///< those that events have set off, as a schedule that repeats them
   std::vector<call_sample> calls;        ///< only in a measured run
@@ -115,6 +115,8 @@ class run_journal {
 public:
   /// Without `is_measured`, no samples of calls are kept, so that a run of days does not fill the memory.
   run_journal(bool is_measured, bool is_traced) : is_traced(is_traced), is_measured_(is_measured) {}
+
+  bool is_measured() const noexcept { return is_measured_; }
 
   const bool is_traced;
   bool keeps_calls = false;                 ///< asks for the lines of calls, even if no step judges them
@@ -146,6 +148,7 @@ public:
   void work_begins();
   std::function<void()> before_work; ///< lets a measured run take the last sample of its set-up
   std::int64_t work_began_us() const;
+  void load_ends(steady_time end); ///< see run_history::loads_ended_us
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
   void keep_down(const std::string& node);                            ///< says that its present crash stays

@@ -126,6 +126,17 @@ void demand_evidence(run_report& report) {
   doubt_run(has_checks ? "no step has found anything to check" : "no call was answered", report);
 }
 
+/// Notes what a search demands beyond a passing run. One run may only measure, and need not reach each event.
+void note_demands_of_search(const scenario_file& plan, run_report& report) {
+  if (!report.ok) return;
+  if (report.checked.empty())
+    report.notes.emplace_back("no step has checked anything, so the run says nothing about correctness");
+  for (const auto& event : plan.sometimes)
+    if (std::ranges::count(report.history.events, event, &reported_event::name) == 0)
+      report.notes.push_back("no engine has reported \"" + printable(event) +
+                             R"(", which "sometimes" demands of a search)");
+}
+
 /// If a check of progress has failed, notes a possible cause outside of the engines.
 void note_obstacles(const std::vector<step_record>& steps, run_report& report) {
   const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
@@ -420,6 +431,7 @@ void cluster_run::conclude(run_report& report) {
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
   judge_engines(cluster_, report);
   demand_evidence(report);
+  if (report.simulated || measure_every_ > 0ms) note_demands_of_search(plan_, report);
   blame_lost_host(cluster_.platform(), report);
   if (!report.kept) {
     shown_.note("stopping the nodes");

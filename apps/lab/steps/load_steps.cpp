@@ -301,8 +301,9 @@ public:
       lock.unlock();
       ending.clear();
     }
+    const auto end = w_.scope.abort.is_set() ? std::min(steady_now(), end_of_rate()) : end_of_rate();
+    w_.nodes.journal.load_ends(end);
     if (w_.scope.abort.is_set()) return errc::cancelled;
-    const auto end = std::max(steady_now(), due_time(plan_.calls())); // the last call has its share of time, too
     const auto seconds = std::max(1e-6, std::chrono::duration<double>(end - begin_).count());
     auto verdict = judge_load(plan_, tally_, seconds);
     if (verdict) note_tolerated(plan_, tally_, w_.nodes.journal);
@@ -319,6 +320,18 @@ private:
   steady_time due_time(std::uint64_t number) const {
     const std::chrono::duration<double> after{static_cast<double>(number) / plan_.per_second};
     return begin_ + std::chrono::duration_cast<steady_time::duration>(after);
+  }
+
+  /// Returns the end of the time over which the rate counts. That is the planned end if the answers have kept pace with
+  /// the calls, however late each one was. Otherwise, the time grows as much as the answers were slower than the calls.
+  steady_time end_of_rate() const {
+    const auto planned_end = due_time(plan_.calls()), last_due = due_time(plan_.calls() - 1);
+    if (tally_.latencies_us.empty()) return planned_end;
+    const auto lag = last_answer_ - std::chrono::microseconds{std::ranges::min(tally_.latencies_us)} - last_due;
+    if (lag <= planned_end - last_due) return planned_end;
+    if (last_due == begin_) return last_answer_;
+    const auto share = lag / static_cast<steady_time::rep>(plan_.calls() - 1); // of the time after the last call
+    return std::min(last_answer_, planned_end + lag + share);
   }
 
   bool is_cut_short() const { return w_.scope.abort.is_set() || steady_now() >= w_.scope.deadline; }
@@ -357,11 +370,11 @@ private:
     auto reply = attempt();
     std::uint32_t repeated = 0;
     for (; !reply && repeated < plan_.retries && !w_.scope.abort.is_set(); ++repeated) reply = attempt();
-    const call_sample sample{journal.micros_at(due), journal.now_us(), reply && !is_wrong(reply, expect_),
-                             journal.micros_at(due + (due_time(1) - begin_))};
+    const call_sample sample{journal.micros_at(due), journal.now_us(), reply && !is_wrong(reply, expect_)};
     journal.add(sample);
     std::lock_guard lock{tally_.mutex};
     tally_.repeated += repeated > 0;
+    if (sample.is_answered) last_answer_ = steady_now();
     if (sample.is_answered)
       return tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
     ++tally_.failed;
@@ -379,6 +392,7 @@ private:
   const steady_time begin_ = steady_now();
   load_tally tally_; ///< its mutex also guards the members below
   std::vector<caller> callers_;
+  steady_time last_answer_ = begin_;
   std::uint64_t next_ = 0;             ///< the callers take turns
   std::size_t started_ = 1, busy_ = 0; ///< tasks, with that of `run`
   std::list<task> tasks_;

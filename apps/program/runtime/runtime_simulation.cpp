@@ -5,6 +5,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/body_text.hpp"
+#include "hanse/crypto/blake3.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/cluster/overlapping_faults.hpp"
 #include "hanse/lab/files/engine_program.hpp"
@@ -23,6 +24,7 @@
 #include "hanse/program/runtime/engine_watch.hpp"
 #include "hanse/program/runtime/picture_recorder.hpp"
 #include "hanse/program/runtime/simulated_program.hpp"
+#include "hanse/program/runtime/tls_meter.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 #include <csignal>
@@ -47,6 +49,23 @@ expected<node_config> simulated_config(const std::string& text, const std::files
     e.parameters = to_line(parameters);
   }
   return config;
+}
+
+/// Makes a node count the bytes of a real one. The processor decides the form of batches, so all measured nodes have
+/// the same one, whatever the seed draws and whichever machine runs the experiment.
+void count_real_bytes(node_tuning& tuning, control_backend& backend) {
+  tuning.environment.machine.has_sha256 = false;
+  tuning.environment.machine.reads_blake3 = has_blake3();
+  const auto of_tls = std::make_shared<std::uint64_t>(0);
+  tuning.sessions = [of_tls, plain = tuning.sessions](link_role role, const link_config& link) {
+    return std::make_unique<tls_meter>(plain(role, link), role, of_tls);
+  };
+  auto& answer = backend.commands.at("counters").answer;
+  answer = [of_tls, plain = answer](control_request& request) {
+    auto counters = plain(request);
+    if (counters) (*counters)["bytes"]["sent"] = (*counters)["bytes"]["sent"].get<std::uint64_t>() + *of_tls;
+    return counters;
+  };
 }
 
 /// Describes messages for people. It remembers recent bodies, because replicas send each of them to all their peers.
@@ -324,6 +343,8 @@ public:
     ran.undone_turns = undone_turns_;
     ran.adversary_deeds = driver_.adversary_deeds();
     ran.restated = world_.faulty().restated();
+    for (auto& [name, h] : hosts_)
+      for (auto& program : h.programs) program.kill(); // its notes would come too late for the report
     return ran;
   }
 
@@ -385,7 +406,7 @@ private:
     }
     auto backend = std::make_shared<runtime_backend>(
         h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors());
-    const auto simulate = [this, name, &h](node_options& o) {
+    const auto simulate = [this, name, &h, &backend](node_options& o) {
       o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
         if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
         if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
@@ -400,6 +421,7 @@ private:
       }
       auto& tuning = world_.power_on(name, o);
       if (o.memory) memory_ = o.memory.get();
+      if (journal_ && journal_->is_measured()) count_real_bytes(tuning, *backend);
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
       auto& environment = tuning.environment;
@@ -478,6 +500,7 @@ private:
             .needs_field_names = std::ranges::any_of(plan_.actions, reads_fields),
             .picture = picture_.get(),
             .abort = abort_,
+            .may_fail = plan_.engines_may_fail,
             .on_failure = on_failure,
             .note =
                 [this](const std::string& text) {

@@ -46,6 +46,11 @@ simulated_program::~simulated_program() {
   is_killed_ = true;
   steps_.reset();
   channels_.clear();
+  kill();
+}
+
+void simulated_program::kill() {
+  is_killed_ = true;
   if (!lines_) return;
   // The program waits for its next step, and ends at once instead. Its successor may need the locks of its files.
   ::shutdown(socket_, SHUT_WR);
@@ -73,6 +78,7 @@ judged<unit> simulated_program::run(const program_launch& launch) {
                      {"directory", place_.directory.string()},
                      {"seed", world.random().next_u64()},
                      {"is_faulty", world.faulty().is_faulty(place_.node)},
+                     {"may_fail", place_.may_fail},
                      {"tells_names", place_.needs_field_names},
                      {"is_drawn", place_.picture != nullptr},
                      {"may_stop", python_may_stop()}}) +
@@ -81,7 +87,9 @@ judged<unit> simulated_program::run(const program_launch& launch) {
     time_.wait([&] { return is_killed_ || (world.has_power(place_.node) && !world.is_paused(place_.node)); });
     if (is_killed_) return ok();
     const auto wake = step();
-    if (wake.code() == errc::link_closed && has_begun_) return failed_at("its death", {errc::engine_down, "has died"});
+    if (wake.code() == errc::link_closed && has_begun_)
+      return place_.may_fail ? judged<unit>{ok()}
+                             : failed_at("its death", {errc::engine_down, "has died with the status 0"});
     if (wake.code() == errc::link_closed)
       return could_not_run(
           {errc::engine_down, "does not start; " + python_needs_package(command->interpreter.front())});
@@ -122,6 +130,7 @@ judged<steady_time> simulated_program::step() try {
     } else if (parsed->contains("crashes_after")) {
       place_.draw(engine + " dies after " + field(*parsed, "crashes_after"));
     } else if (parsed->contains("failed")) {
+      if (place_.may_fail && parsed->value("has_ended", false)) return error{errc::link_closed}; // `run` allows it
       auto why = failed_at(parsed->value("place", ""), {errc::engine_down, parsed->value("failed", "")});
       if (parsed->value("could_not_run", false)) why.kind = verdict_kind::could_not_run;
       why.has_hung = parsed->value("has_hung", false);

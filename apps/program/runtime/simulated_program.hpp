@@ -29,6 +29,7 @@ struct program_place {
   bool needs_field_names = false;      ///< because faults of this run aim at fields
   picture_recorder* picture = nullptr; ///< null unless the run is drawn
   const stop_event* abort = nullptr;
+  bool may_fail = false; ///< the scenario allows it to raise exceptions and to end
   std::function<void(const check_verdict&)> on_failure;
   std::function<void(const std::string&)> note;    ///< for the report
   std::function<void(std::string)> draw;           ///< a row of the picture
@@ -43,6 +44,9 @@ public:
 
   /// Kills the program, and waits for the end of its requests.
   ~simulated_program();
+
+  /// Kills the program, and notes an exception that it has not taken. No virtual time passes.
+  void kill();
 
   /// Whether the program hosts the engine that the scenario names.
   bool is_ready() const noexcept { return is_ready_; }

@@ -62,7 +62,8 @@ function placeOf(moment) {
 
 function textOf(moment, isWhole) {
   if (moment.what === "received") return `gets ${moment.begin.text}`;
-  if (moment.what === "sent" && moment.ends.length === 0 && isWhole) return `${moment.text} (it has not arrived)`;
+  if (moment.what === "sent" && moment.ends.length === 0 && isWhole)
+    return `${moment.text} (${moment.arrives_later ? "it arrives after the failure" : "it has not arrived"})`;
   if (moment.message?.hold === moment) return `${moment.text}: ${moment.message.text}`;
   if (moment.what !== "store") return moment.text;
   const changes = changesInWords(moment, (value) => isWhole || withShortHashes(value).length <= OLD_VALUE_MAX);
@@ -107,7 +108,7 @@ function draw() {
     } else if (moment.message?.hold === moment && moment.message.row > moment.row) {
       add(picture, "line", {class: "held", ...from, x2: from.x1, y2: y(moment.message.row)});
     } else if (moment.what === "sent" && moment.row >= first) {
-      add(picture, "line", {class: "arrow lost", ...from, x2: (from.x1 + x(moment.peer)) / 2, y2: from.y1 + ROW / 2});
+      add(picture, "line", {class: moment.arrives_later ? "arrow" : "arrow lost", ...from, x2: (from.x1 + x(moment.peer)) / 2, y2: from.y1 + ROW / 2});
     }
   }
   const longest = lanes.reduce((a, b) => (widthOf(a) < widthOf(b) ? b : a), "");

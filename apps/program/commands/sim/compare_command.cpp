@@ -221,12 +221,14 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     return std::nullopt;
   }
   if (!report->network.note.empty() && plan.seed == a.from_seed) c.err << "Network: " << report->network.note << '\n';
-  auto run = plan.is_plain ? measured_run{} : measure_run(report->history, a.interval_ms);
-  if (plan.is_plain) { // without calls to measure, the figures are those of the work
+  const auto verdict = verdict_of(*report);
+  const bool has_started = report->ok || report->interrupted || report->steps.front().problem.empty();
+  const bool has_figures = has_started && verdict.kind != verdict_kind::could_not_run;
+  auto run = has_figures && !plan.is_plain ? measure_run(report->history, a.interval_ms) : measured_run{};
+  if (has_figures && plan.is_plain) { // without calls to measure, the figures are those of the work
     for (const auto& [name, value] : report->simulated->counters) run.figures[name] = static_cast<double>(value);
     run.figures["settled_ms"] = static_cast<double>(report->simulated->converged_ms);
   }
-  const auto verdict = verdict_of(*report);
   run.kind = verdict.kind;
   run.problem = verdict.detail;
   std::ranges::copy_if(report->notes, std::back_inserter(run.notes), [&](const std::string& note) {
@@ -234,12 +236,13 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
   });
   for (const auto& step : report->steps)
     if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
-  if (!report->left_out.empty()) run.figures[left_out_figure] = static_cast<double>(report->left_out.size());
+  if (has_figures && !report->left_out.empty())
+    run.figures[left_out_figure] = static_cast<double>(report->left_out.size());
   if (report->ok && !report->left_out.empty()) run.problem = "incomplete, without " + joined(report->left_out, " or ");
   if (report->ok && !run.problem.empty()) run.kind = verdict_kind::no_evidence;
   if (!report->ok && !report->simulated) run.problem += "; the nodes' files are in " + report->directory.string();
-  if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
-  c.fail("start the nodes", {errc::bad_config, run.problem});
+  if (has_started || report->simulated || verdict.kind != verdict_kind::could_not_run) return run;
+  c.fail("start the nodes", {errc::bad_config, run.problem}); // the machines would refuse each further run, too
   return std::nullopt;
 }
 
@@ -335,6 +338,7 @@ std::optional<compared_runs> run_variants(command_context& c, const compare_argu
   };
   compared_runs runs;
   store.read_runs([&](const json& line) { add_stored_run(runs, line); });
+  if (const auto watched = store.watch_reads(); !watched) return fail("write the results", watched.error());
   const bool is_simulated = a.runner() == scenario_runner::simulator;
   for (const auto& v : variants)
     if (const auto plan = plan_of_variant(a, v, a.from_seed); plan && is_simulated) share_interpreters(*plan);
@@ -354,6 +358,7 @@ std::optional<compared_runs> run_variants(command_context& c, const compare_argu
     }
     const auto plan = plan_of_variant(a, v, key.first);
     if (!plan) return fail("change the scenario", plan.error());
+    store.expect_reads(files_in_parameters(*plan));
     auto run = is_simulated ? measure_simulation(c, a, *plan, record, interrupts.abort)
                             : measure_processes(c, a, *plan, interrupts.abort);
     if (!run && c.exit_code == exit_failed) return std::nullopt;

@@ -59,13 +59,21 @@ int weight_of(const json& result) {
 expected<shard_results> read_shard_results(const std::vector<std::string>& directories) {
   HANSE_TRY(const auto files, find_shard_results(directories));
   shard_results results;
+  std::map<std::string, std::pair<json, fs::path>> reads; // the hash of each file, and the first result that has it
   auto are_fresh = ok(); // a difference between the shards says more, so it is reported first
   for (const auto& file : files) {
     HANSE_TRY(auto result, read_shard_result(file));
+    const auto differs = [&](const fs::path& other, const std::string& difference) {
+      return error{errc::bad_value, file.string() + " and " + other.string() + " differ in " + difference +
+                                        "; run the older shard again, or remove its file"};
+    };
     const auto& other = results.empty() ? result : results.begin()->second;
     if (const auto difference = difference_of(result, other); !difference.empty())
-      return error{errc::bad_value, file.string() + " and " + files.begin()->string() + " differ in " + difference +
-                                        "; run the older shard again, or remove its file"};
+      return differs(*files.begin(), difference);
+    const auto hashes = result.value("reads", json{}); // release 0.6 has stored none
+    for (const auto& [name, hash] : hashes.items())
+      if (const auto& first = reads.try_emplace(name, hash, file).first->second; first.first != hash)
+        return differs(first.second, "the file " + printable(name));
     if (are_fresh) are_fresh = check_fresh(file, result);
     const auto number = result["shard"].get<std::uint32_t>();
     const auto [known, is_new] = results.try_emplace(number, result);

@@ -489,6 +489,11 @@ expected<json> document_with_variables(const search_arguments& a) {
 std::optional<json> search_shard(command_context& c, search_arguments a, const scenario_file& plan,
                                  const json& document, shard_store& store) {
   a.from_seed += *a.shard * seeds_of_a_shard;
+  if (const auto watched = store.watch_reads(); !watched) {
+    c.fail("write the results", watched.error());
+    return std::nullopt;
+  }
+  store.expect_reads(files_in_parameters(plan));
   share_interpreters(plan);
   const auto summary = fault_search{c, a, plan, document, &store}.run();
   if (!summary || c.exit_code == exit_failed) return std::nullopt;

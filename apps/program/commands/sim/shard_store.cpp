@@ -8,6 +8,9 @@
 #include <cerrno>
 #include <fnmatch.h>
 #include <fstream>
+#include <sstream>
+#include <sys/mman.h>
+#include <sys/stat.h>
 
 namespace hanse::app {
 namespace {
@@ -55,6 +58,24 @@ fs::path runs_file_of(const fs::path& result_file) {
   return result_file.string() + 'l';
 }
 
+/// Returns the hashes of the files that a stored run or result has read.
+json reads_in(const json& stored) {
+  return stored.contains("reads") && stored.at("reads").is_object() ? stored.at("reads") : json::object();
+}
+
+/// A file that is not there does not count, because a host may have read it.
+bool has_changed(const fs::path& file, const json& hash) {
+  std::error_code missing;
+  if (!fs::is_regular_file(file, missing)) return false;
+  const auto now = hash_file(file);
+  return now && hash != to_hex(now->hash.view());
+}
+
+bool has_any_changed(const json& reads) {
+  return std::ranges::any_of(reads.get_ref<const json::object_t&>(),
+                             [](const auto& entry) { return has_changed(entry.first, entry.second); });
+}
+
 } // namespace
 
 expected<work_hashes> hash_work(const shared_work& work, const fs::path& out) {
@@ -92,6 +113,7 @@ expected<shard_store> shard_store::open(const shard_arguments& a, const std::str
   fs::create_directories(a.out, failed);
   if (failed) return io_failure(a.out, failed.value());
   shard_store s;
+  ::clock_gettime(CLOCK_REALTIME, &s.opened_);
   s.setup_ = hash_of_json({hashes.work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
   s.runs_file_ = fs::path{a.out} / (command + "-progress.jsonl");
   if (a.shard) {
@@ -100,8 +122,9 @@ expected<shard_store> shard_store::open(const shard_arguments& a, const std::str
     s.result_file_ =
         fs::path{a.out} / ("shard-" + std::to_string(*a.shard) + "-of-" + std::to_string(a.shards) + ".json");
     s.runs_file_ = runs_file_of(s.result_file_);
-    if (auto earlier = read_shard_result(s.result_file_);
-        earlier && field(*earlier, "setup") == s.setup_ && !lacks_runs(*earlier)) {
+    if (auto earlier = read_shard_result(s.result_file_); earlier && field(*earlier, "setup") == s.setup_ &&
+                                                          !lacks_runs(*earlier) &&
+                                                          !has_any_changed(reads_in(*earlier))) {
       HANSE_CHECK(s.end(*std::move(earlier))); // a comment in the scenario may have changed its sources
       return s;
     }
@@ -109,8 +132,13 @@ expected<shard_store> shard_store::open(const shard_arguments& a, const std::str
   }
   if (a.is_relayed) {
     HANSE_TRY(s.runner_, take_standard_output());
-    return s;
   }
+  s.read_runs([&](const json& run) { s.reads_.update(reads_in(run)); });
+  if (has_any_changed(s.reads_)) {
+    HANSE_CHECK(remove_if_there(s.runs_file_));
+    s.reads_.clear();
+  }
+  if (a.is_relayed) return s;
   HANSE_TRY(s.runs_, open_file(s.runs_file_, O_WRONLY | O_CREAT | O_APPEND, 0644));
   if (const auto last = read_text_tail(s.runs_file_, 1); last && !last->empty() && *last != "\n")
     HANSE_CHECK(write_all(s.runs_.get(), as_byte_view("\n"), s.runs_file_)); // the line was cut off
@@ -132,7 +160,37 @@ expected<unit> shard_store::relay(const json& line) const {
   return write_all(runner_.get(), as_byte_view(std::string{relayed_shard_mark} + to_line(line) + '\n'), "the runner");
 }
 
+expected<unit> shard_store::watch_reads() {
+  read_list_ = unique_fd{::memfd_create("read files", MFD_CLOEXEC)};
+  if (!read_list_) return io_failure("the list of the files that runs read", errno);
+  const auto path = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(read_list_.get());
+  ::setenv("HANSE_READ_FILES", path.c_str(), 1);
+  return ok();
+}
+
+/// Adds the files that were read since the last call to `reads_`, and returns their hashes.
+json shard_store::hash_new_reads() {
+  auto files = std::exchange(expected_reads_, {});
+  const auto listed = read_list_ ? read_rest(read_list_.get(), shard_result_size_max, "the list") : std::string{};
+  std::istringstream entries{listed ? *listed : ""};
+  for (std::string entry; std::getline(entries, entry, '\0');) files.insert(entry);
+  auto hashes = json::object();
+  std::error_code no_current_folder; // then no file lies within it
+  for (const auto& file : files) {
+    const auto within = file.lexically_relative(fs::current_path(no_current_folder));
+    const auto name = (within.empty() || *within.begin() == ".." ? file : within).string();
+    struct stat status {};
+    if (reads_.contains(name) || ::stat(file.c_str(), &status) != 0 ||
+        std::tie(status.st_ctim.tv_sec, status.st_ctim.tv_nsec) > std::tie(opened_.tv_sec, opened_.tv_nsec))
+      continue;
+    if (const auto content = hash_file(file)) hashes[name] = to_hex(content->hash.view());
+  }
+  reads_.update(hashes);
+  return hashes;
+}
+
 expected<unit> shard_store::add(json run) {
+  if (auto hashes = hash_new_reads(); !hashes.empty()) run["reads"] = std::move(hashes);
   if (runner_) return relay({{"run", std::move(run)}});
   run["setup"] = setup_;
   return write_all(runs_.get(), as_byte_view(to_line(run) + '\n'), runs_file_);
@@ -142,6 +200,14 @@ expected<unit> shard_store::end(json result) {
   const bool goes_on = lacks_runs(result);
   if (!result_file_.empty()) {
     result.update(heading_);
+    hash_new_reads();
+    reads_.update(reads_in(result));
+    result["reads"] = reads_;
+    std::error_code unreadable; // writing the result reports it
+    const auto here = fs::current_path(unreadable);
+    const auto results = fs::weakly_canonical(here / result_file_.parent_path(), unreadable);
+    for (const auto& [name, hash] : reads_.items())
+      result["sources"].emplace((here / name).lexically_relative(results).string(), hash);
     HANSE_CHECK(runner_ ? relay({{"result", result}}) : replace_file(result_file_, to_line(result) + '\n'));
     result_ = std::move(result);
   }
@@ -169,9 +235,7 @@ expected<unit> check_fresh(const fs::path& file, const json& result) {
   const auto sources = result.value("sources", json{}); // release 0.6 has stored none
   for (const auto& [name, hash] : sources.items()) {
     const auto source = fs::canonical(file.parent_path() / name, missing);
-    if (missing || !fs::is_regular_file(source, missing)) continue;
-    if (const auto now = hash_file(source); now && hash != to_hex(now->hash.view()))
-      return stale(printable(source.string()) + " has changed");
+    if (!missing && has_changed(source, hash)) return stale(printable(source.string()) + " has changed");
   }
   if (fs::exists(runs_file_of(file), missing) && !lacks_runs(result))
     return stale("its shard has been started again, and has not ended");

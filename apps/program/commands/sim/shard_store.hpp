@@ -44,6 +44,7 @@ expected<work_hashes> hash_work(const shared_work& work, const std::filesystem::
 
 /// Owns shard-I-of-N.jsonl, which has a line for each run, and shard-I-of-N.json, which replaces it at the end. Work
 /// that is not divided has COMMAND-progress.jsonl. Ignores what another work or another build of the program has left.
+/// Runs and results list the further files that were read in "reads", and are dropped when one of these has changed.
 class shard_store {
 public:
   /// Creates the directory `a.out`. Errors: those of `open_file`.
@@ -59,6 +60,12 @@ public:
   /// json::exception, so that their runs are repeated.
   void read_runs(const std::function<void(const nlohmann::json&)>& take) const;
 
+  /// Lets the Python interpreters that start from now on report the files that they read. Error: `io_error`.
+  expected<unit> watch_reads();
+
+  /// Names files that the next run may read.
+  void expect_reads(std::set<std::filesystem::path> files) { expected_reads_.merge(files); }
+
   /// Appends a run, which is a JSON object. Error: `io_error`.
   expected<unit> add(nlohmann::json run);
 
@@ -68,11 +75,16 @@ public:
 private:
   shard_store() = default;
   expected<unit> relay(const nlohmann::json& line) const;
+  nlohmann::json hash_new_reads();
 
   nlohmann::json heading_, result_;
   std::string setup_; ///< stands for the work and the program
   std::filesystem::path runs_file_, result_file_;
   unique_fd runs_, runner_;
+  nlohmann::json reads_ = nlohmann::json::object(); ///< hashes, by paths from the current folder if they lie within it
+  std::set<std::filesystem::path> expected_reads_;
+  unique_fd read_list_; ///< absolute paths, each with a zero byte at its end
+  timespec opened_{};   ///< a file that changes later is a product of the runs
 };
 
 /// Returns whether a file has the name of a shard's result.

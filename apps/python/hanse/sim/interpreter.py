@@ -13,7 +13,7 @@ import sys
 from collections.abc import Callable
 from typing import NoReturn
 
-from . import judges
+from . import file_reads, judges
 
 REQUESTS = 3  # the descriptor
 SIGNALS_OF_MACHINE = signal.SIGKILL, signal.SIGTERM, signal.SIGQUIT, signal.SIGXCPU, signal.SIGXFSZ
@@ -24,6 +24,7 @@ def serve() -> None:
     requests = socket.socket(fileno=REQUESTS)
     signal.pthread_sigmask(signal.SIG_SETMASK, [])
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the simulator, which may go on shrinking
+    file_reads.install()
     work = _prepare(*sys.argv[1:])
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     sys.stdout.flush()
@@ -48,12 +49,17 @@ def serve() -> None:
 
 
 def _watch(program: int, connection: int) -> NoReturn:
-    """Waits for the end of a program, and tells the simulator if the machine has killed it."""
-    number = -os.waitstatus_to_exitcode(os.waitpid(program, 0)[1])
-    if number in SIGNALS_OF_MACHINE:
-        text = f"was ended by the machine: {signal.strsignal(number)}; check its limits of memory and time, and repeat the command"
+    """Waits for the end of a program, and tells the simulator its signal, or a status other than 0."""
+    status = os.waitstatus_to_exitcode(os.waitpid(program, 0)[1])
+    if -status in SIGNALS_OF_MACHINE:
+        text = f"was ended by the machine: {signal.strsignal(-status)}; check its limits of memory and time, and repeat the command"
+        news = {"failed": text, "could_not_run": True}
+    else:
+        text = f"has died of the signal {-status} ({signal.strsignal(-status)})" if status < 0 else f"has died with the status {status}"
+        news = {"failed": text, "place": "its death", "has_ended": True}
+    if status != 0:
         with contextlib.suppress(OSError):  # the run may be over
-            os.write(connection, b"0 %b\n" % json.dumps({"failed": text, "could_not_run": True}).encode())
+            os.write(connection, b"0 %b\n" % json.dumps(news).encode())
     os._exit(0)
 
 

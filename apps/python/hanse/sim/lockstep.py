@@ -87,11 +87,12 @@ class Simulator:
     def tell(self, **news: Any) -> None:
         self.write(0, json.dumps(news).encode() + b"\n")
 
-    def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False, could_not_run: bool = False) -> NoReturn:
-        """Fails the run, and ends the program. No `except` can hide that."""
+    def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False, could_not_run: bool = False,
+             has_ended: bool = False) -> NoReturn:
+        """Fails the run, and ends the program. No `except` can hide that. A scenario may allow a program that `has_ended`."""
         print(trace or text, file=sys.stderr, flush=True)
         if self._socket:
-            self.tell(failed=f"{text}\n{trace}".strip(), place=place, has_hung=has_hung, could_not_run=could_not_run)
+            self.tell(failed=f"{text}\n{trace}".strip(), place=place, has_hung=has_hung, could_not_run=could_not_run, has_ended=has_ended)
             self._flush()
         os._exit(1)
 

@@ -82,7 +82,7 @@ class Program:
         seeded.seed(orders["seed"])
         if orders["tells_names"] or orders["is_drawn"]:
             field_names.install(orders["is_faulty"], orders["is_drawn"])
-        _fail_at_exceptions(orders["is_faulty"])
+        _fail_at_exceptions(orders["is_faulty"] or orders.get("may_fail", False))
         _refuse_escapes()
         _watch_steps()
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])  # Ctrl-C is for the simulator, whatever handler the program sets
@@ -90,10 +90,10 @@ class Program:
         try:
             self._run_main([os.fsdecode(word.encode()) for word in orders["program"]])
         except SystemExit as e:
-            simulator.fail(f"has ended by itself, with the status {e.code or 0}")
+            simulator.fail(f"has ended by itself, with the status {e.code or 0}", has_ended=True)
         except BaseException as e:
             _fail_with(e)
-        simulator.fail("has ended by itself; `await engine.serve()` keeps it running")
+        simulator.fail("has ended by itself; `await engine.serve()` keeps it running", has_ended=True)
 
     def _run_main(self, words: list[str]) -> None:
         sys.argv = words[words[0] == "-m":]
@@ -110,7 +110,8 @@ class Program:
 def _fail_with(failure: BaseException) -> NoReturn:
     failure = min(leaves_of(failure), key=is_answer)  # of a group, the first that is no answer
     text, trace = describe_exception(failure)
-    simulator.fail(f"has raised {text}", trace, place=place_of(failure), could_not_run=isinstance(failure, (ImportError, SyntaxError)))
+    could_not_run = isinstance(failure, (ImportError, SyntaxError))
+    simulator.fail(f"has raised {text}", trace, place=place_of(failure), could_not_run=could_not_run, has_ended=not could_not_run)
 
 
 def _replace_waiting() -> None:
@@ -153,11 +154,11 @@ def _refuse_escapes() -> None:
     sys.addaudithook(audit)
 
 
-def _fail_at_exceptions(is_faulty: bool) -> None:
-    """An exception of a handler or a task fails the run, unless it is an answer. A faulty node promises nothing."""
+def _fail_at_exceptions(may_fail: bool) -> None:
+    """An exception of a handler or a task fails the run, unless it is an answer, or the scenario or a faulty node excuses it."""
 
     def judge(failure: BaseException) -> None:
-        if not is_answer(failure) and not is_faulty:
+        if not is_answer(failure) and not may_fail:
             _fail_with(failure)
 
     def judge_lost(failure: BaseException) -> None:
@@ -166,7 +167,7 @@ def _fail_at_exceptions(is_faulty: bool) -> None:
 
     def describe_untaken() -> str:
         failure = LostExceptions.first_untaken()
-        return describe_exception(failure)[0] if failure and not is_faulty else ""
+        return describe_exception(failure)[0] if failure and not may_fail else ""
 
     LostExceptions.report = judge_lost
     simulator.last_words = describe_untaken
