@@ -45,6 +45,10 @@ std::vector<action> draw_disk_error(const occurrence& o) {
   return {{.at = o.at, .what = action_kind::disk_error, .a = o.node, .y = o.length}};
 }
 
+std::vector<action> draw_restore(const occurrence& o) {
+  return {{.at = o.at, .what = action_kind::restore, .a = o.node, .y = o.end()}};
+}
+
 } // namespace
 
 fault_types node_faults() {
@@ -67,7 +71,10 @@ fault_types node_faults() {
        .needs_length = true},
       {.name = "disk_error",
        .description = "A commit fails: the node stops, and starts `length_ms` later.",
-       .draw = draw_disk_error}};
+       .draw = draw_disk_error},
+      {.name = restore_name,
+       .description = "A node is backed up, runs on for `length_ms`, and restarts from that backup.",
+       .draw = draw_restore}};
 }
 
 } // namespace hanse::sim

@@ -37,19 +37,21 @@ enum class action_kind : std::uint8_t {
   delay,       ///< they are z ms late, or with `flag` wait until z ms after the end
   adversary,   ///< it drops, delays and crashes as it sees fit, or with `flag` only delays; see internal/adversary.hpp
   clock_drift, ///< the clocks of a gain x thousandths, or with `flag` lose them
+  restore,     ///< a is backed up, and restarts from that backup at y
 };
 template <>
-inline constexpr std::array<std::string_view, 27> words<action_kind>{
-    "send",   "loss",       "duplicate", "replay", "reorder", "clog", "block",   "pause",     "clock_jump",
-    "crash",  "disk_error", "byzantine", "enter",  "leave",   "put",  "promote", "expel",     "publish",
-    "faulty", "sleep",      "slow",      "stuck",  "failing", "drop", "delay",   "adversary", "clock_drift"};
+inline constexpr std::array<std::string_view, 28> words<action_kind>{
+    "send",  "loss",       "duplicate", "replay",     "reorder",   "clog",        "block",
+    "pause", "clock_jump", "crash",     "disk_error", "byzantine", "enter",       "leave",
+    "put",   "promote",    "expel",     "publish",    "faulty",    "sleep",       "slow",
+    "stuck", "failing",    "drop",      "delay",      "adversary", "clock_drift", "restore"};
 
 /// The names of an action's values in schedules. An empty name means that the action has no such value.
 struct action_form {
   bool has_target = false; ///< whether `b` names a node
   std::string_view x = {}, y = {}, z = {}, flag = {};
 };
-inline constexpr std::array<action_form, 27> action_forms{{
+inline constexpr std::array<action_form, 28> action_forms{{
     {true, "bytes", "ttl_ms", "reply_permille", "reliable"},  // send
     {true, "permille", "until_ms"},                           // loss
     {true, "permille", "until_ms"},                           // duplicate
@@ -77,6 +79,7 @@ inline constexpr std::array<action_form, 27> action_forms{{
     {false, "", "until_ms", "late_ms", "held"},               // delay
     {false, "", "until_ms", "", "lossless"},                  // adversary
     {false, "permille", "until_ms", "", "slow"},              // clock_drift
+    {false, "", "until_ms"},                                  // restore
 }};
 constexpr const action_form& form_of(action_kind k) noexcept {
   return action_forms[static_cast<std::size_t>(k)];
@@ -148,7 +151,8 @@ constexpr bool hits_engines(action_kind k) noexcept {
 
 /// Returns whether processes cannot perform this kind of fault.
 constexpr bool needs_simulator(action_kind k) noexcept {
-  return k == action_kind::sleep || k == action_kind::adversary || k == action_kind::clock_drift || hits_engines(k);
+  return k == action_kind::sleep || k == action_kind::adversary || k == action_kind::clock_drift ||
+         k == action_kind::restore || hits_engines(k);
 }
 
 /// The name of the engine that shows whether a node still answers. No fault of engines hits it.

@@ -31,7 +31,8 @@ std::vector<std::string> left_out_by_processes(const scenario_file& plan, link_p
     add_if(!powers.cuts && rule.what == sim::fault_kind::partition, "partitions");
     add_if(!powers.cuts && rule.what == sim::fault_kind::clog, "clogs");
     add_if(rule.what == sim::fault_kind::sleep || hits_engines(rule.what) || name == sim::asynchrony_name ||
-               name == sim::crash_in_handler_name || (name == sim::clock_drift_name && rule.permille > 0),
+               name == sim::crash_in_handler_name || name == sim::restore_name ||
+               (name == sim::clock_drift_name && rule.permille > 0),
            simulated_fault(name));
   }
   using kind = sim::action_kind;

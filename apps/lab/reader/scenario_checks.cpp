@@ -125,6 +125,13 @@ void check_rules(problem_list& problems, const json& root, const scenario_file& 
     if (type_of(s.faults[i].what).name == sim::asynchrony_name && (f.is_plain || s.faults[i].from != "*"))
       problems.add(item_path("faults", i), f.is_plain ? "this fault can never happen: no node has engines"
                                                       : "\"from\" must be \"*\", because this fault hits all nodes");
+  const std::string why_no_restore = R"(a restore needs a scenario with steps or engines, and without "workload", )"
+                                     R"("domain" or "byzantine", whose invariants assume that no node forgets)";
+  for (std::size_t i = 0; i < s.faults.size(); ++i)
+    if (type_of(s.faults[i].what).name == sim::restore_name && f.is_judged)
+      problems.add(item_path("faults", i), why_no_restore);
+  if (f.schedule && f.is_judged && std::ranges::count(*f.schedule, sim::action_kind::restore, &sim::action::what) > 0)
+    problems.add("schedule", why_no_restore);
   if (f.schedule) return; // it replaces the other rules
   for (std::size_t i = 0; i < s.faults.size(); ++i)
     if (const auto why = why_never(s.faults[i], root["faults"][i], s, root.contains("steps")); !why.empty())

@@ -52,7 +52,8 @@ void mark_texts(std::map<std::string, std::string>& fields) {
 std::vector<fault_span> ends_of_lives(step_work& w) {
   auto ends = w.nodes.journal.faults();
   std::erase_if(ends, [](const fault_span& f) {
-    return f.kind != "crash" && f.kind != "stop" && f.kind != "disk_error" && f.kind != "clock_jump";
+    return f.kind != "crash" && f.kind != "stop" && f.kind != "disk_error" && f.kind != "clock_jump" &&
+           f.kind != "restore";
   });
   return ends;
 }

@@ -11,6 +11,11 @@ namespace {
 
 constexpr time_ms restart_after_jump_ms = 100;   ///< the clock jumps while the node is down
 constexpr time_ms stop_after_disk_error_ms = 50; ///< until then, the node must not act as if it had stored anything
+constexpr time_ms restart_after_restore_ms = 100;
+
+sim::fault_kind restore_kind() {
+  return *sim::fault_called(sim::restore_name);
+}
 
 bool hits(const sim::action& fault, const std::string& engine) {
   return fault.engine.empty() ? engine != sim::spared_engine : engine == fault.engine;
@@ -107,6 +112,8 @@ bool fault_driver::apply(const sim::action& a) {
     plan_crash(a);
   } else if (a.what == kind::clock_drift) {
     drift(a, until);
+  } else if (a.what == kind::restore) {
+    back_up(a.a, until);
   } else if (a.what == kind::clock_jump) {
     begin(sim::fault_kind::clock_jump, a.a);
     nodes_[a.a].has_wrong_clock = true;
@@ -242,6 +249,25 @@ void fault_driver::drift(const sim::action& a, time_ms until) {
   });
 }
 
+/// A node has one backup at a time. An older one could be generations behind, which only an operator can overrule.
+void fault_driver::back_up(std::uint32_t node, time_ms until) {
+  if (std::ranges::any_of(backups_, [node](const auto& entry) { return entry.second.first == node; })) return;
+  backups_.emplace(until, std::pair{node, world_.back_up(names_[node])});
+  later(sim::any_node, until - world_.now_ms(), [this] { restore_due(world_.now_ms()); });
+}
+
+/// A node that is down gets its backup, too, and starts from it whenever it starts.
+void fault_driver::restore_due(time_ms now) {
+  while (!backups_.empty() && backups_.begin()->first <= now) {
+    const auto [node, backup] = std::move(backups_.extract(backups_.begin()).mapped());
+    if (spared_.contains(node)) continue; // it still writes to its disk
+    begin(restore_kind(), node);
+    reboot(node, restart_after_restore_ms);
+    world_.restore(backup);
+    later(sim::any_node, restart_after_restore_ms, [this, node = node] { on_change(restore_kind(), node, false); });
+  }
+}
+
 void fault_driver::pause(std::uint32_t node, time_ms until) {
   if (!world_.is_paused(names_[node])) begin(sim::fault_kind::pause, node);
   report(sim::trace_kind::pause, node, until);
@@ -343,6 +369,7 @@ void fault_driver::heal() {
   world_.faulty().calm();
   blocked_.clear();
   block_again();
+  restore_due(UINT64_MAX);
   for (const auto& [node, until] : std::exchange(drifts_, {})) world_.set_drift(names_[node], 0);
   for (std::uint32_t node = 0; node < nodes_.size(); ++node) { // first, because actors run while a node starts
     auto& n = nodes_[node];

@@ -110,6 +110,8 @@ private:
   void lose_messages();
   void plan_crash(sim::action a);
   void drift(const sim::action& a, time_ms until);
+  void back_up(std::uint32_t node, time_ms until);
+  void restore_due(time_ms now);
   void pause(std::uint32_t node, time_ms until);
   void update_pause(std::uint32_t node);
   void hinder_engines(sim::action a, time_ms until);
@@ -127,7 +129,8 @@ private:
   std::vector<node_state> nodes_;
   std::vector<decltype(disk::on_commit)> earlier_on_commit_; ///< by node; they still decide if no fault does
   std::set<std::uint32_t> spared_;
-  std::map<std::uint32_t, time_ms> drifts_; ///< the end of each, by node
+  std::map<std::uint32_t, time_ms> drifts_;                               ///< the end of each, by node
+  std::multimap<time_ms, std::pair<std::uint32_t, node_backup>> backups_; ///< with their nodes, by the time of restore
   bool follows_events_ = false;
   std::set<std::pair<time_ms, time_ms>> partitions_; ///< by begin and end, because each blocks many paths
   struct blockage {
