@@ -170,9 +170,11 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   if (!spread_ && m_.doubts.owners().empty()) return m_.objects.open(key);
   HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
+  const bool blocks_claim = at.is == place::kind::doubted && at.engine == turn_.carrier; // which would end the doubt
+  if (blocks_claim) m_.objects.waive_limits();
   HANSE_TRY(auto state, m_.objects.open(key));
   if (!state) return state;
-  if (at.is != place::kind::here && at.is != place::kind::leaving) {
+  if (at.is != place::kind::here && at.is != place::kind::leaving && !blocks_claim) {
     HANSE_CHECK(send_away(key, at));
     return std::optional<bytes>{};
   }
@@ -183,6 +185,7 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     HANSE_CHECK(m_.objects.close(std::nullopt));
     return std::optional<bytes>{};
   };
+  if (blocks_claim) return wait(claim_patience_ms);
   if (awaits_keys()) return wait(keys_pause_ms);
   // An object that goes from one conversation to the next can move only now.
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
@@ -299,6 +302,14 @@ expected<unit> key_moves::take_word_about_owners(const inbound& in, const siblin
   const sibling_message answer{sibling_word::owners, has_begun ? name_ : spread_->earlier};
   if (answer.change != digest{})
     m_.send(sibling_posts(engine_, from, answer, 0, encode_array(has_begun ? spread_->to : spread_->from)).front());
+  // The sibling may have forgotten a claim, and that it has kept a key.
+  const bool has_sent_all = !m_.outbox.has_sibling_messages_to(from);
+  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, SIZE_MAX));
+  for (const auto& [key, is, other] : marks) {
+    if (other != from || is_congested(from)) continue;
+    if (is == key_mark::kind::claimed && has_sent_all) tell(from, sibling_word::claim, key);
+    if (is == key_mark::kind::lent && !m_.state.exceeds_quota()) HANSE_CHECK(claim(from, key));
+  }
   return ok();
 }
 
@@ -476,7 +487,10 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
   HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
   const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
-  const auto can_leave = [this](const carried_message& m) { return may_leave(m.in); };
+  const auto can_leave = [this](const carried_message& m) { // only this engine knows that a question is from a backup
+    const auto doubt = m_.doubts.about(m.in.message.source, question_of_request(m.in.message));
+    return may_leave(m.in) && doubt && *doubt == restore_doubts::doubt::none;
+  };
   const bool has_sent_nothing = is_new && !mark && spread_->at >= spread_stage::offered; // or the sweep had marked it
   if (!packed || (!may_move && !has_sent_nothing) || !std::ranges::all_of(packed->promised, can_leave) ||
       !std::ranges::all_of(packed->waiting, can_leave)) {
@@ -649,6 +663,8 @@ expected<unit> key_moves::offer_again() {
   swept_ = is_at_end ? std::string{} : marks.back().key + '\1';
   sweep_ms_ = now() + (is_at_end ? sweep_pause_ms_ : congested_pause_ms);
   if (is_at_end) sweep_pause_ms_ = std::min(2 * sweep_pause_ms_, sweep_pause_max_ms);
+  if (is_at_end && !m_.doubts.owners().empty()) // their `offered_all` may have come after the backup
+    for (const auto& sibling : spread_->unfinished) tell(sibling, sibling_word::hello, {}, rules_.greeting());
   return check_finished();
 }
 

@@ -76,11 +76,8 @@ expected<bool> restore_doubts::load(bool has_gone_back, const std::optional<key_
   header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, random);
   HANSE_CHECK(doubt_questions());
-  HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
-  if (spread || !objects.empty()) {
-    search_until_ms_ = now() + owners_search_ms;
-    held_until_ms_ = now() + unanswered_search_ms;
-  }
+  search_until_ms_ = now() + owners_search_ms; // also without objects, because the next call may make one
+  held_until_ms_ = now() + unanswered_search_ms;
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
   if (spread && spread->at != key_spread::stage::finished) {

@@ -414,8 +414,12 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
     HANSE_TRY(const auto may_be_untried, objects_.may_be_untried(*of_object));
     if (may_be_untried) return mark_as_unawaited(state_, *kept);
   }
+  HANSE_TRY(const auto rival, of_object ? doubts_.rival_for(of_object->key) : identity{});
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
-  return reply({withdrawal()}, true);
+  if (!rival) return reply({withdrawal()}, true);
+  return reply({fault_of({errc::in_doubt, "the engine was restored, and the question may be at " +
+                                              to_short_string(rival) + " by now"})},
+               true);
 }
 
 expected<unit> turn_machine::try_again(const kept_message& question) {

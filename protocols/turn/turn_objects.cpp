@@ -1,6 +1,7 @@
 // See internal/turn_objects.hpp.
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
+#include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
@@ -196,7 +197,10 @@ expected<unit> turn_objects::erase(std::string_view key) {
   HANSE_TRY(auto object, load(key));
   if (object.stored_size == 0) return error{errc::not_found, "there is no object \"" + std::string{key} + '"'};
   HANSE_CHECK(erase_belongings(object));
-  const question_outcome refusal{fault_of({errc::cancelled, "an operator has erased the object"})};
+  // After a restore, the key's new engine may have a copy of each postponed request.
+  HANSE_TRY(const auto mark, read_key_mark(rows_, key));
+  const auto code = mark && header_.restores != 0 ? errc::in_doubt : errc::cancelled;
+  const question_outcome refusal{fault_of({code, "an operator has erased the object"})};
   for (; object.head.postponed > 0; --object.head.postponed) {
     HANSE_TRY(const auto kept, next_waiting_message(rows_, key, 0));
     if (!kept) return error{errc::internal, "the object has fewer postponed messages than it has counted"};

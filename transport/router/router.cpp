@@ -14,6 +14,9 @@ constexpr std::string_view lease_key = "lease", mark_key = "mark", copied_key = 
 constexpr std::size_t held_message_bytes_min = 1024; // what a small message counts as while its stream holds it
 constexpr std::size_t large_copy_bytes = 4096;       // from this size on, only one copy of a message waits for a route
 
+/// A prime, so that the clock's resolution does not matter. With a larger one, ids get further ahead of the clock.
+constexpr std::uint64_t copied_ids_skip_max = 999'983;
+
 record clock_record(std::string_view key, message_id value) {
   msgpack_writer out;
   out.unsigned_integer(value);
@@ -39,7 +42,9 @@ record copy_mark() {
 std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now) {
   const auto value_of = [&clock](std::string_view key) { return clock_value(clock, key); };
   if (value_of(copied_key) != 0) return {};
-  return {clock_record(lease_key, std::max(value_of(lease_key).value_or(0), now + message_lease_us)),
+  // A lease that is ahead of the clock would give new streams the epochs that another start from this data has used.
+  const auto lease = value_of(lease_key).value_or(0) + now % copied_ids_skip_max;
+  return {clock_record(lease_key, std::max(lease, now + message_lease_us)),
           clock_record(mark_key, std::max(value_of(mark_key).value_or(0), now + replay_mark_step_us)),
           clock_record(copied_key, now / 1000)};
 }
