@@ -9,6 +9,7 @@ import resource
 import socket
 import subprocess
 from pathlib import Path
+from unittest import skipIf
 
 from scenario_kit import HANSE, Case, main
 
@@ -101,6 +102,41 @@ class Readers(Case):
                     self.assertNotIn(b"bad_alloc", done.stderr)
                     self.assertLess(len(done.stdout + done.stderr), 4 * size)
         self.assertTrue(self.echoes("a", "a"))
+
+    def test_a_file_beyond_the_size_limit_is_refused_unread(self):
+        Path("s.json").write_text('{"nodes": [{"name": "n"}]}')
+        for command, size_max in FILE_READERS:
+            if command.startswith("sim"):
+                with open("f.json", "w") as file:
+                    file.truncate(size_max + 1)
+                self.assertIn(f"larger than {size_max} bytes", self.call(HANSE, *command.split(), status=1, preexec_fn=lambda: cap_memory(50 * MIB)))
+
+    @skipIf(HAS_SANITIZER, "the memory cannot be capped")
+    def test_a_file_that_does_not_fit_into_the_memory_is_refused(self):
+        Path("s.json").write_text('{"nodes": [{"name": "n"}]}')
+        Path("f.json").write_text('{"x":"' + "x" * (20 * MIB) + '"}')
+        for command in "sim check /dev/zero --model map", "sim compare s.json f.json":
+            self.assertIn("too large for the memory", self.call(HANSE, *command.split(), status=1, preexec_fn=lambda: cap_memory(60 * MIB)))
+
+    def test_the_letter_case_of_json_in_a_name_does_not_matter(self):
+        Path("s.json").write_text('{"nodes": [{"name": "n", "count": 2}], "duration_ms": 100}')
+        Path("CHANGE.JSON").write_text('{\n"unknown": 1}')
+        self.assertIn("CHANGE.JSON:2: unknown", self.call(HANSE, "sim", "compare", "s.json", "CHANGE.JSON", status=1))
+        self.assertIn("is not what", self.call(HANSE, "engine", "describe", "CHANGE.JSON", status=1))
+        self.call(HANSE, "sim", "run", "s.json", "--trace", "trace.Json", status=None)
+        json.loads(Path("trace.Json").read_text())
+
+    def test_a_hosts_file_takes_quoted_words(self):
+        Path("ssh").write_text('#!/bin/sh\nprintf "<%s>" "$@" >>"$0.words"; exit 255')
+        Path("ssh").chmod(0o755)
+        self.env["PATH"] = f"{self.work}:{self.env['PATH']}"
+        Path("s.json").write_text('{"nodes": [{"name": "n"}], "steps": []}')
+        command = HANSE, "cluster", "run", "s.json", "--hosts", "hosts.txt"
+        Path("hosts.txt").write_text("""lab -i "my #1 key" -o ProxyCommand='nc "%h" 22' # Bob's\n""")
+        self.call(*command, status=1)
+        self.assertIn('<-i><my #1 key><-o><ProxyCommand=nc "%h" 22><lab>', Path("ssh.words").read_text())
+        Path("hosts.txt").write_text('\nlab -i "my key\n')
+        self.assertIn("hosts.txt:2: the quotation mark", self.call(*command, status=1))
 
     def test_a_long_key_is_not_repeated_for_each_value_below_it(self):
         self.assertIn("unknown key", self.refusal(json.dumps({LONG_KEY: [1] * 20_000}, indent=0)))

@@ -75,4 +75,20 @@ class WithoutMiddleman(Case):
         self.assertIn("node is down", said)
 
 
+class Options(Case):
+    def serve(self, setting):
+        new_key("tally.key")
+        Path("caf.conf").write_text(f"hanse {{\n  {setting}\n}}\n")
+        return self.start(EXAMPLE, "--key=tally.key", "--config-file=caf.conf", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+
+    def test_a_single_address_counts_as_a_list(self):
+        self.serve(f'listen = "unix://{self.work}/peers.sock"').stdout.readline()
+        self.assertTrue(Path("peers.sock").is_socket())
+
+    def test_a_value_of_another_type_is_refused(self):
+        server = self.serve("listen = 5")
+        self.assertIn("hanse.listen cannot be 5", server.communicate(timeout=60)[0])
+        self.assertEqual(server.returncode, 1)
+
+
 main()

@@ -29,18 +29,26 @@ expected<unit> write_all(int fd, byte_view data, const fs::path& file) {
   return ok();
 }
 
-expected<std::string> read_rest(int fd, std::size_t size_max, const fs::path& file) {
+expected<std::string> read_rest(int fd, std::size_t size_max, const fs::path& file) try {
+  const auto too_long = [&] {
+    return error{errc::too_long, file.string() + ": larger than " + std::to_string(size_max) + " bytes"};
+  };
   std::string content;
+  if (struct stat info{}; ::fstat(fd, &info) == 0 && S_ISREG(info.st_mode) && ::lseek(fd, 0, SEEK_CUR) == 0) {
+    if (static_cast<std::uint64_t>(info.st_size) > size_max) return too_long();
+    content.reserve(static_cast<std::size_t>(info.st_size));
+  }
   char buffer[16384];
   while (true) {
     auto n = ::read(fd, buffer, sizeof buffer);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return io_failure(file, errno);
     if (n == 0) return content;
+    if (content.size() + static_cast<std::size_t>(n) > size_max) return too_long();
     content.append(buffer, static_cast<std::size_t>(n));
-    if (content.size() > size_max)
-      return error{errc::too_long, file.string() + ": larger than " + std::to_string(size_max) + " bytes"};
   }
+} catch (const std::bad_alloc&) {
+  return error{errc::too_long, file.string() + ": too large for the memory of this process"};
 }
 
 error io_failure(const fs::path& file, int error_number) {
@@ -57,13 +65,15 @@ expected<unique_fd> open_file(const fs::path& file, int flags, unsigned mode) {
   return fd;
 }
 
-expected<std::string> read_text_file(const fs::path& file, std::size_t size_max) {
+expected<std::string> read_text_file(const fs::path& file, std::size_t size_max) try {
   const auto name = file == "-" ? "standard input" : file.string();
   HANSE_TRY(const auto fd, file == "-" ? unique_fd{} : open_file(file));
   HANSE_TRY(const auto data, read_rest(fd ? fd.get() : STDIN_FILENO, size_max, name));
   std::string text;
   HANSE_CHECK(decode_text(data, name, [&](std::string_view part) { text += part; }));
   return text;
+} catch (const std::bad_alloc&) {
+  return error{errc::too_long, file.string() + ": too large for the memory of this process"};
 }
 
 expected<unit> read_input_lines(std::size_t size_max,

@@ -69,9 +69,24 @@ constexpr const char* relay_script = R"(bin=$1; shift; exec "$bin/start-hanse" c
 /// Comes before the output of a script, and after all that login scripts print.
 constexpr std::string_view output_mark = "hanse-output-begins\n";
 
-std::vector<std::string> words_of(const std::string& line) {
-  std::istringstream in{line.substr(0, line.find('#'))};
-  return {std::istream_iterator<std::string>{in}, {}};
+/// Splits a line at its spaces, up to a comment. Quotation marks of either kind keep a word together, as in a shell.
+expected<std::vector<std::string>> words_of(const std::string& line) {
+  std::vector<std::string> words;
+  bool is_in_word = false;
+  char quote = 0;
+  for (const char c : line) {
+    if (quote == 0 && c == '#') break;
+    const bool is_gap = quote == 0 && std::isspace(static_cast<unsigned char>(c)) != 0;
+    if (!std::exchange(is_in_word, !is_gap) && !is_gap) words.emplace_back();
+    if (quote == 0 && (c == '"' || c == '\''))
+      quote = c;
+    else if (c == quote)
+      quote = 0;
+    else if (!is_gap)
+      words.back() += c;
+  }
+  if (quote != 0) return error{errc::bad_config, std::string{"the quotation mark "} + quote + " is not closed"};
+  return words;
 }
 
 /// Finds the host's name among the options of ssh.
@@ -80,7 +95,6 @@ expected<remote_host> parse_host(const std::vector<std::string>& words) {
   remote_host host;
   bool is_value = false;
   for (const auto& word : words) {
-    if (word.find('\'') != word.npos) return error{errc::bad_config, "write it without quotation marks"};
     if (std::exchange(is_value, false)) {
       host.ssh_options.push_back(word);
     } else if (word.starts_with('-')) {
@@ -137,8 +151,9 @@ expected<std::vector<remote_host>> read_hosts(const std::string& file) {
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
     ++number;
-    if (words_of(line).empty()) continue;
-    auto host = parse_host(words_of(line));
+    const auto words = words_of(line);
+    if (words && words->empty()) continue;
+    auto host = words ? parse_host(*words) : words.error();
     if (!host) return error{host.code(), file + ":" + std::to_string(number) + ": " + host.error().detail};
     host->by_srun = by_srun;
     hosts.push_back(*std::move(host));
@@ -322,7 +337,8 @@ expected<unit> remote_hosts::await_login(host& h, const wait_limit& limit) {
       return ok();
     }
     if (!line->empty()) last_line = *line;
-    const auto words = words_of(*line);
+    std::istringstream said{*line};
+    const std::vector<std::string> words{std::istream_iterator<std::string>{said}, {}};
     if (words.size() != 2 || !classify_ip(words[0]) || (words[1] != "new" && words[1] != "old")) continue;
     h.address = words[0].find(':') == std::string::npos ? words[0] : "[" + words[0] + "]";
     h.shares_directory = words[1] == "old";

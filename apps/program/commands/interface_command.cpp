@@ -1,6 +1,7 @@
 #include "hanse/program/commands/interface_command.hpp"
 
 #include "hanse/actors/engine/plugin_description.hpp"
+#include "hanse/common/base/file_names.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/control_client.hpp"
@@ -76,7 +77,7 @@ control_result engines_of_running(command_context& c, const std::string& engine)
 /// Returns {"engines": […]} for a plug-in, a saved description, or a running engine.
 control_result describe_engines(command_context& c, const std::string& what) {
   if (what.ends_with(".so") || what.find(".so.") != what.npos) return engines_of_plugin(what);
-  if (!what.ends_with(".json")) return engines_of_running(c, what);
+  if (!is_json_name(what)) return engines_of_running(c, what);
   HANSE_TRY(const auto text, read_text_file(what, json_file_size_max));
   HANSE_TRY(auto saved, parse_json(plain_json(text), description_depth_max));
   if (saved.contains("engines") && saved.at("engines").is_array()) return saved;

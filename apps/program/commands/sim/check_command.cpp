@@ -34,11 +34,13 @@ expected<sim::call_history> read_call_lines(const std::string& text) {
   return history;
 }
 
-expected<sim::call_history> read_call_history(const check_arguments& a) {
+expected<sim::call_history> read_call_history(const check_arguments& a) try {
   HANSE_TRY(const auto text, read_text_file(a.file, history_bytes_max));
   const auto first_key = text.find_first_not_of("{ \t\r\n");
   const bool is_json = first_key != text.npos && text[first_key] == '"';
   return is_json ? read_call_lines(text) : sim::read_jepsen(text, a.keys());
+} catch (const std::bad_alloc&) {
+  return error{errc::too_long, a.file + ": too large for the memory of this process"};
 }
 
 void print_verdict(command_context& c, const sim::call_history& history, const sim::linearizability_report& report,

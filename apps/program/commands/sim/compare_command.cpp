@@ -1,4 +1,5 @@
 // hanse sim compare: runs variants of a scenario under the same seeds, and shows which figures differ significantly.
+#include "hanse/common/base/file_names.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
@@ -63,7 +64,7 @@ std::vector<std::string> split_values(const std::string& text) {
 /// Applies a change to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
 /// default parameters, and the name of a JSON file merges that file (RFC 7396).
 expected<unit> change_scenario(json& scenario, const std::string& change) try {
-  if (change.ends_with(".json")) {
+  if (is_json_name(change)) {
     HANSE_TRY(const auto text, read_text_file(change, scenario_size_max));
     HANSE_TRY(const auto patch, json_document::parse(text, change, scenario_size_max));
     scenario.merge_patch(patch.root());
@@ -122,7 +123,7 @@ expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario
 
 /// Returns the keys that a change sets, with their values. A file or a protocol is the value of "change".
 std::vector<std::pair<std::string, std::string>> parameters_of(const std::string& change) {
-  if (change.ends_with(".json")) return {{"change", change}};
+  if (is_json_name(change)) return {{"change", change}};
   std::vector<std::pair<std::string, std::string>> parameters;
   for (const auto& part : split_values(change)) {
     const auto equals = part.find('=');
@@ -134,7 +135,7 @@ std::vector<std::pair<std::string, std::string>> parameters_of(const std::string
   return parameters;
 }
 
-expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) {
+expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) try {
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
@@ -149,6 +150,8 @@ expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) 
     HANSE_TRY(all, vary_scenario(all, values));
   }
   return all;
+} catch (const std::bad_alloc&) {
+  return error{errc::too_long, "the variants are too large for the memory of this process"};
 }
 
 /// Returns whether a document has a value at a path such as "faults[0].at_ms".
@@ -165,7 +168,7 @@ bool has_value_at(const json_document& document, std::string path) try {
 std::vector<json_document> sources_of(const compare_arguments& a, const scenario_variant& v) {
   std::vector<std::string> files{a.scenario};
   for (const auto& change : a.variants)
-    if (change.ends_with(".json") && (v.name == change || v.name.starts_with(change + ' '))) files.push_back(change);
+    if (is_json_name(change) && (v.name == change || v.name.starts_with(change + ' '))) files.push_back(change);
   std::vector<json_document> sources;
   for (const auto& file : files)
     if (const auto text = read_text_file(file, scenario_size_max))
@@ -311,7 +314,7 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
 std::optional<shared_work> work_of(command_context& c, const compare_arguments& a,
                                    const std::vector<scenario_variant>& variants, const json& record) {
   shared_work work{"compare", {record, a.spreads_nodes() ? a.hosts : "", a.allows_incomplete}, {}, {a.scenario}};
-  std::ranges::copy_if(a.variants, std::back_inserter(work.inputs), [](const auto& v) { return v.ends_with(".json"); });
+  std::ranges::copy_if(a.variants, std::back_inserter(work.inputs), is_json_name);
   std::set<std::string> notes;
   for (const auto& v : variants) {
     const auto plan = plan_of_variant(a, v, a.from_seed);

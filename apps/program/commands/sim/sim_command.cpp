@@ -1,4 +1,5 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is in apps/lab.
+#include "hanse/common/base/file_names.hpp"
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
@@ -102,7 +103,7 @@ void report_failure(command_context& c, const cluster_arguments& a, const nlohma
 void write_trace(command_context& c, const std::string& file, const sim::trace_log& log, const sim::scenario& s) {
   const auto names = sim::node_names(s);
   std::ofstream out{file, std::ios::binary};
-  if (file.ends_with(".json"))
+  if (is_json_name(file))
     log.write_chrome(out, names);
   else
     log.write_text(out, names);
