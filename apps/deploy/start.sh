@@ -9,6 +9,10 @@ fail() { echo "start.sh: $*" >&2; exit 2; }
 # These values become parts of sed's scripts and of the configuration.
 case $host in *[!A-Za-z0-9._-]*) fail "the host's name \"$host\" has other characters than letters, digits, ., _ and -" ;; esac
 case $port$seen in *[!0-9]*) fail "a port is a number, unlike \"$port\" or \"$seen\"" ;; esac
+# Kubernetes opens all files to the group (fsGroup) when it mounts a volume again, and the node refuses such keys.
+if [ -n "$(find "$dir/node.key" "$dir/data" -maxdepth 0 -perm /077 2>/dev/null)" ]; then
+  find "$dir/" -xdev -name lost+found -prune -o -user "$(id -u)" ! -type l -perm /077 -exec chmod go= -- {} +
+fi
 if [ ! -e "$config" ]; then
   hanse node init "$dir" --no-passphrase --name "$host" --listen "tls://0.0.0.0:$port"
   sed -i -e "s#\"listen\":#\"advertise\": [\"tls://$host:$seen\"],\n  \"listen\":#" \
@@ -22,4 +26,5 @@ else
   fi
 fi
 echo "$host" >"$dir/hostname"
+export SQLITE_TMPDIR="${SQLITE_TMPDIR:-$dir}" # a container with a read-only root has no /tmp to write to
 exec hanse node run "$config"
