@@ -5,6 +5,7 @@
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
+#include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse {
@@ -29,6 +30,13 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
   const auto core = n.core();
   internal::parts_of(*core)->note_domains();
   options.machine.follows_overlays = follows_overlays(core->advert.value);
+  const auto given = std::exchange(options.protocols.membership, {});
+  const auto waiting_bytes_max = core->services->capacity().piece_bytes.size() / 4; // a 16th of a bound on memory
+  for (const auto& id : given.known()) {
+    HANSE_TRY(const auto found, given.find(id));
+    HANSE_CHECK(
+        options.protocols.membership.add(id, internal::with_waiting_blocks_within(*found.factory, waiting_bytes_max)));
+  }
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
                                                options.machine);
   const auto complain = [&](std::string_view event, const error& why) {

@@ -256,6 +256,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   t.link.self = self;
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
   t.key = core->key;
+  t.memory_bytes = options.limits.memory_bytes;
   t.wires = options.memory ? options.memory->wires : nullptr;
   transports.spawn_hosts(core, t.link.ours.id_floor);
   t.transports = transports;

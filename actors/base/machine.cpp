@@ -1,6 +1,8 @@
 // See machine.hpp. Sources: cgroups(7), sched_getaffinity(2), mallopt(3).
 #include "hanse/actors/base/machine.hpp"
 
+#include "hanse/actors/base/internal/memory_bound.hpp"
+
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -10,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <vector>
 
 #include <malloc.h>
 #include <sched.h>
@@ -37,21 +40,33 @@ std::size_t cores_by_quota(const std::filesystem::path& group) {
   return static_cast<std::size_t>((quota_us + period_us - 1) / period_us);
 }
 
+/// Returns the folders of this process's control groups, and of all groups above them.
+std::vector<std::filesystem::path> control_groups(const std::filesystem::path& root) {
+  std::vector<std::filesystem::path> all;
+  std::ifstream groups{root / "proc/self/cgroup"};
+  for (std::string number, controllers, path;
+       std::getline(groups, number, ':') && std::getline(groups, controllers, ':') && std::getline(groups, path);) {
+    all.push_back(root / "sys/fs/cgroup" / controllers);
+    for (const auto& part : std::filesystem::path{path}.relative_path()) all.push_back(all.back() / part);
+  }
+  return all;
+}
+
 } // namespace
 
 std::size_t usable_cores(const std::filesystem::path& root) {
   auto cores = cores_by_affinity();
-  std::ifstream groups{root / "proc/self/cgroup"};
-  for (std::string number, controllers, path;
-       std::getline(groups, number, ':') && std::getline(groups, controllers, ':') && std::getline(groups, path);) {
-    auto group = root / "sys/fs/cgroup" / controllers;
-    cores = std::min(cores, cores_by_quota(group));
-    for (const auto& part : std::filesystem::path{path}.relative_path()) {
-      group /= part;
-      cores = std::min(cores, cores_by_quota(group));
-    }
-  }
+  for (const auto& group : control_groups(root)) cores = std::min(cores, cores_by_quota(group));
   return cores;
+}
+
+std::uint64_t internal::memory_of_control_group() {
+  constexpr auto no_limit = std::uint64_t{1} << 50; // version 1 has a larger number for that, and version 2 has "max"
+  auto lowest = no_limit;
+  for (const auto& group : control_groups("/"))
+    for (const char* file : {"memory.max", "memory.limit_in_bytes"})
+      if (std::uint64_t limit = 0; std::ifstream{group / file} >> limit) lowest = std::min(lowest, limit);
+  return lowest == no_limit ? 0 : lowest;
 }
 
 void keep_freed_memory() {

@@ -9,62 +9,9 @@
 #include <caf/event_based_actor.hpp>
 
 #include <algorithm>
-#include <ctime>
 #include <set>
 
 namespace hanse {
-
-namespace {
-
-constexpr std::string_view level_names[] = {"quiet", "error", "warning", "info", "debug", "trace"};
-
-std::string timestamp() {
-  auto now = std::chrono::system_clock::now();
-  auto seconds = std::chrono::system_clock::to_time_t(now);
-  auto us = std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count() % 1'000'000;
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  char day[32], line[48];
-  std::strftime(day, sizeof day, "%Y-%m-%dT%H:%M:%S", &utc);
-  std::snprintf(line, sizeof line, "%s.%06ldZ", day, static_cast<long>(us));
-  return line;
-}
-
-/// Quotes a logfmt value where it needs quotes.
-void append_value(std::string& out, std::string_view value) {
-  if (!value.empty() && value.find_first_of(" \"=\n\t\r\v\f") == value.npos) {
-    out += value;
-    return;
-  }
-  out += '"';
-  for (char c : value) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += (static_cast<unsigned char>(c) < 0x20) ? ' ' : c;
-  }
-  out += '"';
-}
-
-} // namespace
-
-log_sink make_logfmt_sink(std::FILE* stream) {
-  auto mutex = std::make_shared<std::mutex>();
-  return [stream, mutex](log_level level, std::string_view event, const log_fields& fields) {
-    std::string line = "time=" + timestamp() + " level=";
-    line += level_names[static_cast<std::size_t>(level)];
-    line += " event=";
-    line += event;
-    for (auto& [key, value] : fields) {
-      line += ' ';
-      line += key;
-      line += '=';
-      append_value(line, value);
-    }
-    line += '\n';
-    std::lock_guard guard{*mutex};
-    std::fwrite(line.data(), 1, line.size(), stream);
-    std::fflush(stream);
-  };
-}
 
 node_counters::node_counters(caf::actor_system& system, const identity& node)
     : metrics_(std::make_shared<internal::node_metrics>(system.metrics(), node ? to_short_string(node) : "all")) {
@@ -219,7 +166,8 @@ void node_services::write(log_level level, std::string_view event, const log_fie
   } catch (...) {
     auto all = fields;
     all.emplace_back("sink_threw", internal::current_exception_text());
-    make_logfmt_sink(stderr)(level, event, all);
+    static const auto standard_error = make_logfmt_sink(stderr);
+    standard_error(level, event, all);
   }
 }
 

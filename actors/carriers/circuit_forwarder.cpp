@@ -23,7 +23,7 @@ bool has_link(const transport_host& host, const identity& node) {
 } // namespace
 
 circuit_forwarder::circuit_forwarder(const node_options& options)
-    : forwards_(options.relay.forwards), relay_(rates_of(options.relay)) {
+    : forwards_(options.relay.forwards), relay_(rates_of(options.relay), options.limits.memory_bytes) {
   if (!forwards_) return;
   for (const auto& [node, trust] : options.trust)
     if (trust > trust_default) established_.insert(node);

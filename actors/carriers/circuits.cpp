@@ -3,6 +3,7 @@
 // internal/circuit_forwarder.hpp the relay.
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/carriers/internal/circuit_forwarder.hpp"
 #include "hanse/actors/carriers/internal/stream_arrivals.hpp"
 #include "hanse/transport/carriers/builtin_traits.hpp"
@@ -123,6 +124,9 @@ public:
 
   expected<unit> configure_node(node_options& options, node_tuning& tuning) override {
     forwarder_.emplace(options);
+    const auto memory = options.limits.memory_bytes;
+    places_ = quota<>{fit_into_part(circuits_max, memory, 4 * circuit_window_min), circuits_per_relay_max};
+    grants_ = quota<>{fit_into_part(circuit_grants_max, memory, 8)};
     own_relays_ = options.relay.through;
     advertise(options);
     for (const auto& relay : own_relays_) tuning.pool.addresses.detours.push_back(circuit_through(relay));

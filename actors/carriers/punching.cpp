@@ -95,9 +95,11 @@ private:
     return gauge->ends();
   }
 
-  static bool is_next_door(const ip_endpoint& at) {
+  bool is_next_door(const ip_endpoint& at) const {
     const auto range = classify_ip(at.host);
-    return range && *range == address_range::private_use && is_in_own_network(at.host, machine_addresses());
+    if (!range || *range != address_range::private_use) return false;
+    const auto own = machine_addresses(services());
+    return own && is_in_own_network(at.host, *own);
   }
 
   /// The relay's address counts as advertised.

@@ -26,6 +26,11 @@ time_ms life_of(const std::vector<outbound>& messages, time_ms life_ms, time_ms 
   return life;
 }
 
+error with_advice(error why) {
+  why.detail += "; mount the directory, make room in it, or give this user access (ReadWritePaths= under systemd)";
+  return why;
+}
+
 } // namespace
 
 expected<transport_listener> spool_shell::listen(const transport_address& address) {
@@ -80,10 +85,9 @@ expected<unit> spool_shell::write(const parcel& p) {
             make_bundle(*host().core().key, p.to, p.payload, now(), life_ms, services().random(), p.adverts));
   HANSE_CHECK(outbox_.admits(p.to, file.bytes.size()));
   const auto file_name = to_string(file.name);
-  if (auto done = directory_->write(file_name, file.bytes); !done) {
-    failed("bundle_not_written", file_name, done.error());
-    return done.error();
-  }
+  const auto written = directory_->write(file_name, file.bytes);
+  services().note_trouble("bundle_not_written", options_.directory, written ? error{} : with_advice(written.error()));
+  HANSE_CHECK(written);
   outbox_.wrote(file.name, file.bytes.size());
   save({{std::string{spool_own_table}, to_bytes(file_name), number_record(file.bytes.size())}});
   services().counters.bundles_sent.inc();
@@ -98,10 +102,8 @@ void spool_shell::scan_forever() {
 /// Takes new bundles from the directory. Returns true if there may be more.
 bool spool_shell::scan() {
   auto names = directory_->list(spool_files_max);
-  if (!names) {
-    failed("spool_not_readable", {}, names.error());
-    return false;
-  }
+  services().note_trouble("spool_not_readable", options_.directory, names ? error{} : with_advice(names.error()));
+  if (!names) return false;
   clear_away(*names);
   std::erase_if(*names, [this](const std::string& file) { return is_set_aside(file); }); // they would use up slots
   std::vector<spool_effect> effects;

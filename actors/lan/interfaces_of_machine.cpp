@@ -10,6 +10,7 @@
 #include <ifaddrs.h>
 #include <memory>
 #include <net/if.h>
+#include <system_error>
 
 namespace hanse::internal {
 
@@ -28,9 +29,15 @@ ip_bytes bytes_of_ip(const sockaddr_storage& address, int family) {
 
 } // namespace
 
-std::vector<machine_address> machine_addresses() {
+expected<std::vector<machine_address>> machine_addresses(node_services& services) {
   ifaddrs* first = nullptr;
-  if (::getifaddrs(&first) != 0) return {};
+  error failure;
+  if (::getifaddrs(&first) != 0)
+    failure = {errc::io_error, "cannot list the network interfaces: " + std::generic_category().message(errno) +
+                                   "; the node finds no neighbours until it may open a socket of AF_NETLINK "
+                                   "(RestrictAddressFamilies= under systemd)"};
+  services.note_trouble("interfaces_unknown", "", failure);
+  if (failure != errc::none) return failure;
   const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner{first, ::freeifaddrs};
   std::vector<machine_address> all;
   for (const auto* i = first; i != nullptr; i = i->ifa_next) {

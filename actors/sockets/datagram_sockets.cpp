@@ -108,13 +108,13 @@ expected<std::uint16_t> datagram_sockets::listen(const std::string& host, std::u
     if (s.family == first->ai_family) return error{errc::bad_config, "one dtls:// address of each family"};
   socket_fd fd{::socket(first->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (fd.get() < 0) return failure("socket");
-  const int yes = 1;
-  if (first->ai_family == AF_INET6) {
-    (void)::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &yes, sizeof yes);
-    (void)::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &yes, sizeof yes);
-  } else {
-    (void)::setsockopt(fd.get(), IPPROTO_IP, IP_PKTINFO, &yes, sizeof yes);
-  }
+  const auto turn_on = [&fd, yes = 1](int level, int name) {
+    return ::setsockopt(fd.get(), level, name, &yes, sizeof yes) == 0;
+  };
+  const bool is_set_up = first->ai_family == AF_INET6
+                             ? turn_on(IPPROTO_IPV6, IPV6_V6ONLY) && turn_on(IPPROTO_IPV6, IPV6_RECVPKTINFO)
+                             : turn_on(IPPROTO_IP, IP_PKTINFO);
+  if (!is_set_up) return failure("setsockopt");
   if (::bind(fd.get(), first->ai_addr, first->ai_addrlen) != 0)
     return failure("dtls://" + host + ":" + std::to_string(port));
   sockets_.push_back({first->ai_family, std::move(fd)});
@@ -133,17 +133,20 @@ void datagram_sockets::read(taker take) {
 }
 
 bool datagram_sockets::send(byte_view to, byte_view datagram, byte_view local) {
+  return try_send(to, datagram, local) != EAFNOSUPPORT;
+}
+
+int datagram_sockets::try_send(byte_view to, byte_view datagram, byte_view local) {
   addressed_datagram d{const_cast<std::byte*>(datagram.data()), datagram.size()};
-  if (to.size() > sizeof d.peer) return false;
+  if (to.size() > sizeof d.peer) return EAFNOSUPPORT;
   std::memcpy(&d.peer, to.data(), to.size());
   d.message.msg_namelen = static_cast<socklen_t>(to.size());
   set_source(d.message, local);
   for (const auto& s : sockets_) {
     if (s.family != d.peer.ss_family) continue;
-    (void)::sendmsg(s.fd.get(), &d.message, MSG_NOSIGNAL);
-    return true;
+    return ::sendmsg(s.fd.get(), &d.message, MSG_NOSIGNAL) < 0 ? errno : 0;
   }
-  return false;
+  return EAFNOSUPPORT;
 }
 
 expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std::uint16_t port, bool private_allowed,

@@ -34,6 +34,9 @@ public:
   /// that is empty, the system chooses. Returns false if there is no socket for that family.
   bool send(byte_view to, byte_view datagram, byte_view local = {});
 
+  /// The same, but returns 0 or the number of the system's error, which is EAFNOSUPPORT without such a socket.
+  int try_send(byte_view to, byte_view datagram, byte_view local);
+
 private:
   struct socket_entry {
     int family = 0;

@@ -191,9 +191,9 @@ expected<socket_fd> listen_unix(const std::string& path) {
   }
   socket_fd fd{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (fd.get() < 0) return system_error(errc::io_error, "socket");
-  ::fchmod(fd.get(), 0600);
+  const bool is_private = ::fchmod(fd.get(), 0600) == 0;
   if (::bind(fd.get(), to, sizeof address) != 0) return system_error(errc::io_error, "bind " + path);
-  ::chmod(path.c_str(), 0600);
+  if (::chmod(path.c_str(), 0600) != 0 && !is_private) return system_error(errc::io_error, "chmod " + path);
   if (::listen(fd.get(), backlog) != 0) return system_error(errc::io_error, "listen on " + path);
   return fd;
 }
@@ -203,6 +203,8 @@ expected<std::optional<socket_fd>> accept_from(const socket_fd& listener) {
     const int fd = ::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) return std::optional{socket_fd{fd}};
     if (errno == EAGAIN) return std::optional<socket_fd>{};
+    if (errno == EMFILE)
+      return error{errc::io_error, "accept: too many open files; raise ulimit -n, or LimitNOFILE= of the service"};
     if (errno != EINTR && errno != ECONNABORTED && errno != EPROTO) return system_error(errc::io_error, "accept");
   }
 }

@@ -46,8 +46,12 @@ std::uint64_t socket_poller::add(int fd, listener ready) {
     state_->listeners[id] = std::make_shared<const listener>(std::move(ready));
   }
   epoll_event event{.events = EPOLLONESHOT, .data = {.u64 = id}};
-  ::epoll_ctl(state_->epoll.get(), EPOLL_CTL_ADD, fd, &event);
-  return id;
+  if (::epoll_ctl(state_->epoll.get(), EPOLL_CTL_ADD, fd, &event) == 0) return id;
+  const int failure = errno;
+  remove(id, fd);
+  throw std::system_error{failure, std::system_category(),
+                          failure == ENOSPC ? "cannot watch a socket; raise fs.epoll.max_user_watches"
+                                            : "cannot watch a socket"};
 }
 
 void socket_poller::remove(std::uint64_t id, int fd) {

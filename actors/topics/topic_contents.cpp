@@ -2,6 +2,7 @@
 // blocks and publishes its capability. Nodes fetch the body before they deliver the event. Later events of the topic
 // wait for it, so that the order is kept. See topic_shell.hpp.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/history/event_content.hpp"
 
@@ -22,7 +23,8 @@ bool topic_shell::contents::wait_for_content(topic_deliver& d) {
   queue.bytes += d.event.body.size();
   a.event = std::move(d);
   queue.arrivals.push_back(std::move(a));
-  if (queue.arrivals.size() > topic_arrivals_max || queue.bytes > topic_fetch_bytes_max)
+  const auto bytes_max = internal::fit_into_part(topic_fetch_bytes_max, shell_.core_->services->capacity(), 2);
+  if (queue.arrivals.size() > topic_arrivals_max || queue.bytes > bytes_max)
     lose_content(topic, {errc::queue_full, "too much waits behind it"});
   fetch_contents(topic);
   return true;

@@ -2,6 +2,7 @@
 // pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
 // when the subscriber has room.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 
@@ -235,7 +236,8 @@ void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery i
   if (s.listener) return to_listeners_[token].push_back(std::move(item));
   s.bytes += item.body.size();
   s.events.push_back(std::move(item));
-  while (s.events.size() > topic_fetch_events_max || s.bytes > topic_fetch_bytes_max) {
+  const auto bytes_max = internal::fit_into_part(topic_fetch_bytes_max, core_->services->capacity(), 2);
+  while (s.events.size() > topic_fetch_events_max || s.bytes > bytes_max) {
     const auto oldest = std::ranges::find_if(s.events, [](const auto& e) { return !e.is_kept && !e.notice; });
     if (oldest == s.events.end()) break;
     if (s.request.takes_notices && oldest->is_causal) {

@@ -3,6 +3,9 @@
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
 
+#include <cerrno>
+#include <system_error>
+
 namespace hanse {
 
 namespace {
@@ -134,10 +137,8 @@ void datagram_shell::take(const bytes& from, const bytes& datagram, const bytes&
 expected<unit> datagram_shell::renew_context() {
   if (context_ && now() < renewed_ms_ + dtls_renewal_ms) return ok();
   auto made = dtls_context::make(*host().core().key, now());
-  if (!made) {
-    services().log(log_level::error, "dtls_key_not_renewed", {{"reason", to_string(made.error())}});
-    return made.error();
-  }
+  services().note_trouble("dtls_key_not_renewed", "", made ? error{} : made.error());
+  if (!made) return made.error();
   context_ = std::move(*made);
   renewed_ms_ = now();
   listener_.emplace(*context_, services().random());
@@ -148,7 +149,7 @@ void datagram_shell::accept(const bytes& from, const bytes& datagram, const byte
   dtls_effects fx;
   (void)renew_context();
   auto session = listener_->receive(from, datagram, now(), fx);
-  for (const auto& d : fx.datagrams) sockets_->send(from, d, local);
+  for (const auto& d : fx.datagrams) send_datagram(from, d, local);
   if (!session) return;
   if (links_.contains(from)) ended(from, {errc::link_closed, "the peer has restarted"});
   if (links_.size() >= datagram_links_max)
@@ -170,7 +171,7 @@ void datagram_shell::perform(const bytes& address, datagram_link_effects& fx) {
   auto& e = links_.at(address);
   for (const auto& d : fx.datagrams) {
     services().counters.bytes_sent.inc(d.size());
-    sockets_->send(address, d, e.local);
+    send_datagram(address, d, e.local);
   }
   if (fx.up) came_up(address, e, *fx.up);
   for (const auto& payload : fx.adverts) {
@@ -190,6 +191,17 @@ void datagram_shell::perform(const bytes& address, datagram_link_effects& fx) {
   for (const auto& why : fx.dropped) services().refuse("datagram_refused", e.peer, why);
   if (fx.closed) return ended(address, *fx.closed);
   if (e.peer && e.introduced && e.machine->settled()) flush(e.peer);
+}
+
+/// Only a firewall's refusal is a trouble of this node. Other failures follow from a peer's address, or from load.
+void datagram_shell::send_datagram(const bytes& to, const bytes& datagram, const bytes& local) {
+  const auto failure = sockets_->try_send(to, datagram, local);
+  if (failure == 0) return services().note_trouble("datagrams_forbidden", "", {});
+  const auto cause = "sendmsg: " + std::generic_category().message(failure);
+  services().refuse("datagram_not_sent", {}, {errc::io_error, cause});
+  if (failure == EPERM)
+    services().note_trouble("datagrams_forbidden", "",
+                            {errc::io_error, cause + "; allow UDP in this machine's firewall"});
 }
 
 /// The newest link to a node is used. An older one ends when it has been idle.
@@ -229,7 +241,7 @@ void datagram_shell::flush(const identity& peer) {
   }
   for (const auto& d : fx.datagrams) {
     services().counters.bytes_sent.inc(d.size());
-    sockets_->send(address->second, d, e.local);
+    send_datagram(address->second, d, e.local);
   }
 }
 
@@ -290,7 +302,7 @@ void datagram_shell::stop_listening() {
   for (auto& [address, e] : links_) {
     datagram_link_effects fx;
     e.machine->close({errc::cancelled, "the node stops"}, fx);
-    for (const auto& d : fx.datagrams) sockets_->send(address, d, e.local);
+    for (const auto& d : fx.datagrams) send_datagram(address, d, e.local);
   }
 }
 

@@ -54,6 +54,7 @@ private:
   template <class F>
   void run(const bytes& address, F input);
   void perform(const bytes& address, datagram_link_effects& fx);
+  void send_datagram(const bytes& to, const bytes& datagram, const bytes& local);
   void came_up(const bytes& address, entry& e, const link_up& up);
   void flush(const identity& peer);
   void ended(const bytes& address, const error& why);

@@ -7,6 +7,8 @@
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
 
+#include <system_error>
+
 namespace hanse {
 
 namespace {
@@ -19,6 +21,11 @@ constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that a
 /// node that gets these adverts from this one.
 constexpr std::size_t adverts_at_once = 8;
 constexpr std::size_t advert_weight_bytes = link_under_way_max / adverts_at_once; ///< so that more pause the reading
+constexpr std::size_t unsent_part_of_memory = 4;    ///< the outboxes of all links get the node's bound divided by this
+constexpr std::size_t unhandled_part_of_memory = 8; ///< likewise, their input that is under way
+/// A link may have so many bytes under way in each direction, however much the others hold. Smaller: pings and short
+/// calls suffer from stalled peers. Larger: many links together exceed the bound.
+constexpr std::size_t link_bytes_min = 64 * 1024;
 
 caf::byte_buffer to_caf_buffer(const bytes& data) {
   auto* first = reinterpret_cast<const compat::byte_type*>(data.data());
@@ -66,7 +73,16 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
     socket = filter->carry(id_, std::move(socket));
     if (config.expected_peer && !marks_.is_relayed) filter->identify(id_, *config.expected_peer);
   }
-  socket_.emplace(std::move(wire.poller), std::move(socket), on_ready);
+  try {
+    socket_.emplace(std::move(wire.poller), std::move(socket), on_ready);
+    services_->note_trouble("socket_not_watched", "", {});
+  } catch (const std::system_error& e) { // the socket is closed, and the handshake times out
+    services_->note_trouble("socket_not_watched", "", {errc::io_error, e.what()});
+  }
+}
+
+link_shell::~link_shell() {
+  peers_.memory->unsent -= counted_unsent_;
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -142,7 +158,10 @@ void link_shell::run(F input) {
 }
 
 void link_shell::take(std::vector<outbound> messages) {
-  if (auto refused = outbox_.push(std::move(messages), services_->now_us()); !refused.empty())
+  auto refused = take_beyond_share(messages);
+  std::ranges::move(outbox_.push(std::move(messages), services_->now_us()), std::back_inserter(refused));
+  count_unsent();
+  if (!refused.empty())
     compat::send(self_, peers_.router, unsent_atom_v, std::move(refused),
                  error{errc::queue_full, "the link cannot keep up"});
   if (ended_) return; // returned to the router by `leave`
@@ -150,6 +169,29 @@ void link_shell::take(std::vector<outbound> messages) {
   if (flush_sent_) return;
   if (compat::mailbox_is_empty(self_)) return send_waiting();
   send_later();
+}
+
+/// Removes and returns the messages that exceed this link's share of a bounded node's outboxes.
+std::vector<outbound> link_shell::take_beyond_share(std::vector<outbound>& messages) const {
+  const auto room = peers_.memory->bound / unsent_part_of_memory;
+  if (room == 0) return {};
+  const bool is_established = services_->capacity().nodes->is_established(peer_);
+  const auto of_others = peers_.memory->unsent - counted_unsent_;
+  auto own = outbox_.size_bytes();
+  const auto exceeds_share = [&](const outbound& m) {
+    const auto before = std::exchange(own, own + queue_cost(m));
+    return own > link_bytes_min &&
+           !internal::fits_share(room, of_others + before, before, own - before, is_established);
+  };
+  const auto first = std::ranges::find_if(messages, exceeds_share);
+  std::vector<outbound> refused{std::make_move_iterator(first), std::make_move_iterator(messages.end())};
+  messages.erase(first, messages.end());
+  return refused;
+}
+
+void link_shell::count_unsent() {
+  const auto before = std::exchange(counted_unsent_, outbox_.size_bytes());
+  if (counted_unsent_ != before) peers_.memory->unsent += counted_unsent_ - before; // wraps around for a decrease
 }
 
 /// Goes on sending after everything that is in the mailbox now.
@@ -162,6 +204,7 @@ void link_shell::give_back_unsent() {
   if (!outbox_.empty())
     compat::send(self_, peers_.router, unsent_atom_v, outbox_.take_all(),
                  error{errc::link_closed, "the link has closed"});
+  count_unsent();
 }
 
 void link_shell::set_far(caf::strong_actor_ptr far) {
@@ -279,6 +322,7 @@ bool link_shell::holds_messages() const {
 }
 
 void link_shell::perform(link_effects& effects) {
+  count_unsent();
   follow_backlog(effects);
   hand_over_if_due(effects);
   if (effects.up) {
@@ -408,9 +452,11 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
 /// Counts received bytes as under way until all copies of the returned credit are gone.
 credit_ptr link_shell::charge(std::size_t size) {
   under_way_->bytes += size;
-  return make_credit([work = under_way_, me = link_actor{self_}, size](std::uint32_t cost_ms) {
+  peers_.memory->unhandled += size;
+  return make_credit([work = under_way_, all = peers_.memory, me = link_actor{self_}, size](std::uint32_t cost_ms) {
     work->cost_ms += cost_ms;
-    if ((work->bytes -= size) <= link_under_way_max / 2 && work->paused.exchange(false))
+    all->unhandled -= size;
+    if ((work->bytes -= size) <= work->bytes_max / 2 && work->paused.exchange(false))
       compat::anon_send(me, credit_atom_v);
   });
 }
@@ -427,8 +473,12 @@ time_ms link_shell::debt_pause_ms(time_ms now) const {
 /// Stops reading from a peer while too many of its bytes are being handled, or while its debt is too large.
 void link_shell::pause_if_due(time_ms now) {
   debt_.add(under_way_->cost_ms.exchange(0), now);
-  const bool is_due = under_way_->bytes > link_under_way_max || debt_pause_ms(now) > 0;
+  const auto& all = *peers_.memory;
+  const bool is_tight = all.bound != 0 && all.unhandled > all.bound / unhandled_part_of_memory;
+  const auto bytes_max = is_tight ? link_bytes_min : link_under_way_max;
+  const bool is_due = under_way_->bytes > bytes_max || debt_pause_ms(now) > 0;
   if (!is_due || (!socket_ && !simulated_wire_) || ended_ || under_way_->paused) return;
+  under_way_->bytes_max = bytes_max;
   if (const auto pause_ms = debt_pause_ms(now))
     services_->log(log_level::info, "link_throttled",
                    {{"peer", to_short_string(peer_)},
@@ -444,7 +494,7 @@ void link_shell::resume_if_due() {
   under_way_->paused = true;
   if (const auto pause_ms = debt_pause_ms(now))
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{pause_ms}, credit_atom_v);
-  if (under_way_->bytes > link_under_way_max / 2 || !under_way_->paused.exchange(false)) return;
+  if (under_way_->bytes > under_way_->bytes_max / 2 || !under_way_->paused.exchange(false)) return;
   link_.set_reading(true, now);
   if (!unread_.empty()) compat::send(self_, self_, resume_atom_v);
   wait_for_socket();

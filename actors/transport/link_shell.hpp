@@ -30,6 +30,13 @@ inline constexpr std::uint32_t last_bytes_ms = 5000;       ///< how long a link 
 /// Makes TLS sessions that prove `key`. Errors: those of tls_context::make.
 expected<session_maker> tls_sessions(const key_pair& key);
 
+/// What the links of a node hold together. Thread-safe.
+struct link_memory {
+  std::size_t bound = 0;                 ///< of the node's memory; 0: none
+  std::atomic<std::size_t> unsent{0};    ///< bytes in the outboxes
+  std::atomic<std::size_t> unhandled{0}; ///< bytes that were received and are under way
+};
+
 /// The connection to the peer.
 struct link_wire {
   std::uint64_t id = 0; ///< of the link
@@ -40,6 +47,7 @@ struct link_wire {
 struct link_peers {
   router_actor router;
   transport_actor transport;
+  std::shared_ptr<link_memory> memory;
 };
 
 class link_shell {
@@ -50,6 +58,9 @@ public:
   /// Without `node_key`, each source signs its own batches.
   link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions, link_config config,
              link_wire wire, link_peers peers, std::optional<key_pair> node_key = {});
+  ~link_shell();
+  link_shell(const link_shell&) = delete;
+  link_shell& operator=(const link_shell&) = delete;
 
   link_actor::behavior_type make_behavior();
 
@@ -57,6 +68,7 @@ private:
   /// The number of received bytes that are still being handled. Shared with the messages that came in them.
   struct work_under_way {
     std::atomic<std::size_t> bytes{0};
+    std::atomic<std::size_t> bytes_max{link_under_way_max}; ///< as of the last pause
     std::atomic<std::uint32_t> cost_ms{0}; ///< what handled messages have cost, until it is added to the debt
     std::atomic<bool> paused{false};       ///< reading pauses until half of the bytes are handled and the debt is paid
     std::atomic<bool> is_idle{false};      ///< the next read is short, so the poller's thread may do it
@@ -69,6 +81,8 @@ private:
 
   void set_far(caf::strong_actor_ptr far);
   void take(std::vector<outbound> messages);
+  std::vector<outbound> take_beyond_share(std::vector<outbound>& messages) const;
+  void count_unsent();
   void send_later();
   void give_back_unsent();
   bool is_output_full();
@@ -123,6 +137,7 @@ private:
   std::vector<inbound> held_;          ///< received behind `unlearned_`, or during the handover
 
   outbox outbox_;
+  std::size_t counted_unsent_ = 0; ///< the part of link_memory::unsent that is in `outbox_`
   internal::link_backlog backlog_;
   const std::shared_ptr<internal::socket_gauge> gauge_;
   std::uint64_t heard_bytes_ = 0;   ///< that the backlog knows of

@@ -307,8 +307,9 @@ void transport_host::receive_next(std::uint64_t listener) {
   const auto again = [this, listener] { receive_next(listener); };
   const auto next =
       internal::call_part(*core_->services, "a transport's receive", [&] { return messages_->receive(ready); });
+  core_->services->note_trouble("accept_failed", std::string{transport_->traits().scheme},
+                                next ? error{} : next.error());
   if (!next) {
-    core_->services->log(log_level::error, "accept_failed", {{"reason", to_string(next.error())}});
     self_->run_delayed(receive_again, again);
   } else if (*next) {
     deliver_sealed(**next);

@@ -44,6 +44,7 @@ transport_shell::transport_shell(pointer self, services_ptr services, transport_
                                  std::shared_ptr<const router_actor> router)
     : self_(self), services_(std::move(services)), options_(std::move(options)), router_(std::move(router)),
       life_(services_->random().next_u64()) {
+  memory_->bound = options_.memory_bytes;
   compat::ignore_stray_errors(self_);
   internal::supervise(services_, self_, "the links");
 }
@@ -134,8 +135,9 @@ void transport_shell::accept_next(std::uint64_t listener) {
   const auto& ready = i->second.ready;
   auto next =
       internal::call_part(*services_, "a transport's accept", [&] { return i->second.transport->accept(ready); });
+  services_->note_trouble("accept_failed", std::string{i->second.transport->traits().scheme},
+                          next ? error{} : next.error());
   if (!next) {
-    services_->log(log_level::error, "accept_failed", {{"reason", to_string(next.error())}});
     compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
   } else if (*next) {
     admit(listener, std::move(**next));
@@ -207,7 +209,7 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   if (wire.fd >= 0) wire.poller = poller();
   auto link = self_->spawn<link_actor::stateful_impl<link_shell>>(
       services_, role, options_.sessions, std::move(config), std::move(wire),
-      link_peers{*router_, transport_actor{self_}}, options_.key);
+      link_peers{*router_, transport_actor{self_}, memory_}, options_.key);
   links_[id] = link;
   // The fault of a link ends only that link, because its peer may have caused it.
   compat::on_termination(

@@ -17,6 +17,7 @@ struct transport_options {
   int dial_timeout_ms = 10'000;
   internal::node_transports transports;
   std::optional<key_pair> key = {}; ///< of the node, for batches of several sources
+  std::size_t memory_bytes = 0;     ///< as in limit_settings
 };
 
 class transport_shell {
@@ -55,6 +56,7 @@ private:
   transport_options options_;
   std::shared_ptr<const router_actor> router_;
   std::uint64_t life_ = 0;
+  std::shared_ptr<link_memory> memory_ = std::make_shared<link_memory>();
   std::map<link_id, link_actor> links_;
   std::map<link_id, pool_effects::dial_request> dialling_;
   std::shared_ptr<socket_poller> poller_;            ///< made with the first socket

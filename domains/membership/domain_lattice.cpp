@@ -1,6 +1,7 @@
 // domain_lattice: connects blocklace, map and exchange. Checkpoints are in lattice_checkpoints.cpp.
 #include "hanse/domains/membership/domain_lattice.hpp"
 
+#include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/domains/values/internal/shared_values.hpp"
 #include "hanse/protocols/dissemination/dissemination.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -14,11 +15,8 @@ namespace {
 constexpr std::uint32_t compare_ms_min = 100;
 constexpr std::uint32_t compare_ms_max = 3'600'000;
 
-} // namespace
-
-expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const membership_setup& setup,
-                                                                         const protocol_parameters& parameters) {
-  lattice_config c;
+expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_setup& setup,
+                                                            const protocol_parameters& parameters, lattice_config c) {
   param_reader in{parameters};
   in.number("archive_blocks", 1, 1'000'000, c.sync.archive_blocks);
   in.number("busy_ms", compare_ms_min, compare_ms_max, c.sync.busy_ms);
@@ -27,6 +25,24 @@ expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const m
   if (setup.is_new) c.lace.tip_answers_min = 1;
   return std::unique_ptr<membership_protocol>{
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
+}
+
+} // namespace
+
+expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const membership_setup& setup,
+                                                                         const protocol_parameters& parameters) {
+  return make_lattice(setup, parameters, {});
+}
+
+membership_factory internal::with_waiting_blocks_within(membership_factory factory, std::size_t bytes_max) {
+  lattice_config c;
+  const auto* function = factory.target<decltype(&make_blocklace_membership)>();
+  if (!function || *function != &make_blocklace_membership || bytes_max >= c.lace.pending_bytes_max) return factory;
+  c.lace.pending_max = c.lace.pending_max * bytes_max / c.lace.pending_bytes_max;
+  c.lace.pending_bytes_max = bytes_max;
+  return [c](const membership_setup& setup, const protocol_parameters& parameters) {
+    return make_lattice(setup, parameters, c);
+  };
 }
 
 domain_lattice::domain_lattice(const identity& domain, const key_pair& own, advert_judge adverts, random_source& random,

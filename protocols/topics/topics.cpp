@@ -1,6 +1,7 @@
 // The topics of a node: the public functions. Rosters and adverts are in topics_membership.cpp.
 #include "hanse/protocols/topics/topics.hpp"
 
+#include "hanse/protocols/dissemination/plumtree.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -8,6 +9,17 @@
 #include <algorithm>
 
 namespace hanse {
+
+namespace {
+
+/// Lets a tree keep no more payloads than its topic keeps events, which follows the node's bound on memory.
+void fit_graft_cache(dissemination& spread, const auto& multicast) {
+  constexpr std::size_t graft_cache_bytes_min = 2 << 20; // a few of the largest payloads
+  if (auto* tree = dynamic_cast<plumtree*>(&spread))
+    tree->shrink_cache(std::max(multicast.store_bytes_max, graft_cache_bytes_min));
+}
+
+} // namespace
 
 using internal::topics_channel;
 using internal::topics_kind;
@@ -34,6 +46,7 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, time
       std::make_unique<instance>(topic, domain, causal_multicast{topic, self_, verifier_, random_, config_.multicast});
   made->multicast.authorise([this, topic](const identity& publisher) { return may_publish(topic, publisher); });
   HANSE_TRY(made->spread, registry_.make(d->second.view.dissemination, {self_, *made, random_}, d->second.view.params));
+  fit_graft_cache(*made->spread, config_.multicast);
   made->start_by = now + config_.roster_wait_ms;
   auto* i = made.get();
   instances_.emplace(topic, std::move(made));
@@ -243,6 +256,7 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
     if (other) {
       auto made = impl_->registry_.make(d.view.dissemination, {impl_->self_, *i, impl_->random_}, d.view.params);
       if (made) i->spread = *std::move(made);
+      fit_graft_cache(*i->spread, impl_->config_.multicast);
     }
     impl_->refresh_members(*i, now, out);
   }

@@ -29,8 +29,12 @@ circuit_message along(const circuit_lane& id) {
 
 } // namespace
 
-circuit_relay::circuit_relay(const circuit_rates& rates) : rates_(rates) {
+circuit_relay::circuit_relay(const circuit_rates& rates, std::size_t memory_bytes) : rates_(rates) {
   assert(rates.per_node > 0 && rates.in_all > 0);
+  if (memory_bytes == 0) return;
+  const std::size_t places = memory_bytes / 2 / (2 * circuit_window_min); // few circuits fill both of their windows
+  places_ = quota<>{std::min(relayed_circuits_max, places), relayed_circuits_per_node_max};
+  grants_ = quota<>{std::min(relayed_grants_max, memory_bytes / 8)};
 }
 
 expected<unit> circuit_relay::open(const circuit_lane& id, bool is_established, time_ms now, messages& out) {

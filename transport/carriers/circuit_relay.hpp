@@ -37,7 +37,8 @@ class circuit_relay {
 public:
   using messages = std::vector<peer_message>;
 
-  explicit circuit_relay(const circuit_rates& rates);
+  /// The circuits and their windows follow `memory_bytes`, the bound on the node's memory, unless that is 0.
+  explicit circuit_relay(const circuit_rates& rates, std::size_t memory_bytes = 0);
 
   /// Takes a new circuit, whose data waits until `start`. An established opener may use the reserves of places and of
   /// windows. Errors: `already_exists`, `table_full`, `rate_limited`.

@@ -1,6 +1,8 @@
 // The IP addresses of this machine, and the networks that they are in.
 #pragma once
 
+#include "hanse/actors/base/services.hpp"
+
 #include <netinet/in.h>
 #include <string>
 #include <sys/socket.h>
@@ -17,8 +19,8 @@ struct machine_address {
   int family() const noexcept { return address.ss_family; }
 };
 
-/// The addresses of the interfaces that are up.
-std::vector<machine_address> machine_addresses();
+/// Returns the addresses of the interfaces that are up. Its error, `io_error`, is also a trouble of the node.
+expected<std::vector<machine_address>> machine_addresses(node_services& services);
 
 /// Whether a numeric host is in one of these networks, so that no router lies in between.
 bool is_in_own_network(const std::string& host, const std::vector<machine_address>& own);

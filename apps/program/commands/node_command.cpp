@@ -1,5 +1,7 @@
 // hanse node: creates a node's directory, runs the node, asks it and stops it. start_node (node_runtime.hpp) makes the
 // node itself; this file handles its files, signals and control socket.
+#include "hanse/actors/base/internal/memory_bound.hpp"
+#include "hanse/actors/base/node_limits.hpp"
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
@@ -8,6 +10,7 @@
 #include "hanse/common/control/descriptor_limit.hpp"
 #include "hanse/common/control/engine_move.hpp"
 #include "hanse/common/control/stop_signals.hpp"
+#include "hanse/common/json/json_document.hpp"
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/engine_command.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
@@ -18,6 +21,7 @@
 
 #include <cerrno>
 #include <mutex>
+#include <poll.h>
 #include <sys/socket.h>
 #include <termios.h>
 
@@ -146,16 +150,22 @@ void show_reload(command_context& c, const json& changes) {
   c.out << std::flush;
 }
 
+/// Whether a stream takes a few lines within a second. A node must not wait for a reader that has stopped.
+bool takes_output(int stream) {
+  pollfd output{stream, POLLOUT, 0};
+  return ::poll(&output, 1, 1000) != 0;
+}
+
 /// Waits for a signal or the end of the node. SIGHUP reloads the configuration, except on a terminal, where it means
 /// that the terminal was closed.
 void run_until_stopped(command_context& c, control_backend& backend, stop_signals& signals, const stop_event& end) {
   termios ignored{};
   const auto has_terminal = ::tcgetattr(STDIN_FILENO, &ignored) == 0 || errno == EIO; // EIO: it is closed already
   while (signals.wait(end) == SIGHUP && !has_terminal) {
-    if (auto changes = backend.answer(R"({"command": "reload"})"); !changes)
+    const auto changes = backend.answer(R"({"command": "reload"})");
+    if (!changes && takes_output(STDERR_FILENO))
       c.err << "hanse: the configuration was not read again: " << to_string(changes.error()) << std::endl;
-    else if (!c.json)
-      show_reload(c, *changes);
+    if (changes && !c.json && takes_output(STDOUT_FILENO)) show_reload(c, *changes);
   }
 }
 
@@ -180,7 +190,7 @@ expected<unit> run_node(command_context& c, const node_config& config) {
     announce(c, *status, config);
     run_until_stopped(c, *backend, signals, end);
     signals.unblock();
-    if (!c.json) c.out << "stopping; Ctrl-C again stops at once" << std::endl;
+    if (!c.json && takes_output(STDOUT_FILENO)) c.out << "stopping; Ctrl-C again stops at once" << std::endl;
     backend->wind_down();
     (*server)->stop();
   }
@@ -190,6 +200,18 @@ expected<unit> run_node(command_context& c, const node_config& config) {
   std::lock_guard lock{mutex};
   if (failure.code != errc::none) return failure;
   return ok();
+}
+
+/// Takes the bound on memory from the process's control group, unless the configuration has one, or says 0 for none.
+void bound_by_control_group(node_config& config) {
+  const auto memory = internal::memory_of_control_group();
+  if (memory == 0 || config.limits.memory_bytes != 0) return;
+  const auto text = read_text_file(config.file, json_file_size_max);
+  const auto written = text ? parse_json(plain_json(*text)) : text.error();
+  if (written && written->contains(json::json_pointer{"/limits/memory_bytes"})) return;
+  auto& limits = config.limits;
+  limits.memory_bytes = std::max(memory, memory_bytes_min);
+  limits.queue_bytes = std::min(limits.queue_bytes, limits.memory_bytes / 32); // a node refuses to start with more
 }
 
 struct node_run_options {
@@ -210,7 +232,11 @@ void node_run(command_context& c, const node_run_options& o) {
   config->control.clock_ahead_ms += o.clock_ahead_ms;
   config->control.has_agent = o.has_agent;
   raise_descriptor_limit(); // every link needs one
-  if (const auto end = run_node(c, *config); !end) c.fail("run the node", end.error());
+  bound_by_control_group(*config);
+  const auto end = run_node(c, *config);
+  if (end) return;
+  c.exit_code = exit_failed;
+  if (takes_output(STDERR_FILENO)) c.fail("run the node", end.error());
 }
 
 /// Stops the node and waits until its process has ended. Then another node can use its files and addresses.

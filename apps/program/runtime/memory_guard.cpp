@@ -1,9 +1,11 @@
 #include "hanse/program/runtime/memory_guard.hpp"
 
+#include "hanse/actors/base/machine.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 #include <fcntl.h>
 #include <malloc.h>
+#include <poll.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -20,6 +22,8 @@ namespace {
 constexpr std::size_t thread_stack_bytes = 8 << 20;
 /// Larger blocks go back to the system when they are freed. By default, each thread would keep those that it has used.
 constexpr int mapped_block_min = 128 << 10;
+/// With this much for each thread, the freed blocks that threads keep do not matter, and they save page faults.
+constexpr std::uint64_t ample_bytes_per_thread = 256 << 20;
 constexpr std::chrono::milliseconds memory_look_interval{200};
 
 std::string& log_for_last_words() {
@@ -43,8 +47,9 @@ bool could_map(std::size_t size) {
                     "more memory, so it ends; give it more, or set limits.memory_bytes below what it "
                     "gets\"\n",
                     ::gmtime_r(&now, &utc));
-  for (const int file : {STDERR_FILENO, ::open(log_for_last_words().c_str(), O_WRONLY | O_APPEND | O_CLOEXEC)})
-    std::ignore = ::write(file, line.data(), size);
+  for (const int file :
+       {STDERR_FILENO, ::open(log_for_last_words().c_str(), O_WRONLY | O_APPEND | O_CLOEXEC | O_NONBLOCK)})
+    if (pollfd output{file, POLLOUT, 0}; ::poll(&output, 1, 0) != 0) std::ignore = ::write(file, line.data(), size);
   ::_exit(1);
 }
 
@@ -69,7 +74,7 @@ void end_if_memory_has_run_out() {
 }
 
 std::jthread watch_memory(std::uint64_t bound, std::function<void(const error&)> on_excess) {
-  ::mallopt(M_MMAP_THRESHOLD, mapped_block_min);
+  if (bound / (usable_cores() + 4) < ample_bytes_per_thread) ::mallopt(M_MMAP_THRESHOLD, mapped_block_min);
   return std::jthread{[bound, on_excess = std::move(on_excess)](const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock{mutex};

@@ -5,6 +5,7 @@ namespace {
 
 constexpr std::chrono::seconds examine_every{3};    // shorter: a node with many engines works harder
 constexpr std::chrono::seconds examination_max{15}; // `hanse node doctor` gives up then, too
+constexpr std::chrono::seconds probe_timeout{3};    // shorter: a node that is only busy counts as unhealthy
 
 nlohmann::json failed_examination(const std::string& why) {
   return {{"about", "node"},
@@ -21,6 +22,18 @@ control_result recent_findings::answer(control_request& r) {
   const std::chrono::milliseconds wait{r.in.number("timeout_ms", 0, 10'000, 0)};
   HANSE_CHECK(r.check());
   return get(wait);
+}
+
+bool recent_findings::is_answering() {
+  std::unique_lock lock{mutex_};
+  if (!probe_.valid() || probe_.wait_until(probed_) == std::future_status::ready) {
+    probed_ = clock::now();
+    probe_ = std::async(std::launch::async, [this] { return node_.answer(R"({"command": "status"})"); });
+  }
+  const auto running = probe_;
+  const auto deadline = probed_ + probe_timeout;
+  lock.unlock();
+  return running.wait_until(deadline) == std::future_status::ready;
 }
 
 nlohmann::json recent_findings::get(std::chrono::milliseconds wait) {

@@ -18,6 +18,9 @@ public:
   /// for `wait`. Returns the earlier findings if it takes longer. One that fails or hangs is itself a finding.
   nlohmann::json get(std::chrono::milliseconds wait);
 
+  /// Returns whether the node answers a request within a few seconds. Waits no longer than that.
+  bool is_answering();
+
   /// Answers the command `findings`.
   control_result answer(control_request& r);
 
@@ -29,6 +32,8 @@ private:
   nlohmann::json findings_ = nlohmann::json::array();
   clock::time_point began_;
   std::shared_future<control_result> examination_;
+  clock::time_point probed_;
+  std::shared_future<control_result> probe_;
 };
 
 } // namespace hanse::app

@@ -115,7 +115,8 @@ void runtime_backend::add_commands() {
 expected<unit> runtime_backend::start(const std::function<void(node_options&)>& simulate) {
   HANSE_CHECK(engines_.lock()->add_plugins());
   HANSE_CHECK(reloader_.start(config_));
-  HANSE_TRY(health_, config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_));
+  HANSE_TRY(health_,
+            config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_, key_.identity()));
   HANSE_TRY(auto options, configured_options(config_, key_, config_.control.testing && !simulate));
   options.on_fatal = [this](const error& why) {
     end_if_memory_has_run_out();
@@ -134,11 +135,16 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   HANSE_TRY(parts_, node_->parts());
   if (agent_) HANSE_CHECK(agent_->start(*node_));
   if (!simulate) HANSE_CHECK(open_sockets());
-  if (!simulate && config_.limits.memory_bytes != 0)
-    memory_ = watch_memory(config_.limits.memory_bytes, [this](const error& why) {
+  if (const auto bound = config_.limits.memory_bytes; !simulate && bound != 0) {
+    node_->services().log(log_level::info, "memory_bound", {{"bytes", std::to_string(bound)}});
+    if (const auto readable = open_file("/proc/self/statm"); !readable)
+      node_->services().note_trouble("memory_not_watched", "",
+                                     {errc::io_error, readable.error().detail + "; mount /proc"});
+    memory_ = watch_memory(bound, [this](const error& why) {
       node_->services().log(log_level::error, "out_of_memory", {{"reason", why.detail}});
       life_.request_end(why);
     });
+  }
   life_.set_ready(true);
   return ok();
 }
@@ -149,11 +155,16 @@ expected<unit> runtime_backend::open_sockets() {
   if (server)
     client_socket_ = *std::move(server);
   else if (server.error() == errc::too_long || server.error() == errc::bad_config) // data_dir cannot hold a socket
-    node_->services().log(log_level::warning, "no_client_socket", {{"reason", server.error().detail}});
+    node_->services().note_trouble(
+        "no_client_socket", "",
+        {server.code(), server.error().detail + "; programs need a data_dir that can hold a socket"});
   else
     return server.error();
   if (const auto linked = client_socket_ ? client_socket_->link_into(config_.data_path() / "clients") : ok(); !linked)
-    node_->services().log(log_level::warning, "no_client_folder", {{"reason", linked.error().detail}});
+    node_->services().note_trouble(
+        "no_client_folder", "",
+        {linked.code(),
+         linked.error().detail + "; let programs use data_dir/client.sock, or choose a data_dir with hard links"});
   return ok();
 }
 

@@ -9,6 +9,7 @@
 #include <caf/telemetry/metric_registry.hpp>
 
 #include <fstream>
+#include <set>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -47,6 +48,17 @@ std::string metric_label(const char* name, const std::string& value) {
   return text + '"';
 }
 
+/// Returns a sample for each value that the label "node" has in other metrics: findings have the name, and the rest the
+/// short identity. A new label on those metrics would change the results of queries that say `without` or `ignoring`.
+std::string info_metric(const std::string& name, const identity& self) {
+  std::string text = "# HELP hanse_node_info The name and identity of the node, for each value of the label node.\n"
+                     "# TYPE hanse_node_info gauge\n";
+  for (const auto& node : std::set{name, to_short_string(self)})
+    text += "hanse_node_info{" + metric_label("node", node) + ',' + metric_label("node_name", name) + ',' +
+            metric_label("node_id", to_string(self)) + "} 1\n";
+  return text;
+}
+
 /// Returns a sample for each finding that is not ok, and one for each number of a finding.
 std::string finding_metrics(const std::string& node, const nlohmann::json& findings) {
   std::map<std::string, std::map<std::string, std::string>> gauges; // values by name and labels
@@ -72,26 +84,29 @@ std::string finding_metrics(const std::string& node, const nlohmann::json& findi
 } // namespace
 
 expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
-                                             const node_life& life, recent_findings& findings) {
+                                             const node_life& life, recent_findings& findings, const identity& self) {
   auto server = std::make_shared<http_server>(4);
   auto& http = server->http;
   http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
-  http.Get("/metrics", [&](const httplib::Request&, httplib::Response& res) {
+  http.Get("/metrics", [&, info = info_metric(config.name, self)](const httplib::Request&, httplib::Response& res) {
     caf::telemetry::collector::prometheus collector;
     const auto text = collector.collect_from(system.metrics());
     const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait).at("findings")) : "";
-    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + found,
+    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + info + found,
                     "text/plain; version=0.0.4");
   });
-  http.Get("/healthz", [&life](const httplib::Request&, httplib::Response& res) {
-    const bool has_failed = life.has_failed();
-    res.status = has_failed ? 503 : 200;
-    res.set_content(has_failed ? "the node has failed; its log says why\n" : "ok\n", "text/plain");
+  const auto reply = [](httplib::Response& res, const char* problem, const char* all_is_well) {
+    res.status = problem ? 503 : 200;
+    res.set_content(problem ? problem : all_is_well, "text/plain");
+  };
+  const auto silence = [&life, &findings] {
+    return life.is_ready() && !findings.is_answering() ? "the node does not answer\n" : nullptr;
+  };
+  http.Get("/healthz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
+    reply(res, life.has_failed() ? "the node has failed; its log says why\n" : silence(), "ok\n");
   });
-  http.Get("/readyz", [&life](const httplib::Request&, httplib::Response& res) {
-    const bool ready = life.is_ready();
-    res.status = ready ? 200 : 503;
-    res.set_content(ready ? "ready\n" : "the node is starting or stopping\n", "text/plain");
+  http.Get("/readyz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
+    reply(res, life.is_ready() ? silence() : "the node is starting or stopping\n", "ready\n");
   });
   if (const auto port =
           server->start(config.metrics.address, config.metrics.port, "choose another one in the configuration");

@@ -1,5 +1,6 @@
 // The control commands drain, backup and doctor.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/base/internal/log_losses.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -209,6 +210,15 @@ void examine_durable_engines(const node_parts& n, json& findings) {
     examine_doubts(e, findings);
     examine_conversations(e, n.node->services().now_ms(), findings);
   }
+}
+
+void examine_log(json& findings) {
+  const auto lost = internal::losses_of_log();
+  if (lost.lines == 0) return;
+  const auto says = std::to_string(lost.lines) + " lines were lost" + (lost.cause.empty() ? "" : ": " + lost.cause);
+  findings.push_back(with_gauge(
+      finding("log", lost.cause.empty(), says, "Let its reader go on, or make room on the disk of its file."),
+      "hanse_lost_log_lines", lost.lines));
 }
 
 json examine_descriptors(const node_config& config) {
@@ -436,6 +446,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_TRY(const auto peers, n.node->peers());
   json findings{examine_clock(n, config, peers), examine_disk(config), as_hint(examine_descriptors(config))};
   if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
+  examine_log(findings);
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
   HANSE_CHECK(examine_domains(n, findings));
