@@ -164,12 +164,12 @@ class Pictures(SimCase):
         Path("judge.py").write_text("def judge(run):\n    for event in run.events('first'): assert False\n")
         self.env["PYTHONPATH"] = str(ROOT / "apps/python")
         check = {"do": "check_python", "judge": "judge.py:judge"}
-        report = self.run_scenario("sim", relays("none", LOAD, check), "--trace", "run.html", status=1)
+        report = self.run_scenario("sim", relays("none", LOAD, check, links=[{"latency_ms": [10, 10]}]), "--trace", "run.html", status=1)
         if report["verdict"] == "could_not_run":
             self.skipTest("python3 cannot run a judge")
         under_way = [m for m in trace_of("run.html")["moments"] if m.get("arrives_later") and not m["own"]]
-        self.assertEqual([(m["node"], m["peer"]) for m in under_way], [("front", "back")])
-        self.assertEqual(in_browser("run.html", 'return [all(".arrow").length, all(".arrow.lost").length];'), [2, 0])
+        self.assertEqual({(m["node"], m["peer"]) for m in under_way}, {("front", "back"), ("front", "client")})
+        self.assertEqual(in_browser("run.html", 'return [all(".arrow").length, all(".arrow.lost").length];'), [3, 0])
 
     def test_the_summary_shows_the_engine_events_that_led_to_the_failure_among_many_faults(self) -> None:
         chain = json.loads((ROOT / "test/search/chain.json").read_text())
