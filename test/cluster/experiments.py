@@ -58,8 +58,9 @@ class Faults(Case):
     def test_keys_without_effect_are_named(self):
         report = self.run_scenario("sim", protocols({"do": "pause", "at_ms": [5, 9000], "permille": 5},
                                                     defaults={"config": {"metrics": {"port": 9100}}}))
-        self.assertEqual([note.split()[0] for note in report["notes"]],
-                         ["faults[0].permille", "faults[0].at_ms", "defaults.config"])
+        *of_keys, last = report["notes"]
+        self.assertEqual([note.split()[0] for note in of_keys], ["faults[0].permille", "faults[0].at_ms", "defaults.config"])
+        self.assertIn("no step has checked anything", last)
 
     def test_faults_hit_a_load(self):
         scenario = {"nodes": TWO, "duration_ms": 4000, "steps": [ADD, load()],
