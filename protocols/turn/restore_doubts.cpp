@@ -76,8 +76,13 @@ expected<bool> restore_doubts::load(bool has_gone_back, const std::optional<key_
   header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, random);
   HANSE_CHECK(doubt_questions());
-  search_until_ms_ = now() + owners_search_ms; // also without objects, because the next call may make one
-  held_until_ms_ = now() + unanswered_search_ms;
+  // The next call may make an empty engine's first object. Plain engines do not search, because there may be thousands.
+  HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
+  HANSE_TRY(const auto values, rows_.scan(row_key(row_kind::value), {}, 1));
+  if (spread || !objects.empty() || values.empty()) {
+    search_until_ms_ = now() + owners_search_ms;
+    held_until_ms_ = now() + unanswered_search_ms;
+  }
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
   if (spread && spread->at != key_spread::stage::finished) {
