@@ -11,6 +11,7 @@ foreach(seed IN ITEMS
     55 # the ids of the backup are ahead of the clock, and a restart has used them
     74 # the backup has no object yet
     120 # the restored bank has forgotten what it has answered to a claim, or gets the claim behind a message
+    233 # two restores of one backup have adverts of the same version
     491) # an object is claimed while its withdrawn debit is in doubt
   add_test(NAME sim_restores_seed_${seed} COMMAND restores 1 ${seed})
   set_tests_properties(sim_restores_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -161,7 +161,13 @@ bool router::is_replaced(const link_peer& far) {
 
 bool router::refuses_link(link_id id, const receiver& link, const link_peer& far) {
   const bool is_fenced = copies_.fenced.code != errc::none;
-  if (!is_fenced && !is_replaced(far)) return false;
+  if (!is_fenced && !is_replaced(far)) {
+    // After a clock was ahead, two incarnations can have adverts of one version. The later one must then raise its own.
+    const auto* advert = directory_.adverts().node(far.node);
+    if (advert && incarnation::in(advert->value.protocols).id < far.incarnation.id)
+      scope_.out.adverts.push_back({{advert->wire}, {}, far.node, {link}});
+    return false;
+  }
   copies_.refused_links.insert(id);
   if (!is_fenced) tell_of_successor(far.node, link);
   const error taken{errc::already_exists, "another incarnation of this node has its key; stop this one"};
