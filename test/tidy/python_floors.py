@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A module of the Python package imports only from its own floor and from lower ones, and no modules import each other in a circle.
 
-Imports inside of functions and those for type checkers count, too. The table in docs/design/architecture.md names the floors.
+Imports inside of functions and those for type checkers count, too. The table in apps/python/README.md names the floors.
 """
 
 import ast
@@ -12,7 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "apps/python/hanse"
-PAGE = "docs/design/architecture.md"
+PAGE = "apps/python/README.md"
 
 
 def floors():
