@@ -319,9 +319,10 @@ void router_shell::take_posts(std::vector<post> posts) {
 
 void router_shell::finish() {
   auto out = router_.finish();
-  services_->is_unheard.store(router_.is_unheard(), std::memory_order_relaxed);
-  if (const auto& own = router_.own_incarnation(); std::exchange(told_incarnation_, own.id) != own.id)
-    services_->set_incarnation(own);
+  const auto& own = router_.own_incarnation();
+  const bool is_unheard = router_.is_unheard(), has_changed = is_unheard != services_->is_unheard;
+  if (std::exchange(told_incarnation_, own.id) != own.id || has_changed) services_->set_incarnation(own);
+  if (has_changed) services_->is_unheard = is_unheard; // last, because engines then read the incarnation
   for (auto* observer : services_->observers()) observer->performs(router_, out);
   for (auto& batch : out.writes) save(std::move(batch));
   if (!out.adverts.empty()) send_adverts(out.adverts);

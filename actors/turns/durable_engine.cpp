@@ -125,7 +125,7 @@ private:
     explicit step(turn_shell& engine) : engine_(engine), guard_(engine.mutex_) {
       engine_.machine_->set_time(engine_.services_->now_us());
       engine_.machine_->set_domains_loading(engine_.services_->are_domains_loading);
-      engine_.machine_->set_node_unheard(engine_.services_->is_unheard.load(std::memory_order_relaxed));
+      engine_.mind_restore();
       engine_.mind_backlog();
     }
     step(const step&) = delete;
@@ -170,6 +170,7 @@ private:
   };
 
   void find_siblings();
+  void mind_restore();
   void mind_backlog();
   void plan_tick();
   void perform(std::vector<turn_effect> effects);
@@ -187,7 +188,7 @@ private:
   std::mutex mutex_; ///< guards the members below, which the router, the store and the engine reach from their threads
   std::unique_ptr<internal::turn_machine> machine_;
   std::vector<turn_effect> effects_; ///< wait for the thread that performs earlier ones
-  bool is_performing_ = false, is_awaited_ = false, awaits_backlog_ = false;
+  bool is_performing_ = false, is_awaited_ = false, awaits_backlog_ = false, is_node_unheard_ = true;
   std::atomic<time_us> last_commit_us_{0};
   std::vector<internal::new_state_reader> state_readers_;
   caf::weak_actor_ptr gateway_;
@@ -219,7 +220,9 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                  const auto alive = weak.lock();
                                  return alive ? alive->hosts_of(publisher) : std::vector<identity>{};
                                }};
-  config.has_gone_back = internal::count_restore(core, id_);
+  config.restore.has_gone_back = internal::count_restore(core, id_);
+  config.restore.is_one_of_many =
+      config.restore.has_gone_back && core.locals().size() > 2 * internal::spread_engines_max;
   config.find_siblings = [this] { find_siblings(); };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
@@ -247,6 +250,14 @@ void turn_shell::find_siblings() {
   });
   compat::deliver(core->router, std::move(sink), caf::make_message_id(1),
                   caf::make_message(list_engines_atom_v, identity{}), nullptr);
+}
+
+/// Keeps turns from beginning until a restored node has heard from a peer. Precondition: the mutex is locked.
+void turn_shell::mind_restore() {
+  const bool is_unheard = services_->is_unheard;
+  machine_->set_node_unheard(is_unheard);
+  if (std::exchange(is_node_unheard_, is_unheard) && !is_unheard)
+    machine_->count_restores_of_node(services_->incarnation().restores);
 }
 
 /// Keeps turns from beginning until the node's disk has caught up. Precondition: the mutex is locked.

@@ -57,29 +57,29 @@ std::pair<std::string, bytes> gone_back_row(std::uint64_t restores) {
 }
 
 bytes restore_doubts::summary() const {
-  return encode_array(header_.restores, search_until_ms_, change_, owners_);
+  return encode_array(header_.restores, backup_number_, search_until_ms_, change_, owners_);
 }
 
-expected<bool> restore_doubts::load(bool has_gone_back, const std::optional<key_spread>& spread, std::uint64_t random) {
+expected<bool> restore_doubts::load(const restore_news& news, const std::optional<key_spread>& spread) {
   HANSE_TRY(const auto stored, rows_.get(summary_row()));
   if (!stored.empty()) {
     msgpack_reader in{stored};
-    read_array(in, field(header_.restores, rising_number::restores_max), search_until_ms_, change_,
+    read_array(in, field(header_.restores, rising_number::restores_max), backup_number_, search_until_ms_, change_,
                list_of(owners_, spread_engines_max));
     HANSE_CHECK(in.finish());
   }
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
   has_questions_ = !stored.empty();
-  if (!has_gone_back && mark.empty()) return false;
+  if (!news.has_gone_back && mark.empty()) return false;
 
   HANSE_TRY(const auto least, only_number_in(mark));
+  restores_of_backup_ = header_.restores;
+  backup_number_ = header_.last_number;
   header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
-  header_.last_number = rising_number::after_restore(header_.last_number, now_us_, random);
+  header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);
   HANSE_CHECK(doubt_questions());
-  // The next call may make an empty engine's first object. Plain engines do not search, because there may be thousands.
   HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
-  HANSE_TRY(const auto values, rows_.scan(row_key(row_kind::value), {}, 1));
-  if (spread || !objects.empty() || values.empty()) {
+  if (spread || !objects.empty() || !news.is_one_of_many) { // the next call may make its first object
     search_until_ms_ = now() + owners_search_ms;
     held_until_ms_ = now() + unanswered_search_ms;
   }
@@ -92,6 +92,13 @@ expected<bool> restore_doubts::load(bool has_gone_back, const std::optional<key_
   rows_.next[gone_back_row(0).first] = {};
   rows_.next[summary_row()] = summary();
   return true;
+}
+
+void restore_doubts::count_restores_of_node(std::uint64_t count) {
+  const auto restores = std::min(restores_of_backup_.value_or(0) + count, rising_number::restores_max);
+  if (!restores_of_backup_ || restores <= header_.restores) return;
+  header_.restores = restores;
+  rows_.next[summary_row()] = summary();
 }
 
 time_ms restore_doubts::next_timer() const noexcept {

@@ -40,7 +40,7 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(keys_.load());
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(moves_.load());
-  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.has_gone_back, moves_.spread(), now_us_));
+  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.restore, moves_.spread()));
   if (has_gone_back) commits_.require(now_us_);
   HANSE_CHECK(sender_.load());
   reopen_keys();
@@ -414,12 +414,9 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
     HANSE_TRY(const auto may_be_untried, objects_.may_be_untried(*of_object));
     if (may_be_untried) return mark_as_unawaited(state_, *kept);
   }
-  HANSE_TRY(const auto rival, of_object ? doubts_.rival_for(of_object->key) : identity{});
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
-  if (!rival) return reply({withdrawal()}, true);
-  return reply({fault_of({errc::in_doubt, "the engine was restored, and the question may be at " +
-                                              to_short_string(rival) + " by now"})},
-               true);
+  if (!doubts_.is_from_backup(*kept)) return reply({withdrawal()}, true);
+  return reply({fault_of({errc::in_doubt, "the engine was restored, and may have handled the question before"})}, true);
 }
 
 expected<unit> turn_machine::try_again(const kept_message& question) {

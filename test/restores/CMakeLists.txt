@@ -12,6 +12,8 @@ foreach(seed IN ITEMS
     74 # the backup has no object yet
     120 # the restored bank has forgotten what it has answered to a claim, or gets the claim behind a message
     233 # two restores of one backup have adverts of the same version
+    314 # the numbers of an earlier restore of the same backup were ahead
+    403 # a debit from the backup is withdrawn while the branch, which has a copy of it, is cut off
     491) # an object is claimed while its withdrawn debit is in doubt
   add_test(NAME sim_restores_seed_${seed} COMMAND restores 1 ${seed})
   set_tests_properties(sim_restores_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

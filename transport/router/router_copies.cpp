@@ -37,6 +37,11 @@ error stopped_by(const engine_advert& rival, const engine_entry& e) {
 void router::follow_copies() {
   for (const auto& rival : std::exchange(scope_.rivals, {})) meet_rival(rival);
   for (const auto& other : std::exchange(scope_.namesakes, {})) meet_namesake(other);
+  // An earlier restore of the same backup has not objected, so this one comes after it.
+  if (!is_unheard() && std::exchange(copies_.heard_ms, 0) != 0 && copies_.other.restores >= copies_.own.restores) {
+    copies_.own.restores = copies_.other.next(0, 0).restores;
+    advertise_incarnation(0);
+  }
   bool has_later_keys = false;
   for (const auto& lost : std::exchange(scope_.forgotten, {})) {
     if (lost.version <= copies_.backup_version || lost.name.empty() || copies_.later_keys.size() >= later_keys_max)

@@ -1,6 +1,7 @@
 // The turn that a durable engine has open: its input, what it sends, and what its host has reported.
 #pragma once
 
+#include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
@@ -13,7 +14,7 @@ struct turn_config {
   fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
   capacity limits = {};
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
-  bool has_gone_back = false;                                          ///< see restore_doubts::load
+  restore_news restore = {};
   std::function<void()> find_siblings = {}; ///< the caller passes the engines that may be some to `ask_for_owners`
 };
 

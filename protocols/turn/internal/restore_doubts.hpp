@@ -8,17 +8,25 @@
 // protocols, and waits a moment. A key that belongs to a sibling then waits until that sibling has claimed it.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
-//                       's'                               [restores, asks until, name of the change, its engines]
+//                       's'                               [restores, last number of the backup, asks until,
+//                                                          name of the change, its engines]
 //                       'q', asker, conversation, index   [doubt]
 //                       'k', key                          []: its new engine lacks the object, which cannot move yet
 #pragma once
 
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
+#include "hanse/protocols/wire/message_clock.hpp"
 
 #include <set>
 
 namespace hanse::internal {
+
+/// What the host knows when an engine starts.
+struct restore_news {
+  bool has_gone_back = false;  ///< its `gone_back_row` may not be on the disk yet
+  bool is_one_of_many = false; ///< then only an engine with objects looks for siblings, because each search costs
+};
 
 /// The row with which the host tells the next start that the data has gone back. It counts at least these restores.
 std::pair<std::string, bytes> gone_back_row(std::uint64_t restores);
@@ -32,9 +40,15 @@ public:
   restore_doubts(const identity& engine, turn_rows& rows, engine_header& header, const time_us& now_us)
       : engine_(engine), rows_(rows), header_(header), now_us_(now_us) {}
 
-  /// Returns whether the data has just gone back, and has written to `rows.next` then. `has_gone_back`: the host's
-  /// `gone_back_row` may not be on the disk yet.
-  expected<bool> load(bool has_gone_back, const std::optional<key_spread>& spread, std::uint64_t random);
+  /// Returns whether the data has just gone back, and has written to `rows.next` then.
+  expected<bool> load(const restore_news& news, const std::optional<key_spread>& spread);
+
+  /// Takes how often the node was restored, which it learns from its peers. So the engine's count rises even if an
+  /// earlier restore of the same backup has used the next one. It writes to `rows.next`.
+  void count_restores_of_node(std::uint64_t count);
+
+  /// The forgotten engine may have handled such a message, or passed it on.
+  bool is_from_backup(const kept_message& kept) const noexcept { return kept.number <= backup_number_; }
 
   /// Returns the messages that are due. It writes to `rows.next`.
   expected<std::vector<post>> ask();
@@ -81,6 +95,9 @@ private:
   turn_rows& rows_;
   engine_header& header_;
   const time_us& now_us_;
+
+  std::optional<std::uint64_t> restores_of_backup_; ///< set if the data has gone back at this start
+  std::uint64_t backup_number_ = 0;
 
   bool has_questions_ = false;
   std::string asked_until_; ///< the row at which this round goes on

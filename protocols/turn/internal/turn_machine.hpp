@@ -50,6 +50,7 @@ public:
   void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
+  void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
   void ask_for_owners(const std::vector<identity>& engines);
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
