@@ -204,7 +204,7 @@ expected<std::optional<socket_fd>> accept_from(const socket_fd& listener) {
     if (fd >= 0) return std::optional{socket_fd{fd}};
     if (errno == EAGAIN) return std::optional<socket_fd>{};
     if (errno == EMFILE)
-      return error{errc::io_error, "accept: too many open files; raise ulimit -n, or LimitNOFILE= of the service"};
+      return error{errc::io_error, "accept: Too many open files; raise ulimit -n, or LimitNOFILE= of the service"};
     if (errno != EINTR && errno != ECONNABORTED && errno != EPROTO) return system_error(errc::io_error, "accept");
   }
 }

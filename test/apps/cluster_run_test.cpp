@@ -247,7 +247,8 @@ TEST_CASE("a load repeats failed calls, and its history has a line for each atte
                      {"body", {"${number}"}}, {"per_second", 10},        {"seconds", 1},   {"retries", 1},
                      {"failed_max", 10},      {"history", out / "calls"}};
   cluster_process run{scenario({add, refused})};
-  CHECK(run.finish() == "exited with status 0");
+  CHECK(run.finish() == "exited with status 1");
+  CHECK(run.report().at("verdict") == "no_evidence");
   CHECK(step_of(run.report(), "load").at("figures").at("repeated") == 10);
   std::set<json> numbers;
   std::istringstream lines{content_of(out / "calls")};

@@ -9,10 +9,12 @@ import http.client
 import json
 import os
 import re
+import resource
 import shutil
 import signal
 import socket
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 from unittest import skipUnless
@@ -82,6 +84,19 @@ class Health(Case):
         self.make_node("a", log={"level": "info", "file": "/dev/full"}, limits={"memory_bytes": "1GiB"})
         self.run_node("a")
         self.assertIn("No space left", self.log_finding().get("says", ""))
+
+    def test_a_node_that_can_open_no_file_for_a_client_says_why(self) -> None:
+        self.make_node("a", log={"level": "error", "file": "log"})
+        node = self.run_node("a")
+        allowed = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (3, allowed[1]))
+        with socket.socket(socket.AF_UNIX) as control:
+            control.connect("a/data/control.sock")
+            give_up = time.monotonic() + 20
+            while "clients_refused" not in Path("a/log").read_text() and time.monotonic() < give_up:
+                time.sleep(0.05)
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, allowed)
+        self.assertRegex(Path("a/log").read_text(), "clients_refused.*Too many open files")
 
     def test_a_node_is_neither_healthy_nor_ready_while_its_actors_stand_still(self) -> None:
         self.make_watched_node()

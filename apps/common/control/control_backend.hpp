@@ -72,6 +72,9 @@ public:
   /// Stops the node cleanly: writes its state, closes its links, and returns when everything has ended. Later requests
   /// get the error `cancelled`. Called once, from the main thread.
   virtual void stop() {}
+
+  /// Hears why the system lets a socket take no client, and `errc::none` when it does again.
+  virtual void clients_refused(const char* /*socket*/, const error& /*why*/) {}
 };
 
 /// Encodes the last line of a reply. `channel` is that of the request, or 0.

@@ -59,10 +59,19 @@ void control_server::accept_clients() {
   }
 }
 
+void control_server::report(const char* what, int failure) {
+  const error why{errc::io_error, std::string{what} + ": " + std::generic_category().message(failure) +
+                                      "; raise the node's limits on open files, tasks or memory"};
+  service_.backend.clients_refused(service_.for_programs ? "client socket" : "control socket",
+                                   failure == 0 ? error{} : why);
+}
+
 void control_server::accept_one() {
   unique_fd socket{::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
-  if (!socket && (errno == EMFILE || errno == ENFILE)) // the client still waits, so poll would return at once
-    service_.stop.wait_until(steady_now() + std::chrono::milliseconds{100});
+  if (!socket && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
+    report("cannot accept a client", errno);
+    service_.stop.wait_until(steady_now() + std::chrono::milliseconds{100}); // poll would return at once
+  }
   if (!socket || !peer_is_owner(socket.get())) return;
   const auto in_reserve = static_cast<std::size_t>(std::ranges::count(clients_, true, &client::is_in_reserve));
   const auto is_full = clients_.size() - in_reserve >= service_.clients_max;
@@ -79,8 +88,10 @@ void control_server::accept_one() {
       serve(std::move(s), c.is_in_reserve);
       c.finished = true;
     }};
-  } catch (const std::system_error&) { // the system allows no more threads; the client sees its connection end
+    report("", 0);
+  } catch (const std::system_error& refused) { // the client sees its connection end
     clients_.pop_back();
+    report("cannot start a thread for a client", refused.code().value());
   }
 }
 

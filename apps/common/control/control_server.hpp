@@ -45,6 +45,7 @@ private:
 
   void accept_clients();
   void accept_one();
+  void report(const char* what, int failure);
   void serve(unique_fd socket, bool is_in_reserve);
 
   control_service service_;

@@ -25,6 +25,7 @@ public:
     }
     ::pthread_sigmask(SIG_BLOCK, &set_, &before_);
     fd_ = unique_fd{::signalfd(-1, &set_, SFD_CLOEXEC)}; // so that no code runs in a signal handler
+    if (!fd_) unblock();                                 // nobody could take them, so they must end the program
   }
   ~stop_signals() { ::pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
 

@@ -230,7 +230,6 @@ expected<unit> world::restore_engine(const node_backup& backup, const identity& 
     for (const auto& [row, value] : table->second)
       if (as_text(row).starts_with(as_text(engine.wire())))
         rows.push_back({to_bytes(byte_view{row}.subspan(identity::size_bytes)), value});
-  if (rows.empty()) return error{errc::not_found, "the backup has no data of that engine"};
   auto& n = (*this)[name];
   if (engines_of(name).contains(engine)) HANSE_CHECK(n.release(engine, true));
   HANSE_CHECK(restore_engine_data(n, engine, std::move(rows), true));

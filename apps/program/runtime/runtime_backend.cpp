@@ -149,6 +149,10 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   return ok();
 }
 
+void runtime_backend::clients_refused(const char* socket, const error& why) {
+  node_->services().note_trouble("clients_refused", socket, why);
+}
+
 expected<unit> runtime_backend::open_sockets() {
   HANSE_CHECK(serve_operators(*node_, config_.control));
   auto server = control_server::start(config_.data_path() / "client.sock", *this, true);

@@ -33,6 +33,7 @@ public:
   /// Errors: see start_node.
   expected<unit> start(const std::function<void(node_options&)>& simulate = {});
   void wind_down() override;
+  void clients_refused(const char* socket, const error& why) override;
   void stop() override;
 
   node_life& life() noexcept { return life_; }
