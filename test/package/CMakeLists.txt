@@ -29,7 +29,10 @@ package_test(subproject TIMEOUT 300 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/subproje
   ${CMAKE_BINARY_DIR}/package/subproject ${caf_prefix} ${CMAKE_CXX_COMPILER})
 package_test(deb TIMEOUT 180 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/deb.sh ${CMAKE_BINARY_DIR} ${CMAKE_BINARY_DIR}/package/deb)
 set_tests_properties(package_deb PROPERTIES FIXTURES_SETUP hanse_packages)
-set_tests_properties(package_install package_deb PROPERTIES REQUIRED_FILES ${PROJECT_BINARY_DIR}/apps/manual/hanse.1) # it is built last
+package_test(installed_files TIMEOUT 120 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/installed_files.sh ${CMAKE_BINARY_DIR}
+  ${CMAKE_BINARY_DIR}/package/installed_files)
+set_tests_properties(package_install package_deb package_installed_files
+  PROPERTIES REQUIRED_FILES ${PROJECT_BINARY_DIR}/apps/manual/hanse.1) # it is built last
 package_test(clean_root TIMEOUT 180 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/clean_root.sh ${CMAKE_BINARY_DIR}/package/deb/packages
   ${CMAKE_BINARY_DIR}/package)
 set_tests_properties(package_clean_root PROPERTIES FIXTURES_REQUIRED hanse_packages)
