@@ -27,7 +27,7 @@ time_ms life_of(const std::vector<outbound>& messages, time_ms life_ms, time_ms 
 }
 
 error with_advice(error why) {
-  why.detail += "; mount the directory, make room in it, or give this user access (ReadWritePaths= under systemd)";
+  why.detail += "; mount the directory, free space in it, or give this user access (ReadWritePaths= under systemd)";
   return why;
 }
 

@@ -94,7 +94,8 @@ void conversation::add(const identity& to, const engine_interface& interface, co
 
 void conversation::add(conversation other) {
   if (other.plan_.enough || other.plan_.timeout_ms != conversation_timeout_ms)
-    throw store_error{{errc::bad_value, "`enough` and `within` apply to a whole conversation, not to a part of one"}};
+    throw store_error{
+        {errc::bad_value, "`enough` and `within` apply to all durable calls of a wait, not to some of them"}};
   std::ranges::move(other.plan_.questions, std::back_inserter(plan_.questions));
   answers_.insert(answers_.end(), other.answers_.begin(), other.answers_.end());
 }
@@ -109,7 +110,7 @@ namespace hanse::internal {
 
 error error_of_outcome(const question_outcome& outcome, const error& unreadable) {
   if (outcome.fault) return to_hanse(to_caf(*outcome.fault));
-  return {errc::in_doubt, "the question was handled, but its answer cannot be read: " + to_string(unreadable)};
+  return {errc::in_doubt, "the durable call was handled, but its answer cannot be read: " + to_string(unreadable)};
 }
 
 caf::error error_for_caller(const error& why) {
@@ -231,7 +232,7 @@ void object_turn::keep_message() {
 request_outcome object_turn::outcome_of_question(std::size_t index) const {
   if (index >= outcomes_.size())
     throw store_error{
-        {errc::not_found, "this turn has the outcomes of " + std::to_string(outcomes_.size()) + " questions"}};
+        {errc::not_found, "this turn has the outcomes of " + std::to_string(outcomes_.size()) + " durable calls"}};
   const auto& fault = outcomes_[index].fault;
   return fault ? outcome_of(*fault) : request_outcome::answered;
 }

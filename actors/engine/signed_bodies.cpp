@@ -49,7 +49,7 @@ private:
     msgpack_reader value{vote.said().value};
     value.array(codec_tokens_max);
     if (vote.signer() != member || vote.said().context != context_ || !equal(value.blob(body_size_max), question_))
-      return error{errc::bad_signature, "it has not signed an answer to this question"};
+      return error{errc::bad_signature, "it has not signed an answer to this request"};
     return vote;
   }
 
@@ -87,7 +87,7 @@ expected<unit> ask_for_signatures(const node_core& core, const group_question& a
   auto request = sign_request_head();
   append(request, question);
   if (request.size() > body_size_max)
-    return error{errc::too_long, "a question and its signed answer have at most " + std::to_string(body_size_max) +
+    return error{errc::too_long, "a request and its signed answer have at most " + std::to_string(body_size_max) +
                                      " bytes together; ask about a hash"};
   const shared_bytes body{std::move(request)};
   const auto tally =

@@ -308,7 +308,8 @@ void topic_shell::count_drops() {
       report(was.invalid, is.invalid, errc::bad_signature, "malformed or forged events");
       report(was.forked, is.forked, errc::untrusted, "events of a publisher that has contradicted itself");
       report(was.refused, is.refused, errc::rate_limited, "requests for repair beyond a member's share");
-      report(was.dropped, is.dropped, errc::queue_full, "events that found no room to wait, or fit no earlier event");
+      report(was.dropped, is.dropped, errc::queue_full,
+             "events that exceeded the quota for waiting, or fit no earlier event");
       was = is;
     }
 }

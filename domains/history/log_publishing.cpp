@@ -30,8 +30,9 @@ expected<unit> log_publishing::add(const std::shared_ptr<event_signer>& signer, 
   if (!screened && queued_bytes_ + log.uncommitted_bytes() > room)
     return error{errc::queue_full, "events come faster than the disk takes them; wait for earlier ones"};
   if (!screened && log.bytes_of(signer->publisher()) > room && log.unsafe_own_events() != 0)
-    return error{errc::queue_full, "this node holds as many events as it can for the topic's keepers, which are away; "
-                                   "start one of them, or see `hanse topic show`"};
+    return error{errc::queue_full,
+                 "this node holds as many events as it can for the topic's log replicas, which are away; "
+                 "start one of them, or see `hanse topic show`"};
   if (!screened && p.position.number != 0) senders_[p.sender] = p.position.number;
   queued_bytes_ += event_overhead_bytes + p.body.size() + p.large.content.size();
   auto& c = publishers_.try_emplace(signer->publisher(), own_chain{signer}).first->second;
@@ -153,7 +154,7 @@ void log_publishing::confirm(const topic_log& log, time_ms now) {
         std::move(first.done),
         is_received ? ok()
                     : error{errc::in_doubt, "the event is published, but no node with a disk has it yet, so it is lost "
-                                            "if this node stops; start a keeper, or give this node a data_dir"});
+                                            "if this node stops; start a log replica, or give this node a data_dir"});
   }
 }
 

@@ -64,7 +64,7 @@ verdict judge(const gate& g, const visit& v) {
   if (v.what == purpose::keep_books && (g.is_engine || v.signer.id != v.signer.node))
     return refused("only nodes tell each other of references", errc::wrong_signer);
   if (v.named && v.named.hops > hops_max)
-    return refused("a third party has started this conversation, and it has gone on for " + std::to_string(hops_max) +
+    return refused("a third party has started this exchange, and it has gone on for " + std::to_string(hops_max) +
                    " messages; to go on, call remote(caller(self).id)");
   if (v.what == purpose::use_service &&
       std::ranges::count(v.named.namers, g.host, &party::node) < std::ssize(v.named.namers))

@@ -7,7 +7,8 @@ namespace hanse {
 namespace {
 
 expected<unit> check_keeping(const topic_keeping& k) {
-  if (!k.by || !k.domain || !k.topic) return error{errc::bad_value, "a keeping needs a member, a domain and a topic"};
+  if (!k.by || !k.domain || !k.topic)
+    return error{errc::bad_value, "a log replica's record needs a member, a domain and a topic"};
   return ok();
 }
 

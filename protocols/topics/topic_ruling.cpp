@@ -7,7 +7,8 @@ namespace hanse {
 namespace {
 
 expected<unit> check_ruling(const topic_ruling& r) {
-  if (!r.by || !r.domain || !r.topic) return error{errc::bad_value, "a ruling needs a member, a domain and a topic"};
+  if (!r.by || !r.domain || !r.topic)
+    return error{errc::bad_value, "an ownership record needs a member, a domain and a topic"};
   return ok();
 }
 

@@ -111,7 +111,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
   };
   if (k.keeps) k.at_ms = std::max(k.at_ms, inherited_ms + 1);
   const auto statement = sign(k, key);
-  if (!impl_->store_keeping(statement)) return error{errc::table_full, "the keepers of topics"};
+  if (!impl_->store_keeping(statement)) return error{errc::table_full, "the log replicas of topics"};
   HANSE_CHECK(update_replica_record(topic, follow_keeping, key, now, out));
   out.emplace_back(topic_kept{statement});
   for (const auto& [id, m] : d->second.members)
@@ -123,7 +123,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
 
 expected<unit> topics::restore_keeping(byte_view wire) {
   HANSE_TRY(auto keeping, decode_topic_keeping(wire));
-  if (!impl_->store_keeping(std::move(keeping))) return error{errc::table_full, "the keepers of topics"};
+  if (!impl_->store_keeping(std::move(keeping))) return error{errc::table_full, "the log replicas of topics"};
   return ok();
 }
 

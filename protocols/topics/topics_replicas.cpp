@@ -125,7 +125,7 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   if (after == before && !lacks_date && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();
   after.at_ms = std::max({now, before.at_ms + 1, claimed_ms + 1, after.erased_ms, after.removed_ms});
   const auto record = sign(after, key);
-  if (!impl_->store_replica_record(record)) return error{errc::table_full, "the keepers of topics"};
+  if (!impl_->store_replica_record(record)) return error{errc::table_full, "the log replicas of topics"};
   out.emplace_back(topic_review{topic, record});
   impl_->tell_digests(d->second, false, now);
   return ok();
@@ -139,7 +139,7 @@ expected<unit> topics::restore_replica_record(byte_view wire, time_ms now) {
     for (auto* date : {&r.at_ms, &r.erased_ms, &r.removed_ms})
       if (*date > now + clock_skew_max_ms) *date = 0;
   }
-  if (!impl_->store_replica_record(std::move(record))) return error{errc::table_full, "the keepers of topics"};
+  if (!impl_->store_replica_record(std::move(record))) return error{errc::table_full, "the log replicas of topics"};
   return ok();
 }
 

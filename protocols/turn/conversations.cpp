@@ -14,7 +14,8 @@ question_outcome missing_outcome(const conversation_row& row, std::size_t index)
   const auto* why = row.at == stage::has_enough  ? " had not answered when the others decided"
                     : row.at == stage::was_ended ? " had not answered when an operator ended the wait"
                                                  : " has not answered before the timeout";
-  return {fault_of({errc::in_doubt, to_short_string(row.asked[index]) + why + ", and may have handled the question"})};
+  return {
+      fault_of({errc::in_doubt, to_short_string(row.asked[index]) + why + ", and may have handled the durable call"})};
 }
 
 } // namespace
@@ -23,10 +24,11 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
                                                  const object_message& continuation) {
   const auto count = plan.questions.size();
   if (count > questions_max)
-    return error{errc::too_long, "a conversation has at most " + std::to_string(questions_max) + " questions"};
+    return error{errc::too_long,
+                 "a workflow waits for at most " + std::to_string(questions_max) + " durable calls at once"};
   if (plan.enough && (*plan.enough == 0 || *plan.enough > count))
-    return error{errc::bad_value, "a conversation cannot wait for " + std::to_string(*plan.enough) + " answers to " +
-                                      std::to_string(count) + " questions"};
+    return error{errc::bad_value, "a workflow cannot wait for " + std::to_string(*plan.enough) + " answers to " +
+                                      std::to_string(count) + " durable calls"};
   conversation_row row{continuation.key, static_cast<std::uint32_t>(plan.enough.value_or(0))};
   row.outcomes.resize(count);
   row.asked.reserve(count);
@@ -39,7 +41,7 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
     auto& p = posts.emplace_back(note_to({}, question.to, question.protocol, shared_bytes{std::move(body)}));
     p.message.kind = message_kind::ask;
     p.reliable = p.is_patient = true;
-    if (!question.to) return error{errc::bad_value, "a question needs the identity of an engine"};
+    if (!question.to) return error{errc::bad_value, "a durable call needs the identity of an engine"};
     row.asked.push_back(question.to);
   }
   const auto timer = object_timer(row.key, object_part::conversation, sortable(number));
@@ -52,7 +54,7 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
 
 expected<conversations::open_conversation> conversations::load(std::uint64_t number) const {
   HANSE_TRY(const auto stored, rows_.get(conversation_key(number)));
-  if (stored.empty()) return error{errc::not_found, "no conversation has the number " + std::to_string(number)};
+  if (stored.empty()) return error{errc::not_found, "no waiting workflow has the number " + std::to_string(number)};
   HANSE_TRY(auto row, decode_conversation_row(stored));
   return open_conversation{number, std::move(row), stored.size()};
 }

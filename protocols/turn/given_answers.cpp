@@ -59,9 +59,9 @@ expected<std::optional<question_outcome>> given_answers::recollect(const identit
     return std::optional{std::move(outcome)};
   }
   if (question.conversation / 1000 < complete_since_ms_) return std::optional<question_outcome>{};
-  return std::optional{question_outcome{
-      fault_of({errc::in_doubt, "the engine has no record of the question: it was restored from a backup, or it has "
-                                "answered and does not keep the answer"})}};
+  return std::optional{question_outcome{fault_of(
+      {errc::in_doubt, "the engine has no record of the durable call: it was restored from a backup, or it has "
+                       "answered and does not keep the answer"})}};
 }
 
 expected<unit> given_answers::trim(time_ms now) {

@@ -64,7 +64,7 @@ void dead_letters::note_set_aside(const envelope& message, const error& why, tim
 
 expected<dead_letter> dead_letters::read(std::uint64_t number) const {
   HANSE_TRY(auto stored, rows_.get(given_up_key(number)));
-  if (stored.empty()) return error{errc::not_found, "no given-up message has the number " + std::to_string(number)};
+  if (stored.empty()) return error{errc::not_found, "no dead letter has the number " + std::to_string(number)};
   HANSE_TRY(auto row, decode_given_up_row(stored));
   dead_letter kept{{}, row.node, {}};
   HANSE_TRY(kept.message.message, with_tail(std::move(row.message), rows_));
@@ -103,12 +103,11 @@ expected<unit> dead_letters::check_room_for_calls(const account& node) const {
   if (state_.exceeds_quota()) {
     HANSE_TRY(const auto kept, rows_.scan(row_key(row_kind::given_up), {}, 1));
     if (!kept.empty())
-      return error{errc::table_full, "given-up messages fill the engine's quota; see `hanse engine failed`"};
+      return error{errc::table_full, "dead letters fill the engine's quota; see `hanse engine failed`"};
   }
   const auto held = caused_by_.find(node.node);
   if (held == caused_by_.end() || state_.is_within_share(node, held->second)) return ok();
-  return error{errc::table_full,
-               "too many messages that this node has caused were given up; see `hanse engine failed`"};
+  return error{errc::table_full, "this node has caused too many dead letters; see `hanse engine failed`"};
 }
 
 } // namespace hanse::internal

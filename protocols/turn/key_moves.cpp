@@ -457,7 +457,7 @@ expected<unit> key_moves::take_offer(const identity& from, std::string_view key)
     return write_key_mark(m_.state, {std::string{key}, key_mark::kind::disputed, from});
   }
   if (!m_.state.exceeds_quota()) return claim(from, key);
-  if (!mark) m_.report({"key_stays", {errc::table_full, "the quota has no room for \"" + std::string{key} + '"'}});
+  if (!mark) m_.report({"key_stays", {errc::table_full, "the quota is too full for \"" + std::string{key} + '"'}});
   return write_key_mark(m_.state, {std::string{key}, key_mark::kind::lent, from});
 }
 

@@ -5,7 +5,7 @@ namespace hanse::internal {
 namespace {
 
 question_outcome unusable_answer(const std::string& why) {
-  return {fault_of({errc::in_doubt, "the question was handled, but its answer " + why})};
+  return {fault_of({errc::in_doubt, "the durable call was handled, but its answer " + why})};
 }
 
 /// Stored answers and notices travel like this. Asking it first saves reading the headers of most messages.
@@ -37,7 +37,7 @@ bool is_notice(const envelope& message) {
 }
 
 fault_body withdrawal() {
-  return fault_of({errc::cancelled, "the wait has ended, so the question was withdrawn before it was handled"});
+  return fault_of({errc::cancelled, "the wait has ended, so the durable call was withdrawn before it was handled"});
 }
 
 question_id arrived_question_of(const envelope& message, const call_header& header) {

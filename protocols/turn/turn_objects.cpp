@@ -612,7 +612,7 @@ expected<unit> turn_objects::release(std::string_view key, std::uint64_t number)
 expected<unit> turn_objects::decide_on_failed(std::uint64_t number, bool tries_again) {
   HANSE_TRY(const auto found, scan_failed_turns(rows_, number - 1, 1));
   if (found.empty() || found.front().number != number)
-    return error{errc::not_found, "no failed or given-up message has the number " + std::to_string(number)};
+    return error{errc::not_found, "no dead letter has the number " + std::to_string(number)};
   const auto& key = found.front().key;
   if (tries_again) return retry_postponed(key, 0);
   HANSE_TRY(const auto kept, next_waiting_message(rows_, key, number - 1));

@@ -302,8 +302,11 @@ void turn_sender::end_question(ended_message&& ended) {
 void turn_sender::give_up_sent(const envelope& message, const fault_body& why, bool is_dropped) {
   if (!is_dropped || m_.state.stays_half_free(message.body.size())) return give_up(message, why);
   m_.commits.require(m_.now_us);
-  m_.ready.effects.emplace_back(turn_report{
-      "message_given_up", {why.code, why.detail + "; the quota has no room to keep it"}, true, message.destination});
+  m_.ready.effects.emplace_back(
+      turn_report{"message_given_up",
+                  {why.code, why.detail + "; the quota is too full to keep it as a dead letter"},
+                  true,
+                  message.destination});
 }
 
 void turn_sender::give_up(envelope message, fault_body why, const identity& holder) {

@@ -136,7 +136,7 @@ expected<in_stream*> reliable_receiver::stream_of(const envelope& m, time_ms now
   if (!s) return error{errc::table_full, "too many streams" + places_.largest_user_in_words()};
   if (m.stream->epoch < s->epoch) {
     queue_ack(*s, true); // tells the sender which epoch it has to exceed
-    return error{errc::replayed, "of an earlier life of its sender"};
+    return error{errc::replayed, "of an earlier incarnation of its sender"};
   }
   if (m.stream->epoch > s->epoch) begin_epoch(*s, m.stream->epoch, now, out);
   return s;

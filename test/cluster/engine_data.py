@@ -103,7 +103,7 @@ class EngineData(Case):
         self.refused("must first end the work", a, "engine", "spawn", "ann", "--type", "account", "--new-key")
         self.ok(a, "engine", "resume", "ann")
         self.pay(a)
-        self.assertEqual(self.ok(a, "engine", "failed", "ann"), "no message was set aside\n")
+        self.assertEqual(self.ok(a, "engine", "failed", "ann"), "no dead letters\n")
         self.assert_bob_gets_all(a)
 
     def test_an_engine_keeps_its_data_under_a_new_key(self):

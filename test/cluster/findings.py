@@ -102,7 +102,7 @@ class Findings(Case):
                        "--timeout=300000", *SENDING[sending], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             self.faults[node, "load", name] = f"{name} is stuck: 1 messages", advice
         for role, about, texts in (("behind", "load", ("5 messages of 4.3 MiB wait", advice)),
-                                   ("clerk", "messages", ("clerk has given up messages", "See `hanse engine failed`"))):
+                                   ("clerk", "messages", ("clerk has dead letters", "See `hanse engine failed`"))):
             self.run_program(node := draw.choice(sound), role, role)
             self.faults[node, about, role] = texts
 

@@ -25,7 +25,7 @@ error stopped_by(const engine_advert& rival, const engine_entry& e) {
   const auto theirs = generation_of(rival), ours = e.copy.generation;
   const auto where = " at the node " + to_string(rival.node);
   return {errc::stale, "this copy of " + (e.name.empty() ? to_string(e.id) : e.name) + " (generation " +
-                           std::to_string(ours) + ") " +
+                           std::to_string(ours) + ") is fenced, because it " +
                            (theirs > ours ? "is out of date: generation " + std::to_string(theirs) + " has run" + where
                                           : "has a twin" + where) +
                            ". Delete the wrong copy. To go on with this one, run `hanse engine resume " +

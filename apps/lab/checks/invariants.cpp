@@ -68,7 +68,8 @@ void checker::deliver_in_order(std::uint64_t number, message_state& m) {
   if (known >= m.number)
     violate(invariant::causal_order, about("delivered after something that depends on it", number));
   auto& life = receiver.lives[m.from];
-  if (m.life < life) violate(invariant::causal_order, about("delivered after a later life of its sender", number));
+  if (m.life < life)
+    violate(invariant::causal_order, about("delivered after a later incarnation of its sender", number));
   life = std::max(life, m.life);
   join(receiver.delivered, m.past);
   join(receiver.past, m.past);

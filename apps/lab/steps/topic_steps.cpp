@@ -280,7 +280,7 @@ step_action topic_keep_step(step_reader& r) {
     std::lock_guard judging{t->mutex};
     t->is_kept = true;
     t->has_retention = t->has_retention || !limits.empty();
-    return step_outcome{nodes.size(), std::to_string(nodes.size()) + " keepers"};
+    return step_outcome{nodes.size(), std::to_string(nodes.size()) + " log replicas"};
   };
 }
 

@@ -64,7 +64,7 @@ void print_failed_messages(command_context& c, const json& answer) {
                field(m, "source"), field(m, "receiver"), field(m, "reason"),
                m.contains("key") ? "holds the object \"" + field(m, "key") + "\"; " + tries_in(m)
                                  : field(m, "body", field(m, "bytes") + " bytes")});
-  table.print_or(c.out, "no message was set aside");
+  table.print_or(c.out, "no dead letters");
 }
 
 void print_object_keys(command_context& c, const json& answer) {
@@ -78,7 +78,7 @@ void print_conversations(command_context& c, const json& answer) {
   for (const auto& w : answer.at("conversations"))
     table.add({field(w, "key"), moment_in(w, "since_ms"), moment_in(w, "timeout_at_ms"), field(w, "handler"),
                joined(w.at("waits_for").get<std::vector<std::string>>())});
-  table.print_or(c.out, "no conversation waits");
+  table.print_or(c.out, "no workflow waits");
 }
 
 void print_object(command_context& c, const json& answer) {
@@ -94,7 +94,7 @@ void print_object(command_context& c, const json& answer) {
   for (const auto& m : answer.at("postponed"))
     c.out << "has postponed a message of " << field(m, "sender") << " since " << moment_in(m, "since_ms") << '\n';
   print_conversations(c, answer);
-  if (answer.contains("ended")) c.out << "conversations that were ended: " << answer.at("ended") << '\n';
+  if (answer.contains("ended")) c.out << "waits that were ended: " << answer.at("ended") << '\n';
   if (answer.contains("erased")) c.out << "the object is erased now\n";
 }
 
@@ -214,7 +214,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   spawn.add_json("--peers", "peers", json::value_t::object, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
                  "A JSON object with the identities of the engine's peers, by name");
   spawn.add_json("--callers", "callers", json::value_t::object, "a JSON object with members_of, level or identities",
-                 "Who may call the engine, as a JSON object; by default the same as before, or else anybody");
+                 "Access control: who may call the engine, as a JSON object; by default as before, or else anybody");
   spawn.add_json("--handler-callers", "handler_callers", json::value_t::object, "a JSON object with callers by handler",
                  "The same for single handlers, by their names");
   spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");
@@ -236,7 +236,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   resume.add("ENGINE", "engine", engine_help)->required();
   resume.add_flag("--force", "force",
                   "Even if its move was interrupted; it takes over from the copy that may have left");
-  resume.add_flag("--take-over", "take_over", "Make this copy the engine, although there is a newer one or a twin");
+  resume.add_flag("--take-over", "take_over", "Make this copy the engine, and fence a newer one or a twin");
   resume.add_flag("--end-waiting", "end_waiting", "Let a restored engine go on without the word of other engines");
 
   request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
@@ -267,9 +267,9 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   objects.add("ENGINE", "engine", engine_help)->required();
   objects.add("--prefix", "prefix", "Only keys that begin with this text");
 
-  request_command waiting(e, context, "waiting", "List for whom an engine's objects wait, and since when",
-                          "hanse engine waiting orders", "list the conversations", {{"command", "engine_waiting"}},
-                          print_conversations);
+  request_command waiting(
+      e, context, "waiting", "List the workflows that wait for durable calls: for whom, and since when",
+      "hanse engine waiting orders", "list the workflows", {{"command", "engine_waiting"}}, print_conversations);
   waiting.add("ENGINE", "engine", engine_help)->required();
 
   request_command object(e, context, "object", "Show a durable object, and end its waiting if it is stuck",
@@ -277,29 +277,27 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                          {{"command", "engine_object"}}, print_object);
   object.add("ENGINE", "engine", engine_help)->required();
   object.add("KEY", "key", "The object's key")->required();
-  object.add_flag("--end-waiting", "end_waiting", "Let its conversations go on as after their timeouts");
-  object.add_flag("--erase", "erase", "Erase it with its timers and conversations; no handler runs")
+  object.add_flag("--end-waiting", "end_waiting", "Let its workflows go on as after their timeouts");
+  object.add_flag("--erase", "erase", "Erase it with its timers and workflows; no handler runs")
       ->excludes("--end-waiting");
 
   add_object_state_commands(e, context);
   add_spread_command(e, context);
 
-  request_command failed(e, context, "failed", "List the messages that have failed, or that an engine has given up",
+  request_command failed(e, context, "failed", "List an engine's dead letters: messages that failed or were given up",
                          "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
                          print_failed_messages);
   failed.add("ENGINE", "engine", engine_help)->required();
 
-  const auto* const number_help = "The message's number, as `hanse engine failed` shows it";
-  request_command retry(e, context, "retry",
-                        "Try a failed or given-up message again; one in doubt may be handled twice",
+  const auto* const number_help = "The dead letter's number, as `hanse engine failed` shows it";
+  request_command retry(e, context, "retry", "Try a dead letter again; one in doubt may be handled twice",
                         "hanse engine retry bank 1800000000123456", "send the message again",
                         {{"command", "engine_retry"}}, print_engine_name);
   retry.add("ENGINE", "engine", engine_help)->required();
   retry.add<std::uint64_t>("NUMBER", "number", number_help)->required();
 
-  request_command drop(e, context, "drop", "Erase a failed or given-up message",
-                       "hanse engine drop bank 1800000000123456", "drop the message", {{"command", "engine_drop"}},
-                       print_engine_name);
+  request_command drop(e, context, "drop", "Erase a dead letter", "hanse engine drop bank 1800000000123456",
+                       "drop the message", {{"command", "engine_drop"}}, print_engine_name);
   drop.add("ENGINE", "engine", engine_help)->required();
   drop.add<std::uint64_t>("NUMBER", "number", number_help)->required();
 
@@ -324,7 +322,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                              "Example:\n  hanse engine import calculator.engine");
   in.add_option("FILE", i.file, "What `hanse engine export` wrote")->required();
   in.add_option("--passphrase-file", i.passphrase_file, passphrase_file_help);
-  in.add_flag("--take-over", i.takes_over, "Make this copy the engine, although there is a newer one or a twin");
+  in.add_flag("--take-over", i.takes_over, "Make this copy the engine, and fence a newer one or a twin");
 
   auto [restore, r] =
       add_command(e, context, "restore", "Replace the data of one engine with that in a backup", engine_restore,

@@ -78,7 +78,7 @@ private:
       const auto place = protocol + " continuation \"" + h.at("name").get<std::string>() + '"';
       const auto* same = successor_of(h, newer);
       if (!same) {
-        add(place, "is gone, so the timers and conversations that name it would be given up");
+        add(place, "is gone, so the timers and workflows that name it would become dead letters");
         continue;
       }
       list(place + ", argument", h.at("arguments"), same->at("arguments"));

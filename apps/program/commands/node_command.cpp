@@ -410,8 +410,8 @@ void add_node_commands(CLI::App& program, command_context& context) {
                   show_holders,
                   std::chrono::minutes{5}}
       .add("--drop", "drop",
-           "Refuse the messages that engines keep for this holder, give up those that wait for it, and forget its "
-           "idempotency keys");
+           "Refuse the messages that engines keep for this holder, make dead letters of those that wait for it, and "
+           "forget its idempotency keys");
 
   auto [drain, d] = add_command(node, context, "drain",
                                 "Let the engines of a node finish or move to another node, then stop it", node_drain,

@@ -23,7 +23,7 @@ void print_spread_of(command_context& c, const json& e) {
     c.out << "  " << k.at("key").dump() << (k.at("has_two_objects") == true ? " has a second object at " : " is at ")
           << k.at("at").get<std::string>() << " and belongs to " << k.at("to").get<std::string>() << '\n';
   if (e.at("open_questions") != 0)
-    c.out << "  has to pass on the answers to " << e.at("open_questions") << " questions\n";
+    c.out << "  has to pass on the answers to " << e.at("open_questions") << " durable calls\n";
   if (e.value("holds_messages", false))
     c.out << "  holds undelivered messages or dead letters, so `hanse engine delete` refuses\n";
 }
@@ -38,8 +38,9 @@ void print_spread(command_context& c, const json& answer) {
 
 void add_spread_command(CLI::App& engine, command_context& context) {
   using names = std::vector<std::string>;
-  request_command spread(engine, context, "spread", "Move keys between engines, or show how far they have moved",
-                         "hanse engine spread --from one two --to one two three", "spread the keys",
+  request_command spread(engine, context, "spread",
+                         "Reshard: move keys between engines, or show how far they have moved",
+                         "hanse engine spread --from one two --to one two three", "reshard",
                          {{"command", "engine_spread"}}, print_spread, std::chrono::seconds{60});
   auto* shown = spread.add("ENGINE", "engine", "The name or identity of an engine of the node, to show its progress");
   auto* from =

@@ -31,9 +31,9 @@ std::string_view obstacle_in(std::string_view row) {
     return "unsent messages; start their receivers";
   case row_kind::given_up:
   case row_kind::skipped:
-    return "failed messages; see `hanse engine failed`";
+    return "dead letters; see `hanse engine failed`";
   case row_kind::spread:
-    return "a part in a spread of keys; add a new engine with `hanse engine spread` instead";
+    return "a part in resharding; add a new engine with `hanse engine spread` instead";
   default:
     break;
   }

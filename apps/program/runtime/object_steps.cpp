@@ -102,7 +102,7 @@ struct object_step {
     for (const auto& question : step.at("questions")) {
       HANSE_CHECK(check_keys(question, {"to", "protocol", "msgpack"}));
       if (const auto to = question.at("to").get<std::string>(); !identity::parse(to))
-        return error{errc::bad_value, "a question goes to the identity of an engine, and \"" + to + "\" is none"};
+        return error{errc::bad_value, "a durable call goes to the identity of an engine, and \"" + to + "\" is none"};
       HANSE_TRY(const auto asked, post_of_program({}, question));
       const auto& m = asked.message;
       HANSE_CHECK(check_body(m.body.view(), body_size_max));
@@ -152,8 +152,8 @@ expected<json> object_turn_line(const envelope& m) {
   for (const auto& outcome : message.outcomes) {
     auto fault = outcome.fault;
     if (const auto readable = fault ? ok() : check_body(outcome.results, body_size_max); !readable)
-      fault = fault_of(
-          {errc::in_doubt, "the question was handled, but its answer cannot be read: " + to_string(readable.error())});
+      fault = fault_of({errc::in_doubt,
+                        "the durable call was handled, but its answer cannot be read: " + to_string(readable.error())});
     outcomes.push_back(fault ? json{{"error", fault_for_program(*fault)}} : json{{"msgpack", to_hex(outcome.results)}});
   }
   return json{{"from", m.source},      {"protocol", m.protocol},     {"one_way", true},

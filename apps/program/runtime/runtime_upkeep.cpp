@@ -167,7 +167,7 @@ void examine_conversations(const engine_troubles& e, time_ms now, json& findings
   if (const auto stuck = std::ranges::find_if(e.waiting, is_stuck); stuck != e.waiting.end())
     findings.push_back(finding("conversations", false,
                                about(*stuck) + " has waited for over a minute for " +
-                                   to_short_string(stuck->unreached.front()) + " to take its question",
+                                   to_short_string(stuck->unreached.front()) + " to take its durable call",
                                advice, e.name));
   else if (!e.waiting.empty() && now >= e.waiting.front().since_ms + unanswered_ms)
     findings.push_back(
@@ -181,10 +181,9 @@ void examine_doubts(const engine_troubles& e, json& findings) {
     for (const auto& engine : engines) names += ' ' + to_string(engine);
     if (!names.empty()) findings.push_back(finding("restore", false, e.name + says + names, advice, e.name));
   };
-  report(
-      " was restored, and its stored questions wait until their askers confirm them:", e.awaited_askers,
-      "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the questions dead letters.");
-  report(" was restored, and some of its keys wait, because the keys have been spread to", e.owners,
+  report(" was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
+         "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the calls dead letters.");
+  report(" was restored, and some of its keys wait, because resharding has moved the keys to", e.owners,
          "Repeat the last `hanse engine spread` at this node, and erase the objects here that the log names in "
          "key_has_two_objects. If the other engines are gone, run `hanse engine resume --end-waiting`.");
 }
@@ -195,8 +194,7 @@ void examine_durable_engines(const node_parts& n, json& findings) {
     return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
   for (const auto& e : *engines) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
-    if (e.has_given_up)
-      findings.push_back(finding("messages", false, e.name + " has given up messages", advice, e.name));
+    if (e.has_given_up) findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
     if (e.quota_bytes != 0 && e.used_bytes >= e.quota_bytes - e.quota_bytes / 10)
       findings.push_back(finding("quota", false,
                                  e.name + " has filled " + std::to_string(e.used_bytes) + " of the " +
@@ -389,19 +387,20 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
                 "See `hanse peers` for links that are lossy or down, and start the members that are away.", w.name),
         "hanse_topic_waiting_events", w.events));
   if (!w.awaited.empty())
-    findings.push_back(finding("keeper", false,
-                               w.name + " waits for keepers that do not answer: " + names_of_keepers(w.awaited, peers),
-                               "Start them, or see `hanse peers`. If one is gone for good, expel it from the domain; "
-                               "readers then get a gap for the events that only it had. One reader alone can go on "
-                               "with `hanse sub --keeper-timeout`.",
-                               w.name));
+    findings.push_back(finding(
+        "keeper", false, w.name + " waits for log replicas that do not answer: " + names_of_keepers(w.awaited, peers),
+        "Start them, or see `hanse peers`. If one is gone for good, expel it from the domain; "
+        "readers then get a gap for the events that only it had. One reader alone can go on "
+        "with `hanse sub --keeper-timeout`.",
+        w.name));
   if (w.unconfirmed > 0)
     findings.push_back(with_gauge(
-        finding("unconfirmed", false,
-                std::to_string(w.unconfirmed) + " events that this node has published in " + w.name +
-                    " have reached none of its keepers: " + names_of_keepers(w.keepers, peers),
-                "Start a keeper, or run `hanse topic keep` at another member. Until then, keep this node's data_dir.",
-                w.name),
+        finding(
+            "unconfirmed", false,
+            std::to_string(w.unconfirmed) + " events that this node has published in " + w.name +
+                " have reached none of its log replicas: " + names_of_keepers(w.keepers, peers),
+            "Start a log replica, or run `hanse topic keep` at another member. Until then, keep this node's data_dir.",
+            w.name),
         "hanse_topic_unconfirmed_events", w.unconfirmed));
 }
 
@@ -413,12 +412,13 @@ expected<unit> examine_replicas(const node_parts& n, json& findings) {
     for (const auto& c : d.shortfalls.named)
       named += (named.empty() ? "" : ", ") + to_hex(c.root.view()) + " (" + std::to_string(c.replicas) + " of " +
                std::to_string(c.wanted) + ")";
-    findings.push_back(finding(
-        "replicas", false,
-        std::to_string(d.shortfalls.count) +
-            " puts of this node have too few replicas, among them those with the root blocks " + named,
-        "Start or add a member that has room for them, and this node copies them there. Until then, keep its data_dir.",
-        to_short_string(d.domain)));
+    findings.push_back(finding("replicas", false,
+                               std::to_string(d.shortfalls.count) +
+                                   " puts of this node have too few replicas, among them those with the root blocks " +
+                                   named,
+                               "Start or add a member that has capacity for them, and this node copies them there. "
+                               "Until then, keep its data_dir.",
+                               to_short_string(d.domain)));
   }
   return ok();
 }

@@ -76,7 +76,7 @@ class Store:
 class DomainWriter:
     """Writes the values of a domain as part of the turn. `Context.domain` returns it, and the engine may keep it.
 
-    The node performs the writes after the commit, in their order. It gives up a write that the domain refuses for good."""
+    The node performs the writes after the commit, in their order. A write that the domain refuses for good is a dead letter."""
 
     def __init__(self, turn: Callable[[], Turn], domain: str):
         self._turn = turn
@@ -103,7 +103,7 @@ class DomainWriter:
 
 @dataclasses.dataclass(frozen=True)
 class GivenUp:
-    """A reliable message that the engine has stopped repeating."""
+    """A dead letter: a reliable message that the engine has stopped repeating."""
 
     number: int
     receiver: str
@@ -179,7 +179,7 @@ class Context:
         return DomainWriter(self._turn, str(getattr(domain, "identity", domain)))
 
     def given_up(self) -> Iterator[GivenUp]:
-        """Yields the messages that were refused for good, or not confirmed for seven days."""
+        """Yields the dead letters: messages that were refused for good, or not confirmed for seven days."""
         after = 0
         while page := self._turn().ask({"do": "given_up", "after": after}):
             for m in page:
@@ -188,12 +188,12 @@ class Context:
 
     def hold_failed_objects(self) -> None:
         """If the handler of an object raises anything but a `hanse.Error`, the engine tries the message again with growing pauses
-        instead of setting it aside. The key's later messages wait meanwhile, and other keys go on. Call it in the constructor."""
+        instead of making it a dead letter. The key's later messages wait meanwhile, and other keys go on. Call it in the constructor."""
         self._turn().add({"do": "hold_failed_objects"})
         self._holds_failed_objects = True
 
     def on_given_up(self, *message: Any) -> None:
-        """Sends the engine this message whenever it has given up another one. Call it in the constructor."""
+        """Sends the engine this message whenever it has a new dead letter. Call it in the constructor."""
         self._turn().add({"do": "on_given_up", "msgpack": pack(message).hex()})
 
     def send_again(self, number: int) -> None:

@@ -1,4 +1,4 @@
-"""Durable objects: one for each key inside a durable engine, with a state, timers, and conversations that survive a crash."""
+"""Durable objects: one for each key inside a durable engine, with a state, timers, and workflows that survive a crash."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ Engines = Iterable[str | Identity] | Mapping[str, str | Identity]
 
 
 class Failure(Error):
-    """The outcome of a question that has no answer. It is false, so that a condition cannot take it for a yes."""
+    """The outcome of a durable call that has no answer. It is false, so that a condition cannot take it for a yes."""
 
     def __bool__(self) -> bool:
         return False
@@ -53,7 +53,7 @@ class Promise:
 
 
 class Conversation:
-    """Questions that an object is about to ask. Nothing is sent before `then`."""
+    """A step of a workflow: the durable calls that an object is about to make. Nothing is sent before `then`."""
 
     def __init__(self, asker: Object[Any], questions: list[Line], options: Line):
         self._asker = asker
@@ -62,7 +62,7 @@ class Conversation:
 
     def then(self, handler: Callable[..., Any], *arguments: Any, timeout: float | None = None) -> None:
         """Names the method that runs exactly once when the wait is over. It takes the object, these arguments, and for each
-        question its result or a `Failure`. A question that is still open after `timeout` seconds, or after seven days, is
+        durable call its result or a `Failure`. A call that is still open after `timeout` seconds, or after seven days, is
         withdrawn. Its failure is "cancelled" if no handler has taken it, and "in_doubt" if one has, or if its engine is silent."""
         step: Line = {"do": "ask", "questions": self._questions, **self._options,
                 **self._asker._own_call(handler, arguments, len(self._questions))}
@@ -71,7 +71,7 @@ class Conversation:
 
 class Object(Generic[State]):
     """A handler that declares `hanse.Object[State]` after the caller gets the object whose key is at that place in the
-    message. A method whose name begins with "_" takes no caller, and only the object's timers and conversations reach it.
+    message. A method whose name begins with "_" takes no caller, and only the object's timers and workflows reach it.
     A new object has the state `State()`. The object is valid until the handler returns."""
 
     _stands_for_key = True
@@ -84,7 +84,7 @@ class Object(Generic[State]):
         self._is_done = False
 
     def done(self) -> None:
-        """Erases the object with its timers and conversations when the handler returns. The next message makes a new one."""
+        """Erases the object with its timers and workflows when the handler returns. The next message makes a new one."""
         self._check()
         self._is_done = True
 
@@ -112,22 +112,22 @@ class Object(Generic[State]):
         self._add({"do": "cancel_object_timer", "name": text_of(name, "a name")})
 
     def ask(self, engine: str | Identity, protocol: str, *message: Any, handler: str | None = None) -> Conversation:
-        """Prepares a reliable request to the engine with this identity."""
+        """Prepares a durable call to the engine with this identity."""
         return self.ask_each([engine], protocol, *message, handler=handler)
 
     def ask_each(self, engines: Engines, protocol: str, *message: Any, handler: str | None = None) -> Conversation:
-        """Prepares the same request to each of these engines, which may be `context.peers`."""
+        """Prepares the same durable call to each of these engines, which may be `context.peers`."""
         question = {"protocol": text_of(protocol, "a protocol"), "msgpack": pack(message, handler).hex()}
         return Conversation(self, [{"to": str(engine), **question} for engine in _identities(engines)], {})
 
     def all(self, *questions: Conversation) -> Conversation:
-        """Waits until each question has an answer or a failure."""
+        """Waits until each durable call has an answer or a failure."""
         if any(part._options for part in questions):
-            raise BadValue("bad_value", "enough() applies to a whole conversation, not to a part of one")
+            raise BadValue("bad_value", "enough() applies to all durable calls of a wait, not to some of them")
         return Conversation(self, [question for part in questions for question in part._questions], {})
 
     def enough(self, count: int, *questions: Conversation) -> Conversation:
-        """Waits until `count` questions have answers, or until too many have failed for that."""
+        """Waits until `count` durable calls have answers, or until too many have failed for that."""
         return Conversation(self, self.all(*questions)._questions, {"enough": operator.index(count)})
 
     def _own_call(self, handler: Callable[..., Any], arguments: tuple[Any, ...], outcomes: int) -> Line:
@@ -258,4 +258,4 @@ def _outcome(item: Line, signature: Signature, position: int) -> Any:
             raise TypeError(f"expected {kind.name}, found {type(result).__name__}")
         return read_as(kind, result)
     except (Error, TypeError, ValueError) as e:
-        return Failure("in_doubt", f"the question was handled, but its answer cannot be read: {e}")
+        return Failure("in_doubt", f"the durable call was handled, but its answer cannot be read: {e}")

@@ -13,7 +13,7 @@ class Outcome(enum.StrEnum):
 
 
 def outcome_of(result: object) -> Outcome:
-    """Returns the outcome of a call or of an object's question, given its result, its `Error` or its `Failure`. The code of an
+    """Returns the outcome of a call or of an object's durable call, given its result, its `Error` or its `Failure`. The code of an
     error does not tell it, because a handler can raise any code. Any other exception, such as a cancellation, is in doubt."""
     if not isinstance(result, BaseException):
         return Outcome.ANSWERED

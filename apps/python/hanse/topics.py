@@ -242,7 +242,7 @@ class Topic:
         await self._node.publish(self.identity, *values, handler=handler)
 
     async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None) -> None:
-        """Stores the topic's log at this node, or ends that. The log keeps an event for `age` seconds, and at most `bytes` in
+        """Makes this node a log replica of the topic, or ends that. The log keeps an event for `age` seconds, and at most `bytes` in
         all; `math.inf` means no limit. A limit that is not given stays as it is, at first 400 days and 1 GiB. Needs the
         owner's rights."""
         if not isinstance(wanted, bool):
@@ -265,7 +265,7 @@ class Topic:
         """Returns `history` earlier events and all that are published from now on, or all events after a `cursor`.
 
         With `gaps`, the stream has a `Gap` in the place of events that it will not get. Otherwise, it raises "missed" there,
-        and goes on afterwards. It waits for an absent keeper that may have missing events, for at most `keeper_timeout` seconds."""
+        and goes on afterwards. It waits for an absent log replica that may have missing events, for at most `keeper_timeout` seconds."""
         if cursor is not None and not isinstance(cursor, str):
             raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
         subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout)

@@ -57,7 +57,7 @@ wait $pub
 # The doctor names what waits for a keeper.
 on a node stop >/dev/null
 lines 5004 5004 | on b pub news --stdin
-until_says 'have reached none of its keepers' on b node doctor
+until_says 'have reached none of its log replicas' on b node doctor
 started a
 for n in b c; do meets $n a; done
 until_says '"unconfirmed": 0' on b --json topic show news

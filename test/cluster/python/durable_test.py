@@ -124,7 +124,7 @@ class Durable(NodeTest):
 
         await self.until(count, 1)
         [first] = await numbers()
-        self.assertIn("ann has given up messages", await self.shell("node", "doctor"))
+        self.assertIn("ann has dead letters", await self.shell("node", "doctor"))
         await self.shell("engine", "retry", "ann", first)
         await self.until(count, 1)
         self.assertIn("not_found", await self.shell("engine", "drop", "ann", first, fails=True))

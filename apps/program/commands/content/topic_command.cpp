@@ -127,11 +127,11 @@ void add_topic_commands(CLI::App& program, command_context& context) {
                        "show the topic", {{"command", "topic_show"}}, print_members);
   show.add("TOPIC", "topic", topic_help)->required();
   auto [keep, kept] =
-      add_command(t, context, "keep", "Store the log of a topic at this node, for readers at all members", keep_topic,
-                  "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
+      add_command(t, context, "keep", "Make this node a log replica: store a topic's events for all members",
+                  keep_topic, "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
   keep.add_option("TOPIC", kept.topic, topic_help)->required();
   auto* end =
-      keep.add_flag("--end", kept.ends, "Stop keeping it; at the last keeper, this erases the log at all nodes");
+      keep.add_flag("--end", kept.ends, "Stop being a log replica; at the last one, this erases the log at all nodes");
   keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
   keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
   request_command remove(t, context, "remove", "Remove a topic at all members; needs the permission expel",

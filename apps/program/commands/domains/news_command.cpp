@@ -60,7 +60,8 @@ void import_news(command_context& c, const std::string& file) {
 
 void add_news_commands(CLI::App& domain, command_context& context) {
   auto [writing, o] = add_command(
-      domain, context, "export", "Write a domain's news to a file, for a site without a connection", export_news,
+      domain, context, "export", "Write a domain's changes to a sync file, for a site without a connection",
+      export_news,
       "The file has the members, the values, the events of the topics that this node keeps, and the chosen content. "
       "Only members can read it.\n\nExample:\n  hanse domain export lab --answers from-ship.news --out to-ship.news");
   writing.add_option("DOMAIN", o.domain, "The domain's identity, or its name")->required();
@@ -68,7 +69,7 @@ void add_news_commands(CLI::App& domain, command_context& context) {
   writing.add_option("--answers", o.answers, "The other site's last file, so that what it has is left out");
   writing.add_option("--content", o.contents, "The capability of a file or directory to include")
       ->allow_extra_args(false);
-  auto [reading, file] = add_command(domain, context, "import", "Read a file with a domain's news", import_news,
+  auto [reading, file] = add_command(domain, context, "import", "Read a sync file with a domain's changes", import_news,
                                      "Reading a file twice or late does no harm.\n\n"
                                      "Example:\n  hanse domain import from-ship.news");
   reading.add_option("FILE", file, "A file that `hanse domain export` has written")->required();
