@@ -59,14 +59,21 @@ caf::result<Result> domain_shell::when_ready(Attempt attempt) {
   return promise;
 }
 
+/// Answers only after the commit, so that a power cut does not undo what the caller has seen confirmed.
 template <class Act>
 caf::result<void> domain_shell::act_when_ready(Act act) {
-  return when_ready<void>([this, act = std::move(act)] {
+  const auto attempt = [this, act = std::move(act)] {
     domain_effects out;
     expected<unit> done = act(out);
     perform(std::move(out));
     return done;
+  };
+  auto promise = self_->make_response_promise<void>();
+  try_until(now() + unready_patience_ms, attempt, [this, promise](const expected<unit>& done) mutable {
+    if (!done) return promise.deliver(to_caf(done.error()));
+    after_commit([promise]() mutable { promise.deliver(); });
   });
+  return promise;
 }
 
 /// A read that has waited for this node's admission also waits for the values, which come a moment later.
@@ -341,9 +348,7 @@ caf::result<std::vector<bytes>> domain_shell::take_news(const identity& domain, 
   try_until(now() + unready_patience_ms, take, [this, promise](const expected<news_count>& count) mutable {
     if (!count) return promise.deliver(to_caf(count.error()));
     const std::vector<bytes> answer{internal::encode_array(count->taken, count->left, count->ahead_ms)};
-    compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
-        .then([promise, answer]() mutable { promise.deliver(answer); },
-              [promise](const caf::error& why) mutable { promise.deliver(why); });
+    after_commit([promise, answer]() mutable { promise.deliver(answer); });
   });
   return promise;
 }
