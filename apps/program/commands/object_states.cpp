@@ -111,8 +111,8 @@ void set_states(command_context& c, const set_states_options& o) {
   if (o.is_forced) request["force"] = true; // a node of 0.6 refuses this argument
   std::size_t written = 0;
   for (auto& part : parts) {
-    request["states"] = std::move(part);
     if (is_collected) request["more"] = &part != &parts.back();
+    request["states"] = std::move(part);
     const auto doing =
         written == 0 ? std::string{"set the states"} : "set more than the first " + std::to_string(written) + " states";
     const auto answer = c.ask(doing, request, state_import_timeout);
