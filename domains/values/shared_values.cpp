@@ -212,20 +212,29 @@ void shared_values::repeat(const std::string& key, const std::optional<bytes>& v
   sync_.changed(now);
 }
 
-/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry. Its
-/// true date is unknown, so it gives way to a value that another member has written meanwhile.
+/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry.
 void shared_values::date_anew(const value_ptr& own, time_ms now) {
   const auto stamp = std::max(stamp_of(now), own->seen.empty() ? 0 : own->seen.front().stamp + 1);
   if (stamp > stamp_of(now + value_lead_ms)) return;
-  const auto all = table_.find(own->key);
-  const auto is_rival = [&](const value_ptr& e) { return e != own && e->value && !is_replaced(*e, all); };
-  value_statement statement{own->key, stamp, own->seen};
-  if (std::none_of(all.begin(), all.end(), is_rival))
-    statement = {own->key, stamp, own->seen, own->value, own->original};
-  const auto entry = sign_entry(domain_, own_, statement);
+  const auto original = own->original.value_or(own->as_seen());
+  const auto entry = sign_entry(domain_, own_, {own->key, stamp, own->seen, own->value, original});
   table_.remove(own);
   table_.add(entry, now);
   add_news(entry, {});
+  give_way(own->key, now);
+}
+
+/// An entry that is dated before its original has a new date, and its true one is unknown. So its author withdraws it
+/// if it hides a value that another member has written meanwhile, however late that arrives.
+void shared_values::give_way(std::string_view key, time_ms now) {
+  const auto own = table_.find(key, own_.identity());
+  if (!own || !own->original || own->original->stamp <= own->stamp) return;
+  const auto& all = table_.find(key);
+  const auto is_rival = [&](const value_ptr& e) { return e != own && e->value && !is_replaced(*e, all); };
+  if (winner_of(all) != own || std::none_of(all.begin(), all.end(), is_rival)) return;
+  const auto tombstone = sign_entry(domain_, own_, {key, own->stamp + 1, own->seen});
+  table_.add(tombstone, now);
+  add_news(tombstone, {});
 }
 
 /// An entry that other members may have keeps its date, because it would replace its own new version.

@@ -129,6 +129,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
     table_.add(entry, now);
     sync_.changed(now);
     if (!from || !sync_.overlay().neighbours.empty()) add_news(entry, from);
+    give_way(entry->key, now);
   }
   return got;
 }

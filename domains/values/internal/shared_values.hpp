@@ -121,6 +121,7 @@ private:
   void sign_again(const value_list& entries, const value_ptr& winner, time_ms now);
   void date_anew(const value_ptr& own, time_ms now);
   void date_refused_anew(time_ms now);
+  void give_way(std::string_view key, time_ms now);
   time_ms latest_ms(const identity& except = {}) const;
   void silence(const std::set<identity>& authors, bool adopts, time_ms now);
   void end_fading();

@@ -106,6 +106,19 @@ TEST_CASE("a value that is dated far ahead waits, and gets a new date when its a
   CHECK(c.get(12, "k") == "later");
 }
 
+TEST_CASE("a value with a new date gives way to a write that its author hears of only afterwards") {
+  club c;
+  REQUIRE(c.with(12, [&](auto& m, auto& out) { return m.put(id(1), "k", to_bytes("early"), c.now + 600'000, out); }));
+  for (const std::uint64_t n : {11U, 12U}) c.unlink(c.node(n), c.node(13));
+  REQUIRE(c.set(13, "k", "later"));
+  c.run(1'000);
+  c.restart(12);
+  REQUIRE(c.get(11, "k") == "early");
+  for (const std::uint64_t n : {11U, 12U}) c.link(n, 13);
+  c.run(15'000);
+  for (const std::uint64_t n : {11U, 12U, 13U}) CHECK(c.get(n, "k") == "later");
+}
+
 TEST_CASE("after all clocks were set back, members overwrite values, and a newcomer gets them") {
   club c;
   const auto ahead = c.now + day_ms;
