@@ -71,7 +71,12 @@ person& club::add_member() {
 
 void club::join(const person& p) {
   w.note(p.name + " joins");
-  done(w[p.name].join(ticket_, {.timeout_ms = patience_ms}), "a newcomer joins");
+  await("a newcomer joins", [&] {
+    auto joined = w[p.name].join(ticket_, {.timeout_ms = 100'000}); // the simulator ends a call after two minutes
+    if (joined.code() == hanse::errc::timed_out) return false;
+    done(std::move(joined), "a newcomer joins");
+    return true;
+  });
 }
 
 void club::restart(const person& p) {
