@@ -6,7 +6,6 @@
 #pragma once
 
 #include "hanse/actors/base/type_ids.hpp"
-#include "hanse/actors/base/unknown_fields.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
 #include <caf/byte_buffer.hpp>
@@ -41,6 +40,12 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
 expected<caf::message> decode_message(std::span<const handler_types> handlers, byte_view body);
 
 namespace internal {
+
+/// The structs of a stored value in which a later version has added fields; see internal/body_loader.hpp.
+struct unknown_fields {
+  std::vector<std::vector<std::size_t>> paths; ///< the places of the fields that lead to each struct
+  bool can_be_kept = true; ///< false if a struct is in a list or a variant, where its place says nothing about it
+};
 
 /// The writer or reader of a body; null if `f` is for another format, such as JSON or a configuration.
 msgpack_writer* writer_of(caf::serializer& f) noexcept;

@@ -12,7 +12,6 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/base/unknown_fields.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/protocols/turn/given_up_message.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
