@@ -203,8 +203,9 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   if (request && request->address.form == address_form::relayed)
     config.ours.protocols.push_back(internal::relayed_protocol);
   if (request && request->takes_over) config.ours.protocols.push_back(internal::takes_over_protocol);
-  config.ours.life = life_;
-  services_->incarnation().add_to(config.ours.protocols);
+  const auto incarnation = services_->incarnation();
+  config.ours.life = life_ ^ incarnation.id; // after a take-over, peers must not take it for the life that was replaced
+  incarnation.add_to(config.ours.protocols);
   link_wire wire{id, fd.release(), nullptr};
   if (wire.fd >= 0) wire.poller = poller();
   auto link = self_->spawn<link_actor::stateful_impl<link_shell>>(
