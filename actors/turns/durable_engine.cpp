@@ -243,9 +243,11 @@ void turn_shell::find_siblings() {
     if (!self || !content.match_elements<std::vector<engine_info>>()) return;
     const auto& known = content.get_as<std::vector<engine_info>>(0);
     const auto own = std::ranges::find(known, self->id_, &engine_info::id);
-    std::vector<identity> alike;
+    const auto& nodes = *self->services_->capacity().nodes;
+    std::vector<internal::possible_sibling> alike;
     for (const auto& e : known)
-      if (own != known.end() && !e.protocols.empty() && e.protocols == own->protocols) alike.push_back(e.id);
+      if (own != known.end() && e.is_durable && e.protocols == own->protocols)
+        alike.push_back({e.id, e.node == own->node ? e.local : nodes.is_established(e.node)});
     step(*self)->ask_for_owners(alike);
   });
   compat::deliver(core->router, std::move(sink), caf::make_message_id(1),

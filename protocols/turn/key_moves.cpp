@@ -145,6 +145,8 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
 expected<key_moves::place> key_moves::place_for_turn(std::string_view key) const {
   HANSE_TRY(const auto at, place_of(key));
   if (at.is != place::kind::here && at.is != place::kind::leaving) return at;
+  if (const auto& silent = m_.doubts.silent_engines(); !silent.empty())
+    return place{place::kind::doubted, *silent.begin()};
   HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
   return rival ? place{place::kind::doubted, rival} : at;
 }
@@ -167,7 +169,7 @@ expected<unit> key_moves::check_alive(byte_view message) const {
 // --- messages for objects ---
 
 expected<std::optional<bytes>> key_moves::open(std::string_view key) {
-  if (!spread_ && m_.doubts.owners().empty()) return m_.objects.open(key);
+  if (!spread_ && m_.doubts.owners().empty() && m_.doubts.silent_engines().empty()) return m_.objects.open(key);
   HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
   const bool blocks_claim = at.is == place::kind::doubted && at.engine == turn_.carrier; // which would end the doubt
@@ -204,9 +206,11 @@ expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
 /// Ends the turn of an open object that is not here.
 expected<unit> key_moves::send_away(std::string_view key, const place& to) {
   turn_.is_too_early = to.is == place::kind::unsettled || to.is == place::kind::doubted;
-  if (to.is == place::kind::doubted)
+  if (to.is == place::kind::doubted) {
+    m_.doubts.note_waiting_key();
     return error{errc::table_full, "this engine was restored, and the key \"" + std::string{key} + "\" may be at " +
                                        to_short_string(to.engine) + " by now; see `hanse node doctor`"};
+  }
   if (turn_.is_too_early)
     return error{errc::table_full, "the key \"" + std::string{key} + "\" is at " + to_short_string(to.engine) +
                                        ", and no key moves before `hanse engine spread` has reached every engine"};
@@ -294,14 +298,22 @@ expected<unit> key_moves::take_word_about_owners(const inbound& in, const siblin
     read_array(payload, list_of(owners, spread_engines_max));
     HANSE_CHECK(payload.finish());
     const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
-    if (!is_known && in.sender_node.established) m_.doubts.hear_of_owners(from, change, std::move(owners));
+    if (owners.empty())
+      m_.doubts.hear_of_unrelated(from);
+    else if (in.sender_node.established)
+      m_.doubts.hear_of_owners(from, change, is_known ? std::vector<identity>{} : std::move(owners));
     return ok();
   }
+  const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
+    m_.send(sibling_posts(engine_, from, {sibling_word::owners, name}, 0, encode_array(owners)).front());
+  };
+  if (is_sibling(from) && spread_->at != spread_stage::greeting)
+    answer(name_, spread_->to);
+  else if (is_sibling(from) && spread_->earlier != digest{})
+    answer(spread_->earlier, spread_->from);
+  else
+    answer({}, {});
   if (!is_sibling(from)) return ok();
-  const bool has_begun = spread_->at != spread_stage::greeting;
-  const sibling_message answer{sibling_word::owners, has_begun ? name_ : spread_->earlier};
-  if (answer.change != digest{})
-    m_.send(sibling_posts(engine_, from, answer, 0, encode_array(has_begun ? spread_->to : spread_->from)).front());
   // The sibling may have forgotten a claim, and that it has kept a key.
   const bool has_sent_all = !m_.outbox.has_sibling_messages_to(from);
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, SIZE_MAX));
@@ -550,6 +562,10 @@ expected<std::optional<inbound>> key_moves::take_carried(const identity& from, s
   auto& in = carried.in;
   HANSE_CHECK(settle_in(in, behind));
   in.sender_node = {in.peer, limits_.unsent_bytes.is_established(in.peer) || in.peer == node_};
+  if (const auto question = question_of_request(in.message)) { // a sibling and its restore may both pass it on
+    HANSE_TRY(const auto kept, find_kept_question(m_.rows, in.message.source, question));
+    if (kept) return std::optional<inbound>{};
+  }
   if (m_.objects.refuse_if_late(in.message, now())) return std::optional<inbound>{};
   if (is_object_message(in.message)) HANSE_CHECK(check_alive(in.message.body.view()));
   turn_ = {from, std::move(key)};

@@ -14,6 +14,8 @@ constexpr time_ms doubt_step_ms = 50; ///< between two such parts of a round
 constexpr time_ms doubt_pause_min_ms = 250, doubt_pause_max_ms = 60'000;
 constexpr time_ms owners_patience_ms = 1000;      ///< longer: each restore takes longer; shorter: far siblings are late
 constexpr time_ms owners_search_ms = 86'400'000;  ///< for siblings that are away
+constexpr time_ms silent_pause_max_ms = 2000;     ///< between two searches while all keys wait
+constexpr time_ms overlap_ms = 3'600'000;         ///< for which the old machine may go on before it is fenced
 constexpr time_ms unanswered_search_ms = 600'000; ///< only if the host never answers
 
 using doubted_question = std::pair<identity, question_id>;
@@ -57,31 +59,37 @@ std::pair<std::string, bytes> gone_back_row(std::uint64_t restores) {
 }
 
 bytes restore_doubts::summary() const {
-  return encode_array(header_.restores, backup_number_, search_until_ms_, change_, owners_);
+  return encode_array(header_.restores, forgotten_number_, search_until_ms_, change_, owners_, awaits_answers_);
 }
 
 expected<bool> restore_doubts::load(const restore_news& news, const std::optional<key_spread>& spread) {
   HANSE_TRY(const auto stored, rows_.get(summary_row()));
   if (!stored.empty()) {
     msgpack_reader in{stored};
-    read_array(in, field(header_.restores, rising_number::restores_max), backup_number_, search_until_ms_, change_,
-               list_of(owners_, spread_engines_max));
+    read_array(in, field(header_.restores, rising_number::restores_max), forgotten_number_, search_until_ms_, change_,
+               list_of(owners_, spread_engines_max), awaits_answers_);
     HANSE_CHECK(in.finish());
   }
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
   has_questions_ = !stored.empty();
-  if (!news.has_gone_back && mark.empty()) return false;
+  const bool has_gone_back = news.has_gone_back || !mark.empty();
+  if (has_gone_back || awaits_answers_) {
+    HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
+    has_keys_ = spread || !objects.empty();
+  }
+  if (awaits_answers_ && is_searching()) held_until_ms_ = now() + unanswered_search_ms;
+  if (!has_gone_back) return false;
 
   HANSE_TRY(const auto least, only_number_in(mark));
   restores_of_backup_ = header_.restores;
-  backup_number_ = header_.last_number;
+  forgotten_number_ = std::max(header_.last_number, now_us_ + 1000 * overlap_ms);
   header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);
   HANSE_CHECK(doubt_questions());
-  HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
-  if (spread || !objects.empty() || !news.is_one_of_many) { // the next call may make its first object
+  if (has_keys_ || !news.is_one_of_many) { // the next call may make its first object
     search_until_ms_ = now() + owners_search_ms;
     held_until_ms_ = now() + unanswered_search_ms;
+    awaits_answers_ = true;
   }
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
@@ -102,7 +110,7 @@ void restore_doubts::count_restores_of_node(std::uint64_t count) {
 }
 
 time_ms restore_doubts::next_timer() const noexcept {
-  return std::min({has_questions_ ? ask_ms_ : UINT64_MAX, now() < search_until_ms_ ? search_ms_ : UINT64_MAX,
+  return std::min({has_questions_ ? ask_ms_ : UINT64_MAX, is_searching() ? search_ms_ : UINT64_MAX,
                    held_until_ms_ != 0 ? held_until_ms_ : UINT64_MAX});
 }
 
@@ -117,6 +125,7 @@ expected<std::vector<kept_message>> restore_doubts::end_waiting() {
   if (header_.restores == 0) return questions;
   search_until_ms_ = held_until_ms_ = 0;
   candidates_.clear();
+  stop_awaiting_answers();
   HANSE_CHECK(forget_owners());
   return questions;
 }
@@ -191,27 +200,52 @@ void restore_doubts::forget(const identity& asker, const question_id& question) 
 // --- keys ---
 
 bool restore_doubts::begin_search() {
-  if (now() >= search_until_ms_ || now() < search_ms_) return false;
+  if (!is_searching() || now() < search_ms_) return false;
   search_pause_ms_ = longer_pause(search_pause_ms_);
+  if (awaits_answers_ && has_keys_) search_pause_ms_ = std::min(search_pause_ms_, silent_pause_max_ms);
   search_ms_ = now() + search_pause_ms_;
   return true;
 }
 
-std::vector<post> restore_doubts::ask_for_owners(const std::vector<identity>& engines) {
-  candidates_.clear();
+std::vector<post> restore_doubts::ask_for_owners(const std::vector<possible_sibling>& engines) {
+  candidates_ = silent_; // the advert of one may have ended meanwhile
+  for (const auto& [engine, is_awaited] : engines) {
+    if (engine == engine_ || candidates_.size() >= 2 * spread_engines_max) continue;
+    candidates_.insert(engine);
+    if (is_awaited && awaits_answers_ && !unrelated_.contains(engine)) silent_.insert(engine);
+  }
   std::vector<post> posts;
-  for (const auto& engine : engines)
-    if (engine != engine_ && candidates_.size() < 2 * spread_engines_max && candidates_.insert(engine).second)
-      posts.push_back(sibling_posts(engine_, engine, {sibling_word::owners_wanted}, 0, {}).front());
+  for (const auto& engine : candidates_)
+    posts.push_back(sibling_posts(engine_, engine, {sibling_word::owners_wanted}, 0, {}).front());
   held_until_ms_ = std::min(held_until_ms_, now() + (posts.empty() ? 0 : owners_patience_ms));
+  if (silent_.empty() && std::exchange(awaits_answers_, false)) rows_.next[summary_row()] = summary();
   return posts;
 }
 
+void restore_doubts::hear_of_unrelated(const identity& from) {
+  if (silent_.erase(from) == 0) return;
+  unrelated_.insert(from);
+  if (silent_.empty()) stop_awaiting_answers();
+}
+
 void restore_doubts::hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners) {
-  if (!candidates_.contains(from) || owners.empty() || change == change_) return;
+  if (!candidates_.contains(from)) return;
+  if (awaits_answers_) stop_awaiting_answers(); // no key moves without this sibling
+  if (owners.empty() || change == change_) return;
   change_ = change;
   owners_ = std::move(owners);
   rows_.turn[summary_row()] = summary();
+}
+
+void restore_doubts::stop_awaiting_answers() {
+  awaits_answers_ = false;
+  silent_.clear();
+  unrelated_.clear();
+  rows_.turn[summary_row()] = summary();
+}
+
+void restore_doubts::note_waiting_key() {
+  if (!std::exchange(has_keys_, true)) search_ms_ = 0;
 }
 
 void restore_doubts::keep_key(std::string_view key) {

@@ -185,7 +185,7 @@ std::uint64_t turn_machine::push(const turn_event& event) {
   return missed ? *missed : 0;
 }
 
-void turn_machine::ask_for_owners(const std::vector<identity>& engines) {
+void turn_machine::ask_for_owners(const std::vector<possible_sibling>& engines) {
   if (life_ != life::open) return;
   for (auto& question : doubts_.ask_for_owners(engines)) ready_.effects.emplace_back(std::move(question));
   ready_.wakes = true;
@@ -396,7 +396,13 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
   const auto what = is_numbered ? notice.notice : question_notice::inquiry;
   if (!notice.question || sender_.outbox()->has_answer(asker, notice.question)) return ok();
-  if (what == question_notice::placeholder) return reply({withdrawal()}, true);
+  const auto withdraw = [&](std::uint64_t stored_number) {
+    if (!doubts_.may_have_forgotten(std::min(stored_number, notice.question.conversation)))
+      return reply({withdrawal()}, true);
+    return reply({fault_of({errc::in_doubt, "the engine was restored, and may have had the durable call before"})},
+                 true);
+  };
+  if (what == question_notice::placeholder) return withdraw(UINT64_MAX);
   HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
   const bool is_awaited = what != question_notice::parting;
   if (!kept) {
@@ -408,15 +414,15 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   if (what == question_notice::inquiry) return ok();
   const auto of_object = parse_object_row(kept->row);
   if (of_object && of_object->part == object_part::promise)
-    return is_awaited ? reply({fault_of({errc::in_doubt, "the question was handled, but has no answer yet"})}, false)
-                      : ok();
+    return is_awaited
+               ? reply({fault_of({errc::in_doubt, "the durable call was handled, but has no answer yet"})}, false)
+               : ok();
   if (of_object && !is_awaited) {
     HANSE_TRY(const auto may_be_untried, objects_.may_be_untried(*of_object));
     if (may_be_untried) return mark_as_unawaited(state_, *kept);
   }
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
-  if (!doubts_.is_from_backup(*kept)) return reply({withdrawal()}, true);
-  return reply({fault_of({errc::in_doubt, "the engine was restored, and may have handled the question before"})}, true);
+  return withdraw(kept->number);
 }
 
 expected<unit> turn_machine::try_again(const kept_message& question) {
@@ -439,8 +445,8 @@ bool turn_machine::is_doubted() {
   if (!doubt) halt(doubt.error());
   if (!doubt || *doubt == restore_doubts::doubt::none) return !doubt;
   if (*doubt == restore_doubts::doubt::unwanted) {
-    const error why{errc::in_doubt, "the engine was restored, and the asker has not said that it still waits. It may "
-                                    "have been told that the question was withdrawn, or handled"};
+    const error why{errc::in_doubt, "the engine was restored, and the caller has not said that it still waits. It may "
+                                    "have been told that the durable call was withdrawn, or handled"};
     doubts_.forget(input.in.message.source, input.question);
     turn_->input->outcome = request_outcome::in_doubt;
     keep_as_dead_letter(why);

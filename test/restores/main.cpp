@@ -249,7 +249,6 @@ private:
     set_clock(next, draws(8, "clock_ahead at the restore") ? 60'000 : 0);
     const bool is_cut_off = draws(6, "cut_off at the restore");
     if (is_cut_off) w_.cut_off("branch");
-    books_.is_cut_off |= is_cut_off;
     start(next);
     work();
     w_.run_for(below(4'000));

@@ -770,7 +770,8 @@ std::vector<engine_info> directory::engines() const {
     const auto is_online = [&](const auto& d) { return std::ranges::binary_search(d.second.distant_online, a.node); };
     const bool is_present =
         !a.protocols.empty() && (is_local || connected_.contains(a.node) || std::ranges::any_of(domains_, is_online));
-    result.push_back({a.engine, a.name, {}, a.node, is_local, a.protocols, a.version, is_present});
+    result.push_back(
+        {a.engine, a.name, {}, a.node, is_local, a.protocols, a.version, is_present, generation_of(a) != 0});
     std::erase_if(result.back().protocols,
                   [](const auto& p) { return p.name == durable_protocol().name || p.name == "hanse.description"; });
   }

@@ -83,6 +83,7 @@ struct engine_info {
   std::vector<protocol_id> protocols; ///< none: it has ended
   std::uint64_t version = 0;
   bool is_present = false; ///< it runs on this node, a connected one, or a member that is online
+  bool is_durable = false;
 };
 
 /// One node in a listing.

@@ -167,7 +167,10 @@ void engine_import(command_context& c, const engine_move_options& o) {
 }
 
 void engine_restore(command_context& c, const engine_move_options& o) {
-  print_moved(c, "restore the engine", restore_engine_from(asker_of(c.socket()), o.engine, o.file));
+  const auto answer = restore_engine_from(asker_of(c.socket()), o.engine, o.file);
+  print_moved(c, "restore the engine", answer);
+  if (answer && field(*answer, "state") == "stopped")
+    c.err << "hanse: the engine has stopped. The program or the engine that hosts it must start it again\n";
 }
 
 /// Such an engine has its key and data at the node, whether its program runs or not.

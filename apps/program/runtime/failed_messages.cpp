@@ -157,6 +157,8 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     const auto read_machine = [&troubles](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
       troubles.owners = machine.doubts().owners();
+      const auto& silent = machine.doubts().silent_engines();
+      if (machine.doubts().has_keys()) troubles.silent_engines.assign(silent.begin(), silent.end());
       HANSE_TRY(const auto askers, machine.doubts().awaited_askers());
       troubles.awaited_askers.assign(askers.begin(), askers.end());
       return ok();

@@ -183,6 +183,9 @@ void examine_doubts(const engine_troubles& e, json& findings) {
   };
   report(" was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
          "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the calls dead letters.");
+  report(" was restored, and its objects wait for engines that may have taken over their keys:", e.silent_engines,
+         "Start these engines, or upgrade them from 0.6. If no keys were resharded to them after the backup, run "
+         "`hanse engine resume --end-waiting`.");
   report(" was restored, and some of its keys wait, because resharding has moved the keys to", e.owners,
          "Repeat the last `hanse engine spread` at this node, and erase the objects here that the log names in "
          "key_has_two_objects. If the other engines are gone, run `hanse engine resume --end-waiting`.");

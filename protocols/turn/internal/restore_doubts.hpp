@@ -5,11 +5,12 @@
 // been handled or withdrawn, so it becomes a dead letter.
 //
 // A backup from before a change of the keys does not even name the siblings. So the engine asks all engines with its
-// protocols, and waits a moment. A key that belongs to a sibling then waits until that sibling has claimed it.
+// protocols. Its objects wait until a sibling has answered, or until each has said that it is none. A key that belongs
+// to a sibling then waits until that sibling has claimed it.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
-//                       's'                               [restores, last number of the backup, asks until,
-//                                                          name of the change, its engines]
+//                       's'                               [restores, last forgotten number, asks until,
+//                                                          name of the change, its engines, awaits answers]
 //                       'q', asker, conversation, index   [doubt]
 //                       'k', key                          []: its new engine lacks the object, which cannot move yet
 #pragma once
@@ -26,6 +27,12 @@ namespace hanse::internal {
 struct restore_news {
   bool has_gone_back = false;  ///< its `gone_back_row` may not be on the disk yet
   bool is_one_of_many = false; ///< then only an engine with objects looks for siblings, because each search costs
+};
+
+/// A durable engine with the same protocols.
+struct possible_sibling {
+  identity engine;
+  bool is_awaited = false; ///< otherwise it is only asked
 };
 
 /// The row with which the host tells the next start that the data has gone back. It counts at least these restores.
@@ -47,8 +54,8 @@ public:
   /// earlier restore of the same backup has used the next one. It writes to `rows.next`.
   void count_restores_of_node(std::uint64_t count);
 
-  /// The forgotten engine may have handled such a message, or passed it on.
-  bool is_from_backup(const kept_message& kept) const noexcept { return kept.number <= backup_number_; }
+  /// Whether the replaced engine may have handled a message with this number, or passed it on.
+  bool may_have_forgotten(std::uint64_t number) const noexcept { return number <= forgotten_number_; }
 
   /// Returns the messages that are due. It writes to `rows.next`.
   expected<std::vector<post>> ask();
@@ -56,7 +63,9 @@ public:
 
   /// Returns the engines for whose word something waits.
   expected<std::set<identity>> awaited_askers() const;
-  const std::vector<identity>& owners() const noexcept { return owners_; } ///< of the keys, if they are in doubt
+  const std::vector<identity>& owners() const noexcept { return owners_; }      ///< of the keys, if they are in doubt
+  const std::set<identity>& silent_engines() const noexcept { return silent_; } ///< all keys wait for them
+  bool has_keys() const noexcept { return has_keys_; } ///< otherwise it may be an engine without objects
 
   /// Gives up asking, in the open turn. Returns the questions that have waited.
   expected<std::vector<kept_message>> end_waiting();
@@ -75,10 +84,12 @@ public:
 
   /// Whether the host shall find the engines that may be siblings, and give them to `ask_for_owners`.
   bool begin_search();
-  std::vector<post> ask_for_owners(const std::vector<identity>& engines);
+  std::vector<post> ask_for_owners(const std::vector<possible_sibling>& engines);
+  void note_waiting_key();
 
-  /// These write to the open turn.
+  /// These write to the open turn. `owners` is empty if the engine knows that change.
   void hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners);
+  void hear_of_unrelated(const identity& from);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 
@@ -87,8 +98,10 @@ public:
 
 private:
   time_ms now() const noexcept { return now_us_ / 1000; }
+  bool is_searching() const noexcept { return (awaits_answers_ && has_keys_) || now() < search_until_ms_; }
   bytes summary() const;
   expected<unit> doubt_questions();
+  void stop_awaiting_answers();
   expected<unit> forget_owners();
 
   const identity engine_;
@@ -97,7 +110,7 @@ private:
   const time_us& now_us_;
 
   std::optional<std::uint64_t> restores_of_backup_; ///< set if the data has gone back at this start
-  std::uint64_t backup_number_ = 0;
+  std::uint64_t forgotten_number_ = 0;
 
   bool has_questions_ = false;
   std::string asked_until_; ///< the row at which this round goes on
@@ -105,7 +118,8 @@ private:
 
   digest change_;
   std::vector<identity> owners_;
-  std::set<identity> candidates_;
+  std::set<identity> candidates_, silent_, unrelated_;
+  bool awaits_answers_ = false, has_keys_ = false;
   time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
 };
 

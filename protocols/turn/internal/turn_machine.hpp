@@ -51,7 +51,7 @@ public:
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
-  void ask_for_owners(const std::vector<identity>& engines);
+  void ask_for_owners(const std::vector<possible_sibling>& engines);
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
   void after_queued(turn_action action, const identity& topic = {}) { inputs_.after_queued(std::move(action), topic); }

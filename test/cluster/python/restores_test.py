@@ -176,6 +176,49 @@ class RestoreTest(NodeTest):
         await self.open(self.a, "bank")
         await self.check_that_only_the_new_copy_acts(*keys)
 
+    async def restore_while_the_other_engine_is_away(self):
+        moved, stayed = await self.back_up_before_a_spread()
+        await self.b.stop()
+        await self.restore()
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+        self.assertIn(self.other, (await self.findings("restore"))[0])
+        return moved, stayed
+
+    async def test_objects_wait_for_an_absent_engine_that_may_have_their_keys(self):
+        keys = await self.restore_while_the_other_engine_is_away()
+        self.b = await self.start("b")
+        await self.shell("add", (await self.b.status())["ticket"])
+        self.assertEqual((await self.error_of(self.at(self.bank).book(keys[0], " twice"))).code, "table_full")
+        await self.open(self.b, "other")
+
+        async def knows_of_the_spread():
+            return any("resharding" in says for says in await self.findings("restore"))
+
+        await self.until(knows_of_the_spread)
+        await self.check_that_only_the_new_copy_acts(*keys)
+
+    async def test_objects_wait_while_only_the_program_of_that_engine_is_away(self):
+        moved, _ = await self.back_up_before_a_spread()
+        await self.b.stop()
+        self.b = await self.start("b")
+        await self.restore()
+        await self.shell("add", (await self.b.status())["ticket"])
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+
+    async def test_objects_go_on_if_an_engine_with_the_same_protocol_shares_no_keys(self):
+        await self.open(self.b, "other")
+        await self.at(self.bank).book("ann", "monday")
+        await self.back_up()
+        await self.restore()
+        self.assertEqual(await self.at(self.bank).read("ann"), "monday")
+        self.assertEqual(await self.findings("restore"), [])
+
+    async def test_the_operator_ends_the_wait_for_an_absent_engine(self):
+        _, stayed = await self.restore_while_the_other_engine_is_away()
+        await self.shell("engine", "resume", "bank", "--end-waiting")
+        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
+        self.assertEqual(await self.findings("restore"), [])
+
     async def test_the_doctor_names_a_retired_key_that_is_back_until_it_is_retired_again(self):
         await self.shell("engine", "spawn", "sums", "--type", "calculator")
         await self.back_up()
