@@ -16,7 +16,6 @@ namespace {
 constexpr time_ms flood_head_start_ms = 250; ///< in a small network, the advert is most often on its way
 constexpr time_ms usual_dial_ms = 1000;      ///< shorter: more needless searches; longer: moved engines are found later
 constexpr time_ms first_round_pause_ms = 500; ///< between two rounds of a search; doubles
-constexpr time_ms expected_peer_ms = 20'000;  ///< a dial and a handshake have failed by then
 constexpr time_ms first_survey_pause_ms = 1000, settled_survey_pause_ms = 120'000;
 constexpr unsigned counted_misses_max = 6; ///< larger: new unknown identities delay the old ones for longer
 constexpr std::size_t survey_tries_max = 4;
@@ -187,9 +186,9 @@ void identity_lookup::plan_round(sought& s) {
 
 // --- contacts ---
 
-void identity_lookup::expect(const identity& peer) {
+void identity_lookup::expect(const identity& peer, time_ms patience_ms) {
   std::erase_if(expected_, [this](const auto& other) { return other.second <= now(); });
-  expected_.try_emplace(peer, now() + expected_peer_ms);
+  expected_.try_emplace(peer, now() + patience_ms);
 }
 
 /// A peer that cannot be a keeper is a contact only while there are few, and is never named to others.

@@ -38,8 +38,16 @@ std::vector<message_id> request_table::overdue(time_ms now) const {
   return late;
 }
 
-void request_table::link_up(const identity& node) {
-  for (auto& [id, r] : requests_) r.may_be_handled |= r.copies > 0 && r.handed_to == node;
+std::vector<message_id> request_table::link_up(const identity& node, std::uint64_t incarnation) {
+  std::vector<message_id> forgotten;
+  for (auto& [id, r] : requests_) {
+    if (r.copies == 0 || r.handed_to != node) continue;
+    r.may_be_handled = true;
+    if (std::exchange(r.incarnation, incarnation).value_or(incarnation) != incarnation && r.reliable)
+      forgotten.push_back(id);
+  }
+  std::ranges::sort(forgotten);
+  return forgotten;
 }
 
 std::vector<message_id> request_table::ending_with_link(const identity& node) const {

@@ -32,6 +32,7 @@ struct pending_request {
   identity answered_by = {};     ///< set if `source` has rules: the engine or node that may send it a large answer
   std::uint32_t patience_ms = 0; ///< a patient ask waits this long after the last progress of its link
   identity charged = {};         ///< of a reliable message: the node of its destination
+  std::optional<std::uint64_t> incarnation = {}; ///< of the node to whose link a copy has gone
 };
 
 class request_table {
@@ -50,7 +51,8 @@ public:
 
   /// Returns asks that expired without an answer. Reliable messages are ended by their streams.
   std::vector<message_id> overdue(time_ms now) const;
-  void link_up(const identity& node);   ///< messages that waited for the link are sent now
+  /// Messages that waited for the link are sent now. Returns the reliable ones that another incarnation may have got.
+  std::vector<message_id> link_up(const identity& node, std::uint64_t incarnation = 0);
   void link_down(const identity& node); ///< the progress of a later link says nothing about the requests so far
   std::vector<message_id> ending_with_link(const identity& node) const;
   time_ms awaited_until(const identity& node) const; ///< when the last ask that `node` may answer expires; 0: none

@@ -11,6 +11,7 @@ namespace hanse {
 
 namespace {
 
+constexpr time_ms first_dial_ms = 20'000; ///< a dial and a handshake have failed by then
 constexpr time_ms note_use_ms = 1000; ///< how often the pool hears that a link is in use; rarer: links close too early
 
 } // namespace
@@ -40,11 +41,15 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
       entry.serves_programs = old->second.serves_programs;
     }
     links_[peer] = std::move(entry);
-    if (notice_restart(peer) || directory_.options().replaces_middleman)
+    const bool has_restarted = notice_restart(peer);
+    const auto forgotten = requests_.link_up(peer, far.incarnation.id);
+    for (const auto message : forgotten)
+      if (requests_.find(message))
+        give_up(message, {errc::in_doubt, "its node was restored, and the replaced machine may have handled it"});
+    if (has_restarted || !forgotten.empty() || directory_.options().replaces_middleman)
       for (auto& waiting : fx.transmit)
         std::erase_if(waiting.messages,
                       [this](const outbound& m) { return m.message.stream && !unicast_.is_under_way(m.message); });
-    requests_.link_up(peer);
   }
   if (std::ranges::any_of(fx.close, [id](const auto& c) { return c.link == id && c.why == errc::already_exists; }))
     tell_of_successor(peer, link);
@@ -117,7 +122,7 @@ expected<unit> router::keep_link_for_program(const identity& peer, const std::st
 
 /// A peer that has just been added may know what waiting messages need.
 void router::note_kept_link(const identity& peer) {
-  if (!links_.contains(peer) && pool_.is_dialling(peer)) lookup_->expect(peer);
+  if (!links_.contains(peer) && pool_.is_dialling(peer)) lookup_->expect(peer, first_dial_ms);
   if (links_.contains(peer) && !directory_.flood().is_greeted(peer)) greet(peer);
 }
 
@@ -218,6 +223,7 @@ void router::forget_link(link_id id) {
 void router::peer_up(const identity& peer) {
   directory_.set_connected(peer, true);
   note_hearing(peer, {});
+  if (pool_.is_permanent(peer)) lookup_->expect(peer, route_patience_ms); // its adverts are on their way
   watches_.found(peer);
   run<unicast_effects>([&](auto& fx) {
     unicast_.destination_reachable(peer, scope_.now(), fx, true);

@@ -456,7 +456,8 @@ const key_pair* router::prepare_to_send(const identity& node, envelope& e, bool 
   if (e.kind == message_kind::fault && !reads_outcomes(node))
     if (const auto fault = decode_fault(e.body.view()); fault && fault->outcome) e.body = shared_bytes{encode(*fault)};
   if (auto* r = requests_.find(e.id)) {
-    r->handed_to = node;
+    if (std::exchange(r->handed_to, node) != node) r->incarnation.reset();
+    if (const auto link = links_.find(node); link != links_.end()) r->incarnation = link->second.incarnation.id;
     r->may_be_handled |= leaves;
     ++r->copies;
     if (r->group && !links_.contains(node)) groups_.unlinked(r->group, r->member);

@@ -118,7 +118,9 @@ private:
 
   digest change_;
   std::vector<identity> owners_;
-  std::set<identity> candidates_, silent_, unrelated_;
+  std::set<identity> candidates_; ///< were asked whether they are siblings
+  std::set<identity> silent_;     ///< of those, the awaited ones that have not answered
+  std::set<identity> unrelated_;  ///< and those that have denied it
   bool awaits_answers_ = false, has_keys_ = false;
   time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
 };

@@ -112,13 +112,18 @@ struct router_pair {
   }
 
   void connect() {
+    shake_hands();
+    run();
+  }
+
+  void shake_hands() {
     linked = true;
     ++lives;
     for (auto [from, to] : {std::pair{&a, &b}, std::pair{&b, &a}}) {
       from->link = *from->machine.accept();
-      from->machine.link_up(from->link, port{to}, {to->key.identity(), 0, lives});
+      from->machine.link_up(from->link, port{to},
+                            {.node = to->key.identity(), .life = lives, .incarnation = {to == &b ? restore_of_b : 0}});
     }
-    run();
   }
 
   void cut() {
@@ -184,7 +189,7 @@ struct router_pair {
   time_us clock = 1'700'000'000'000'000;
   test_node a{1, clock}, b;
   bool linked = false;
-  std::uint64_t lives = 0;
+  std::uint64_t lives = 0, restore_of_b = 0;
 };
 
 } // namespace
@@ -1053,6 +1058,37 @@ TEST_CASE("a stopping node delivers no more reliable messages, and waits for tho
     nodes.pass(stop_patience_ms);
   }
   CHECK(nodes.b.machine.may_stop());
+}
+
+TEST_CASE("a message without a route waits for the adverts of a contact that has just come back") {
+  router_pair nodes;
+  nodes.a.machine.keep_link(nodes.b.key.identity());
+  nodes.a.send(nodes.b.engine.identity(), true, message_kind::ask);
+  nodes.pass(route_patience_ms - 10);
+  nodes.shake_hands();
+  nodes.clock += 20'000;
+  nodes.a.machine.set_time(nodes.clock);
+  nodes.a.machine.tick();
+  nodes.pass(1000);
+  CHECK(nodes.a.answers.empty());
+  CHECK(nodes.b.deliveries.size() == 1);
+}
+
+TEST_CASE("a reliable request that a replaced machine may have got is in doubt, and does not go to its restore") {
+  router_pair nodes;
+  nodes.connect();
+  nodes.linked = false; // the link is up, and no acknowledgement comes
+  nodes.a.send(nodes.b.engine.identity(), true, message_kind::ask, 0, "sent");
+  nodes.cut();
+  nodes.a.send(nodes.b.engine.identity(), true, message_kind::ask, 0, "held");
+  nodes.pass(100);
+  nodes.restore_of_b = 1;
+  nodes.connect();
+  nodes.pass(1000);
+  REQUIRE(nodes.a.answers.size() == 1);
+  CHECK(nodes.a.last_fault() == errc::in_doubt);
+  REQUIRE(nodes.b.deliveries.size() == 1);
+  CHECK(as_text(nodes.b.deliveries[0].message.body.view()) == "held");
 }
 
 TEST_CASE("a reliable request that never left its node fails with the reason, and is not sent later") {

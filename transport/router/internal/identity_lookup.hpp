@@ -59,7 +59,7 @@ public:
 
   // --- from the directory and the router ---
 
-  void expect(const identity& peer); ///< it has been added and is being dialled; searches wait for it
+  void expect(const identity& peer, time_ms patience_ms); ///< it is about to greet this node; searches wait for it
   void meet(const identity& peer, bool is_proven);
   void unreachable(const identity& peer);
   void stored(const identity& subject); ///< the directory has its first advert
