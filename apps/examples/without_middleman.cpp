@@ -49,7 +49,7 @@ hanse::expected<hanse::unit> send_numbers(hanse::node& node, const std::string& 
   self->monitor(server);
   self->monitor(server.node());
   // [connect]
-#if CAF_VERSION >= 10000
+#if CAF_MAJOR_VERSION >= 1
   // [send]
   for (std::int64_t x = 0; std::cin >> x;) self->mail(caf::add_atom_v, x).send(server);
   self->mail(caf::get_atom_v).send(server);

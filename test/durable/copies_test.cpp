@@ -192,6 +192,7 @@ TEST_CASE("a replaced machine that comes back is fenced, until it takes over") {
   copies_world t;
   t.w.restore(t.w.back_up("a"), "new");
   t.w.crash("a");
+  t.w.run_for(100); // a call over the old link would be in doubt
   t.w.restart("new");
   REQUIRE(t.spawn("new"));
   REQUIRE(t.note("2") == "12");

@@ -172,7 +172,9 @@ class RestoreTest(NodeTest):
 
     async def test_an_object_that_has_moved_does_not_act_at_a_restored_engine(self):
         keys = await self.back_up_before_a_spread()
-        await self.shell("engine", "restore", "bank", "--from", self.folder / "monday")
+        restore = self.command("engine", "restore", "bank", "--from", self.folder / "monday")
+        said = await asyncio.to_thread(subprocess.run, restore, capture_output=True, text=True, check=True)
+        self.assertIn("must start it again", said.stderr)
         await self.open(self.a, "bank")
         await self.check_that_only_the_new_copy_acts(*keys)
 
