@@ -42,7 +42,10 @@ void audit_balance(turn_rows& rows, const open_turn& ended, const message_exits&
   auto written = std::exchange(rows.turn, {});
   const auto owned = count_only_copies(rows, changed) + (has_taken_input(ended, exits) ? 1 : 0);
   rows.turn = std::move(written);
-  const auto found = count_only_copies(rows, changed) + exits.passed_on + (exits.has_taken_effect ? 1 : 0) +
+  // A notice that has waited behind its question takes effect without a handler.
+  const bool is_kept_notice = ended.input && ended.input->in.was_kept && ended.input->notice != question_notice::none;
+  const bool has_taken_effect = exits.has_taken_effect || (is_kept_notice && !exits.is_kept);
+  const auto found = count_only_copies(rows, changed) + exits.passed_on + (has_taken_effect ? 1 : 0) +
                      rows.next.count(given_up_key(exits.dead_letter));
   assert_that(owned <= found || rows.failure().code != errc::none,
               "a confirmed message takes effect, stays stored, goes to a sibling or is a dead letter");

@@ -87,14 +87,15 @@ expected<unit> turn_sender::check_room(open_turn& turn) {
     stored.push_back(&doubt);
   }
   auto room = stored.empty() ? ok() : outbox_->check_room(stored, caused_by);
-  if (room) {
-    fit_promised_answers(turn, std::move(stored));
-    return room;
+  if (!room && turn.input && turn.input->in.was_kept) {
+    // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
+    const auto others = std::erase_if(stored, [&](const post* p) { return p != &doubt && !turn.is_answered_by(*p); });
+    if (others == 0 && stored.size() == 1 && stored.front()->message.body.size() <= unsent_overhead_bytes)
+      room = ok(); // a refusal would take as much
+    else
+      turn.is_asker_full = !outbox_->check_room(stored, caused_by);
   }
-  if (!turn.input || !turn.input->in.was_kept) return room;
-  // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
-  std::erase_if(stored, [&](const post* p) { return p != &doubt && !turn.is_answered_by(*p); });
-  turn.is_asker_full = !outbox_->check_room(stored, caused_by);
+  if (room) fit_promised_answers(turn, std::move(stored));
   return room;
 }
 

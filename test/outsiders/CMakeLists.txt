@@ -18,7 +18,8 @@ target_include_directories(shares PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(shares PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(shares)
 add_test(NAME sim_shares COMMAND shares 60 1)
-set_tests_properties(sim_shares PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_test(NAME sim_shares_last_place COMMAND shares 1 700134) # the honest node has one place, and needs a second
+set_tests_properties(sim_shares sim_shares_last_place PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 
 # With real processes, python3-msgpack and python3-cryptography; skipped elsewhere.
 add_test(NAME cluster_outsiders COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>

@@ -21,7 +21,9 @@ target_link_libraries(conversations PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(conversations)
 add_test(NAME sim_conversations COMMAND conversations 40 1)
 add_test(NAME sim_conversations_quick_changes COMMAND conversations 1 1798831979559) # one spread follows another at once
-set_tests_properties(sim_conversations sim_conversations_quick_changes PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_test(NAME sim_conversations_kept_notice COMMAND conversations 1 700296) # a notice waits behind its question
+set_tests_properties(sim_conversations sim_conversations_quick_changes sim_conversations_kept_notice
+  PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 set(run_python ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>)
 add_test(NAME sim_conversations_python COMMAND ${run_python} ../../swarm/simulated.py 8 1)
 set_tests_properties(sim_conversations_python PROPERTIES LABELS sim TIMEOUT 800 SKIP_RETURN_CODE 77)
