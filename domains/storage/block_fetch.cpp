@@ -216,7 +216,7 @@ bool block_exchange::fill(const identity& who, member& m, time_ms now, block_eff
       continue;
     }
     w.from = who;
-    w.round_ends = 0;
+    if (w.has.contains(who)) w.round_ends = 0;
     get.names.push_back(i->second);
     m.flights[i->second] = {now, 0};
     i = open_.erase(i);
@@ -254,12 +254,18 @@ bool block_exchange::somebody_may_give(const wanted_block& w, time_ms now) const
 
 /// Handles open wants that no known member can deliver: asks random members, then searches, then gives up.
 void block_exchange::look_around(time_ms now, block_effects& out) {
+  // A linked member that is silent may not yet know that this node has joined, so its round takes the full time.
+  const auto is_denied_by_all = [this](const wanted_block& w) {
+    const auto is_silent = [&w](const auto& m) { return m.second.is_present && !w.lacks.contains(m.first); };
+    const auto gives = [&w](const auto& m) { return m.second.gives && w.lacks.contains(m.first); };
+    return std::ranges::none_of(members_, is_silent) && std::ranges::any_of(members_, gives);
+  };
   std::vector<digest> near, far, missing;
   std::size_t scanned = 0;
   for (const auto& [order, name] : open_) {
     if (++scanned > scan_max) break;
     auto& w = wants_.at(name);
-    if (now < w.round_ends || somebody_may_give(w, now)) continue;
+    if ((now < w.round_ends && !is_denied_by_all(w)) || somebody_may_give(w, now)) continue;
     if (w.round >= config_.search_rounds_max) {
       missing.push_back(name);
       continue;

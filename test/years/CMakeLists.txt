@@ -8,6 +8,7 @@ set_tests_properties(sim_years PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOU
 foreach(replay IN ITEMS
     7700136:1,2,3,4,7,9 # a new introducer cannot get the archive of the last checkpoint
     20340:4,5,6,7 # a summary of the values has waited for an introducer that was down
+    701395:1,2,3,4,5,6,7,8,10,11,12,13,14,15,17,18,20,21 # the only holder of a file does not know a newcomer yet
     50398:1,3,4,5,6,7,8,9,10,11,13,16,17,19 # a newcomer is first pointed to an archive that nobody has
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})

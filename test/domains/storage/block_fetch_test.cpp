@@ -111,6 +111,23 @@ TEST_CASE("the number of wanted blocks is limited, and blocks that are not wante
   CHECK(f.said<blocks_get>().empty());
 }
 
+TEST_CASE("a search ends early only when each linked member has said that it lacks the block") {
+  fixture f;
+  const std::vector names{blake2b_256(block_of(1))};
+  f.exchange.peer_up(key_of(2).identity());
+  REQUIRE(f.exchange.want(names, std::vector{key_of(1).identity()}, start, f.out));
+  const auto deny = [&](std::initializer_list<std::uint64_t> members) {
+    for (int round = 0; round < 20; ++round) {
+      for (const auto member : members) REQUIRE(f.hear(member, blocks_presence{{blake2b_256(block_of(2))}, {}}));
+      for (const auto member : members) REQUIRE(f.hear(member, blocks_answer{{}, names}));
+    }
+  };
+  deny({1});
+  CHECK(f.effects<block_missing>().empty());
+  deny({1, 2});
+  CHECK(f.effects<block_missing>().size() == 1);
+}
+
 TEST_CASE("a block that two readers want is fetched until both give it up") {
   fixture f;
   const std::vector names{blake2b_256(block_of(1))};
