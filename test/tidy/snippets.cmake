@@ -2,7 +2,10 @@
 #   <!-- from: PATH NAME -->
 # must be what stands in PATH between the two lines "// [NAME]" (in Python "# [NAME]"). Run: cmake -DSOURCE_DIR=<checkout> -P snippets.cmake
 cmake_minimum_required(VERSION 3.25)
-file(GLOB_RECURSE documents ${SOURCE_DIR}/README.md ${SOURCE_DIR}/docs/*.md)
+set(readmes actors apps bench crypto domains protocols test transport) # not build, which other tests change
+list(TRANSFORM readmes REPLACE ".+" "${SOURCE_DIR}/\\0/README.md")
+file(GLOB_RECURSE documents ${readmes} ${SOURCE_DIR}/docs/*.md)
+list(APPEND documents ${SOURCE_DIR}/README.md)
 set(checked 0)
 foreach(document IN LISTS documents)
   file(READ ${document} text)
