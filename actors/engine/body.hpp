@@ -41,7 +41,7 @@ expected<caf::message> decode_message(std::span<const handler_types> handlers, b
 
 namespace internal {
 
-/// The structs of a stored value in which a later version has added fields; see internal/body_loader.hpp.
+/// Says where a stored value has fields that its type does not know. internal/body_loader.hpp finds and keeps them.
 struct unknown_fields {
   std::vector<std::vector<std::size_t>> paths; ///< the places of the fields that lead to each struct
   bool can_be_kept = true; ///< false if a struct is in a list or a variant, where its place says nothing about it

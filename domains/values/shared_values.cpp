@@ -212,7 +212,8 @@ void shared_values::repeat(const std::string& key, const std::optional<bytes>& v
   sync_.changed(now);
 }
 
-/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry.
+/// Signs an entry of this node again with the present date. Others have refused it, because this node's clock was
+/// ahead.
 void shared_values::date_anew(const value_ptr& own, time_ms now) {
   const auto stamp = std::max(stamp_of(now), own->seen.empty() ? 0 : own->seen.front().stamp + 1);
   if (stamp > stamp_of(now + value_lead_ms)) return;
@@ -224,8 +225,8 @@ void shared_values::date_anew(const value_ptr& own, time_ms now) {
   give_way(own->key, now);
 }
 
-/// An entry that is dated before its original has a new date, and its true one is unknown. So its author withdraws it
-/// if it hides a value that another member has written meanwhile, however late that arrives.
+/// Withdraws this node's entry for the key if `date_anew` has dated it, and it hides another member's value. The true
+/// date of such an entry is unknown, so the other value may be the later one.
 void shared_values::give_way(std::string_view key, time_ms now) {
   const auto own = table_.find(key, own_.identity());
   if (!own || !own->original || own->original->stamp <= own->stamp) return;

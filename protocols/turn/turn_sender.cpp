@@ -88,7 +88,7 @@ expected<unit> turn_sender::check_room(open_turn& turn) {
   }
   auto room = stored.empty() ? ok() : outbox_->check_room(stored, caused_by);
   if (!room && turn.input && turn.input->in.was_kept) {
-    // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
+    // A postponed request never waits for room for its own answer. That would block the object's later messages.
     const auto others = std::erase_if(stored, [&](const post* p) { return p != &doubt && !turn.is_answered_by(*p); });
     if (others == 0 && stored.size() == 1 && stored.front()->message.body.size() <= unsent_overhead_bytes)
       room = ok(); // a refusal would take as much

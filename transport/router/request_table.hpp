@@ -32,7 +32,7 @@ struct pending_request {
   identity answered_by = {};     ///< set if `source` has rules: the engine or node that may send it a large answer
   std::uint32_t patience_ms = 0; ///< a patient ask waits this long after the last progress of its link
   identity charged = {};         ///< of a reliable message: the node of its destination
-  std::optional<std::uint64_t> incarnation = {}; ///< of the node to whose link a copy has gone
+  std::optional<std::uint64_t> incarnation = {}; ///< of the node that got the last copy over a link
 };
 
 class request_table {
@@ -51,7 +51,8 @@ public:
 
   /// Returns asks that expired without an answer. Reliable messages are ended by their streams.
   std::vector<message_id> overdue(time_ms now) const;
-  /// Messages that waited for the link are sent now. Returns the reliable ones that another incarnation may have got.
+  /// Notes that the requests for `node` now leave over its link. Returns the reliable requests that were sent to
+  /// another incarnation of that node before.
   std::vector<message_id> link_up(const identity& node, std::uint64_t incarnation = 0);
   void link_down(const identity& node); ///< the progress of a later link says nothing about the requests so far
   std::vector<message_id> ending_with_link(const identity& node) const;

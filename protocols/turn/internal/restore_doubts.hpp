@@ -5,12 +5,11 @@
 // been handled or withdrawn, so it becomes a dead letter.
 //
 // A backup from before a change of the keys does not even name the siblings. So the engine asks all engines with its
-// protocols. Its objects wait until a sibling has answered, or until each has said that it is none. A key that belongs
-// to a sibling then waits until that sibling has claimed it.
+// protocols. Its objects wait until one engine answers as a sibling, or until all deny that they are siblings. If a key
+// belongs to a sibling now, its object goes on waiting until that sibling claims it.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
-//                       's'                               [restores, last forgotten number, asks until,
-//                                                          name of the change, its engines, awaits answers]
+//                       's'                               the members that `summary` lists
 //                       'q', asker, conversation, index   [doubt]
 //                       'k', key                          []: its new engine lacks the object, which cannot move yet
 #pragma once
@@ -29,10 +28,10 @@ struct restore_news {
   bool is_one_of_many = false; ///< then only an engine with objects looks for siblings, because each search costs
 };
 
-/// A durable engine with the same protocols.
+/// A durable engine that has the same protocols as the restored engine, and so may share its keys.
 struct possible_sibling {
   identity engine;
-  bool is_awaited = false; ///< otherwise it is only asked
+  bool is_awaited = false; ///< the objects wait for its answer
 };
 
 /// The row with which the host tells the next start that the data has gone back. It counts at least these restores.
@@ -54,7 +53,7 @@ public:
   /// earlier restore of the same backup has used the next one. It writes to `rows.next`.
   void count_restores_of_node(std::uint64_t count);
 
-  /// Whether the replaced engine may have handled a message with this number, or passed it on.
+  /// Whether the message with this number is old enough that the replaced engine may have handled or forwarded it.
   bool may_have_forgotten(std::uint64_t number) const noexcept { return number <= forgotten_number_; }
 
   /// Returns the messages that are due. It writes to `rows.next`.
@@ -87,7 +86,7 @@ public:
   std::vector<post> ask_for_owners(const std::vector<possible_sibling>& engines);
   void note_waiting_key();
 
-  /// These write to the open turn. `owners` is empty if the engine knows that change.
+  /// These four functions write to the open turn. Pass no `owners` if this engine already knows the change.
   void hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners);
   void hear_of_unrelated(const identity& from);
   void keep_key(std::string_view key);
@@ -118,9 +117,9 @@ private:
 
   digest change_;
   std::vector<identity> owners_;
-  std::set<identity> candidates_; ///< were asked whether they are siblings
-  std::set<identity> silent_;     ///< of those, the awaited ones that have not answered
-  std::set<identity> unrelated_;  ///< and those that have denied it
+  std::set<identity> candidates_; ///< the engines that were asked whether they are siblings
+  std::set<identity> silent_;     ///< the awaited candidates that have not answered
+  std::set<identity> unrelated_;  ///< the awaited candidates that are not siblings
   bool awaits_answers_ = false, has_keys_ = false;
   time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
 };
