@@ -18,8 +18,7 @@ constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< be
 constexpr time_ms claim_patience_ms = 1000; ///< a continuation waits so long for a claim, so that it can move, too
 constexpr time_ms keys_pause_ms = 100;
 
-/// How long after a start requests with idempotency keys wait for those of the siblings. One on Hanse 0.6 never
-/// answers.
+/// How long after a start requests wait for the idempotency keys of a sibling. Later ones are refused.
 constexpr time_ms keys_patience_ms = 5000;
 
 /// Only a change that Hanse 0.6 has stored lacks this row.
@@ -53,11 +52,11 @@ expected<unit> key_moves::load() {
   HANSE_TRY(const auto stored, m_.rows.get(upgrade_row()));
   HANSE_TRY(ask_until_ms_, stored.empty() ? now() + idempotency_ms : only_number_in(stored));
   if (stored.empty()) m_.state.add_between_turns(upgrade_row(), encode_array(ask_until_ms_));
-  const bool has_moved_keys = spread_->at != spread_stage::greeting || spread_->earlier != digest{};
   if (now() >= ask_until_ms_) return ok();
-  asked_ = {spread_->siblings.begin(), spread_->siblings.end()};
-  for (const auto& lost : spread_->lost) asked_.erase(lost);
-  if (has_moved_keys) await_until_ms_ = now() + keys_patience_ms;
+  for (const auto& sibling : spread_->siblings)
+    if (!spread_->is_lost(sibling))
+      asked_[sibling] = std::min(m_.marks.last_sent_ms(sibling) + idempotency_ms + clock_skew_max_ms, ask_until_ms_);
+  postpone_until_ms_ = now() + keys_patience_ms;
   sweep_ms_ = 0;
   return ok();
 }
@@ -188,7 +187,13 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     return std::optional<bytes>{};
   };
   if (blocks_claim) return wait(claim_patience_ms);
-  if (awaits_keys()) return wait(keys_pause_ms);
+  if (const auto sibling = awaited_sibling()) {
+    if (now() < postpone_until_ms_) return wait(keys_pause_ms);
+    turn_.is_too_early = true;
+    return error{errc::table_full, "the engine " + to_short_string(sibling) +
+                                       " may know this idempotency key from before the upgrade, and does not answer; "
+                                       "start it, or run `hanse engine resume --end-waiting` here if it is gone"};
+  }
   // An object that goes from one conversation to the next can move only now.
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
   HANSE_TRY(const auto may_move, is_idle(key));
@@ -199,7 +204,7 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
   HANSE_TRY(const auto at, place_for_turn(key));
-  if (at.is != place::kind::here || awaits_keys()) return std::optional<bytes>{};
+  if (at.is != place::kind::here || awaited_sibling()) return std::optional<bytes>{};
   return m_.objects.peek(key);
 }
 
@@ -292,20 +297,20 @@ std::vector<post> key_moves::relay(const post& answer) {
 expected<unit> key_moves::take_word_about_owners(const inbound& in, const sibling_part& part) {
   const auto& from = in.message.source;
   const auto& change = part.of.change;
-  if (part.of.word == sibling_word::owners) {
+  if (part.of.word != sibling_word::owners_wanted) {
     std::vector<identity> owners;
     msgpack_reader payload{part.payload};
     read_array(payload, list_of(owners, spread_engines_max));
     HANSE_CHECK(payload.finish());
     const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
-    if (owners.empty())
-      m_.doubts.hear_of_unrelated(from);
-    else if (in.sender_node.established)
-      m_.doubts.hear_of_owners(from, change, is_known ? std::vector<identity>{} : std::move(owners));
+    if (!owners.empty() && !in.sender_node.established) return ok();
+    m_.doubts.hear_from(from, !owners.empty() && part.of.word == sibling_word::owners);
+    if (!owners.empty() && !is_known) m_.doubts.hear_of_owners(from, change, std::move(owners));
     return ok();
   }
   const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
-    m_.send(sibling_posts(engine_, from, {sibling_word::owners, name}, 0, encode_array(owners)).front());
+    const auto word = m_.doubts.may_miss_change() ? sibling_word::owners_of_backup : sibling_word::owners;
+    m_.send(sibling_posts(engine_, from, {word, name}, 0, encode_array(owners)).front());
   };
   if (is_sibling(from) && spread_->at != spread_stage::greeting)
     answer(name_, spread_->to);
@@ -348,6 +353,7 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
     HANSE_CHECK(word == sibling_word::keys ? take_keys(from, *payload, lag_of_sender(message)) : give_keys(from));
     return std::optional<inbound>{};
   }
+  if (is_greeting(word) && payload->empty() && asked_.contains(from)) asked_[from] = 0; // it runs on Hanse 0.6
   const bool is_present = change == name_;
   if (is_present && !is_greeting(word)) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
   if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
@@ -421,21 +427,41 @@ expected<unit> key_moves::share_old_keys() {
   });
 }
 
-/// Whether the turn's request may repeat one that only a sibling knows. A sibling has checked what it passes on.
-bool key_moves::awaits_keys() const {
-  if (asked_.empty() || now() >= await_until_ms_) return false;
+/// Returns a sibling that alone may know whether the turn's request is a repetition. A sibling has checked what it
+/// passes on.
+identity key_moves::awaited_sibling() const {
   const auto* in = m_.objects.message();
-  return in && in->message.idempotency_key() && in->message.destination == engine_;
+  if (!in || !in->message.idempotency_key() || in->message.destination != engine_) return {};
+  for (const auto& [sibling, until_ms] : asked_)
+    if (now() < until_ms) return sibling;
+  return {};
+}
+
+/// A sibling on Hanse 0.6 cannot give its idempotency keys, but it welcomes this greeting without rules. It would begin
+/// a change that this engine has not begun, so it gets the name of the change before.
+void key_moves::ask_for_release(const identity& sibling) {
+  const bool has_change =
+      spread_->at != spread_stage::greeting && std::ranges::count(spread_->others(engine_), sibling) != 0;
+  const sibling_message hello{sibling_word::old_hello, has_change ? name_ : spread_->earlier};
+  m_.send(sibling_posts(engine_, sibling, hello, 0, rules_.greeting()).front());
 }
 
 void key_moves::ask_for_keys() {
   if (now() >= ask_until_ms_) asked_.clear();
   if (asked_.empty()) return;
   if (now() >= ask_ms_) {
-    for (const auto& sibling : asked_) tell(sibling, sibling_word::keys_wanted);
-    ask_ms_ = now() + (now() < await_until_ms_ ? keys_pause_ms : hello_pause_ms);
+    for (const auto& [sibling, until_ms] : asked_) {
+      tell(sibling, sibling_word::keys_wanted);
+      if (now() < until_ms) ask_for_release(sibling);
+    }
+    ask_ms_ = now() + (now() < postpone_until_ms_ ? keys_pause_ms : hello_pause_ms);
   }
   sweep_ms_ = std::min(sweep_ms_, ask_ms_);
+}
+
+expected<unit> key_moves::stop_asking_for_keys() {
+  asked_.clear();
+  return std::exchange(ask_until_ms_, 0) == 0 ? ok() : m_.state.overwrite(upgrade_row(), encode_array(0U));
 }
 
 /// The sibling passes a repetition on if its object is here.
@@ -453,7 +479,9 @@ expected<unit> key_moves::give_keys(const identity& to) {
 /// The sibling may have been upgraded so long ago that it asks no more.
 expected<unit> key_moves::take_keys(const identity& from, byte_view records, time_ms behind_ms) {
   if (!records.empty()) return m_.keys.adopt(std::nullopt, records, behind_ms, now());
-  return asked_.erase(from) > 0 && !supplied_.contains(from) ? give_keys(from) : ok();
+  if (asked_.erase(from) == 0) return ok();
+  if (asked_.empty()) HANSE_CHECK(stop_asking_for_keys());
+  return supplied_.contains(from) ? ok() : give_keys(from);
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {

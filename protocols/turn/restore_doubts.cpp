@@ -13,6 +13,7 @@ constexpr std::size_t doubts_at_once = 256;
 constexpr time_ms doubt_step_ms = 50; ///< between two such parts of a round
 constexpr time_ms doubt_pause_min_ms = 250, doubt_pause_max_ms = 60'000;
 constexpr time_ms owners_patience_ms = 1000;      ///< longer: each restore takes longer; shorter: far siblings are late
+constexpr time_ms adverts_patience_ms = 500;      ///< in which a new peer sends the adverts that it knows
 constexpr time_ms owners_search_ms = 86'400'000;  ///< for siblings that are away
 constexpr time_ms silent_pause_max_ms = 2000;     ///< between two searches while all keys wait
 constexpr time_ms overlap_ms = 3'600'000;         ///< for which the old machine may go on before it is fenced
@@ -23,6 +24,10 @@ constexpr std::size_t doubted_question_size = identity::size_bytes + 16;
 
 std::string summary_row() {
   return row_key(row_kind::restored, "s");
+}
+
+std::string alone_row() {
+  return row_key(row_kind::restored, "a");
 }
 
 std::string doubt_prefix() {
@@ -71,9 +76,11 @@ expected<bool> restore_doubts::load(const restore_news& news, const std::optiona
     HANSE_CHECK(in.finish());
   }
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
+  HANSE_TRY(const auto alone, rows_.get(alone_row()));
+  is_alone_ = !alone.empty();
   has_questions_ = !stored.empty();
   const bool has_gone_back = news.has_gone_back || !mark.empty();
-  if (has_gone_back || awaits_answers_) {
+  if (has_gone_back || awaits_answers_ || is_alone_) {
     HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
     has_keys_ = spread || !objects.empty();
   }
@@ -87,9 +94,10 @@ expected<bool> restore_doubts::load(const restore_news& news, const std::optiona
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);
   HANSE_CHECK(doubt_questions());
   if (has_keys_ || !news.is_one_of_many) { // the next call may make its first object
-    search_until_ms_ = now() + owners_search_ms;
     held_until_ms_ = now() + unanswered_search_ms;
-    awaits_answers_ = true;
+    await_answers();
+    is_alone_ = true;
+    rows_.next[alone_row()] = encode_array();
   }
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
@@ -125,6 +133,7 @@ expected<std::vector<kept_message>> restore_doubts::end_waiting() {
   if (header_.restores == 0) return questions;
   search_until_ms_ = held_until_ms_ = 0;
   candidates_.clear();
+  forget_being_alone(rows_.turn);
   stop_awaiting_answers();
   HANSE_CHECK(forget_owners());
   return questions;
@@ -207,12 +216,28 @@ bool restore_doubts::begin_search() {
   return true;
 }
 
-std::vector<post> restore_doubts::ask_for_owners(const std::vector<possible_sibling>& engines) {
+void restore_doubts::note_first_peer(time_ms linked_ms) noexcept {
+  if (!is_alone_ || peers_known_ms_ != 0) return;
+  search_ms_ = peers_known_ms_ = std::min(linked_ms, now()) + adverts_patience_ms;
+  search_pause_ms_ = 0;
+  held_until_ms_ = now() + unanswered_search_ms;
+}
+
+std::vector<post> restore_doubts::ask_for_owners(std::vector<possible_sibling> engines,
+                                                 const std::optional<key_spread>& spread) {
+  if (now() < peers_known_ms_) return {};
+  if (peers_known_ms_ != 0) {
+    forget_being_alone(rows_.next);
+    await_answers();
+    rows_.next[summary_row()] = summary();
+  }
+  for (const auto& owner : spread ? spread->to : std::vector<identity>{}) // it has no advert while it is stopped
+    engines.push_back({owner, !spread->is_lost(owner)});
   candidates_ = silent_; // the advert of one may have ended meanwhile
   for (const auto& [engine, is_awaited] : engines) {
     if (engine == engine_ || candidates_.size() >= 2 * spread_engines_max) continue;
     candidates_.insert(engine);
-    if (is_awaited && awaits_answers_ && !unrelated_.contains(engine)) silent_.insert(engine);
+    if (is_awaited && awaits_answers_ && !answered_.contains(engine)) silent_.insert(engine);
   }
   std::vector<post> posts;
   for (const auto& engine : candidates_)
@@ -222,25 +247,39 @@ std::vector<post> restore_doubts::ask_for_owners(const std::vector<possible_sibl
   return posts;
 }
 
-void restore_doubts::hear_of_unrelated(const identity& from) {
-  if (silent_.erase(from) == 0) return;
-  unrelated_.insert(from);
-  if (silent_.empty()) stop_awaiting_answers();
+void restore_doubts::hear_from(const identity& engine, bool is_up_to_date) {
+  if (is_up_to_date && candidates_.contains(engine)) {
+    if (peers_known_ms_ != 0) held_until_ms_ = 0;
+    if (is_alone_) forget_being_alone(rows_.turn);
+    if (awaits_answers_) stop_awaiting_answers();
+  } else if (silent_.erase(engine) != 0) {
+    answered_.insert(engine);
+    if (silent_.empty()) stop_awaiting_answers();
+  }
 }
 
 void restore_doubts::hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners) {
-  if (!candidates_.contains(from)) return;
-  if (awaits_answers_) stop_awaiting_answers(); // no key moves without this sibling
-  if (owners.empty() || change == change_) return;
+  if (!candidates_.contains(from) || change == change_) return;
   change_ = change;
   owners_ = std::move(owners);
   rows_.turn[summary_row()] = summary();
 }
 
+void restore_doubts::await_answers() {
+  awaits_answers_ = true;
+  search_until_ms_ = now() + owners_search_ms;
+}
+
+void restore_doubts::forget_being_alone(turn_rows::changes& rows) {
+  is_alone_ = false;
+  peers_known_ms_ = 0;
+  rows[alone_row()] = {};
+}
+
 void restore_doubts::stop_awaiting_answers() {
   awaits_answers_ = false;
   silent_.clear();
-  unrelated_.clear();
+  answered_.clear();
   rows_.turn[summary_row()] = summary();
 }
 

@@ -187,7 +187,8 @@ std::uint64_t turn_machine::push(const turn_event& event) {
 
 void turn_machine::ask_for_owners(const std::vector<possible_sibling>& engines) {
   if (life_ != life::open) return;
-  for (auto& question : doubts_.ask_for_owners(engines)) ready_.effects.emplace_back(std::move(question));
+  for (auto& question : doubts_.ask_for_owners(engines, moves_.spread()))
+    ready_.effects.emplace_back(std::move(question));
   ready_.wakes = true;
 }
 
@@ -434,7 +435,7 @@ expected<unit> turn_machine::try_again(const kept_message& question) {
 expected<unit> turn_machine::end_doubts() {
   HANSE_TRY(const auto questions, doubts_.end_waiting());
   for (const auto& question : questions) HANSE_CHECK(try_again(question));
-  return ok();
+  return moves_.stop_asking_for_keys();
 }
 
 /// Ends the open turn and returns true if its question is from a backup, and its asker has not confirmed it.

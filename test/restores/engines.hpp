@@ -57,7 +57,6 @@ struct act {
   time_ms at_ms = 0;
   std::string key;
   std::uint64_t debit = 0;                ///< 0 for a payment
-  bool was_cut_off = false;               ///< its engine may not have reached the branch since its restore
   bool may_repeat_event = false;          ///< a restored backup had the event in its outbox
   std::uint32_t messages = 0, events = 0; ///< that the auditor has got
 };
@@ -67,7 +66,6 @@ struct books {
   hanse::identity auditor;
   std::vector<act> acts = {};
   std::map<std::uint64_t, hanse::errc> outcomes = {}; ///< by debit
-  bool is_cut_off = false;
 };
 
 /// The test finds labels on disks.
@@ -98,7 +96,7 @@ private:
 
   void perform(const account& a, std::uint64_t debit) {
     const std::uint64_t number = books_.acts.size();
-    books_.acts.push_back({&place_, books_.w.now_ms(), a.key(), debit, books_.is_cut_off});
+    books_.acts.push_back({&place_, books_.w.now_ms(), a.key(), debit});
     books_.w.note(label("act", number) + " of " + a.key() + " at " + place_.machine +
                   (debit == 0 ? " pays" : " books " + label("debit", debit)));
     context_.store().put(std::to_string(number), label("act", number));

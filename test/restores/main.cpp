@@ -130,7 +130,6 @@ private:
   /// If a clock was ahead by nearly as much as peers accept, they refuse the node's messages for a while.
   void set_clock_ahead() {
     const bool is_at_limit = below(4) == 0;
-    books_.is_cut_off |= is_at_limit;
     set_clock(*bank_, is_at_limit ? std::int64_t{hanse::clock_skew_max_ms} : 90'000);
   }
 
@@ -288,8 +287,6 @@ private:
   /// Lets each account pay, and book all that it has postponed. A request is repeated, because it may fail as in doubt.
   void settle() {
     choose_incarnation();
-    if (books_.is_cut_off) w_.run_for(70'000); // the longest pause between two searches for siblings is a minute
-    books_.is_cut_off = false;
     std::set<std::string> idle{keys.begin(), keys.end()};
     auto seen = books_.acts.size();
     await("each account pays on request", [&] {
@@ -323,7 +320,7 @@ private:
       const auto& a = acts[number];
       if (a.at == &branch_) at_branch.insert(a.key);
       if (a.at == &branch_ || (a.messages == 0 && !lasting.contains(number))) continue;
-      expect_of(number, a.was_cut_off || !at_branch.contains(a.key), "an object never acts at two engines");
+      expect_of(number, !at_branch.contains(a.key), "an object never acts at two engines");
       const auto has_followed = [&a](const place& other) {
         return a.at->heard_ms < other.heard_ms && other.heard_ms < a.at_ms;
       };

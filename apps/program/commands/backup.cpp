@@ -306,6 +306,7 @@ std::string what_a_backup_lacks(const fs::path& backup) {
          "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"
          "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`. "
          "Repeat them.\n"
+         "If keys were resharded to an engine that is newer than the backup, start its node before this one.\n"
          "After the start, `hanse node doctor` names what still waits for you. The old machine is fenced if it "
          "returns.\n";
 }

@@ -240,7 +240,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   resume.add_flag("--force", "force",
                   "Even if its move was interrupted; it takes over from the copy that may have left");
   resume.add_flag("--take-over", "take_over", "Make this copy the engine, and fence a newer one or a twin");
-  resume.add_flag("--end-waiting", "end_waiting", "Let a restored engine go on without the word of other engines");
+  resume.add_flag("--end-waiting", "end_waiting", "Let a restored or upgraded engine go on without other engines");
 
   request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
                          "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},

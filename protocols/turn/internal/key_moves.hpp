@@ -16,13 +16,15 @@
 // withdraw the questions, and nothing that the object sends later may overtake those.
 //
 // Hanse 0.6 has moved objects without their idempotency keys. So for an hour after its upgrade, an engine asks its
-// siblings for those, and then gives them its own.
+// siblings for those, and then gives them its own. A sibling that has handled a request for one of its objects has sent
+// it a message since. So requests with idempotency keys wait only for the siblings whose last message is that recent.
 #pragma once
 
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
+#include "hanse/protocols/turn/internal/sender_marks.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/sibling_rules.hpp"
 
@@ -40,6 +42,7 @@ public:
     turn_objects& objects;
     object_packer packer;
     idempotency_rows& keys;
+    const sender_marks& marks;
     const turn_outbox& outbox;
     restore_doubts& doubts;
     const time_us& now_us;
@@ -70,13 +73,17 @@ public:
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
 
+  /// Lets requests run without the idempotency keys that siblings have from Hanse 0.6.
+  expected<unit> stop_asking_for_keys();
+
   /// As that of turn_objects. An object that has moved away counts as alive, because only its next engine knows.
   expected<unit> check_alive(byte_view message) const;
 
   // --- for the turn_machine ---
 
   /// As `turn_objects::open`. It also returns none if it has passed the turn's message on, or if that waits for its
-  /// object. Errors: also `table_full` before the change has begun, which `is_too_early` tells from other causes.
+  /// object. Errors: also `table_full` while it needs a word of a sibling, which `is_too_early` tells from other
+  /// causes.
   expected<std::optional<bytes>> open(std::string_view key);
   bool is_too_early() const noexcept { return turn_.is_too_early; }
 
@@ -152,7 +159,8 @@ private:
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
   expected<unit> share_old_keys();
-  bool awaits_keys() const;
+  identity awaited_sibling() const;
+  void ask_for_release(const identity& sibling);
   void ask_for_keys();
   expected<unit> give_keys(const identity& to);
   expected<unit> take_keys(const identity& from, byte_view records, time_ms behind_ms);
@@ -179,9 +187,9 @@ private:
   std::set<identity> unheard_;
   sibling_rules rules_{engine_, node_};
   bool has_shared_old_keys_ = false;
-  std::set<identity> asked_;    ///< the siblings whose idempotency keys it lacks
-  std::set<identity> supplied_; ///< the siblings that have its own
-  time_ms ask_ms_ = 0, ask_until_ms_ = 0, await_until_ms_ = 0;
+  std::map<identity, time_ms> asked_; ///< the siblings whose idempotency keys it lacks, and until when those matter
+  std::set<identity> supplied_;       ///< the siblings that have its own
+  time_ms ask_ms_ = 0, ask_until_ms_ = 0, postpone_until_ms_ = 0;
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on
   time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;

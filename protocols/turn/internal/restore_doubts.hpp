@@ -8,7 +8,11 @@
 // protocols. Its objects wait until one engine answers as a sibling, or until all deny that they are siblings. If a key
 // belongs to a sibling now, its object goes on waiting until that sibling claims it.
 //
+// Only a peer can name an engine that is newer than the backup. An engine cannot wait for a peer that may be gone for
+// good, so it asks again when its node has first linked to an established one, however late that is.
+//
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
+//                       'a'                               []: it has asked only the engines that its node knew alone
 //                       's'                               the members that `summary` lists
 //                       'q', asker, conversation, index   [doubt]
 //                       'k', key                          []: its new engine lacks the object, which cannot move yet
@@ -66,6 +70,9 @@ public:
   const std::set<identity>& silent_engines() const noexcept { return silent_; } ///< all keys wait for them
   bool has_keys() const noexcept { return has_keys_; } ///< otherwise it may be an engine without objects
 
+  /// Whether the keys may have changed in a way that the engine's own key_spread does not show.
+  bool may_miss_change() const noexcept { return awaits_answers_ || is_alone_ || !owners_.empty(); }
+
   /// Gives up asking, in the open turn. Returns the questions that have waited.
   expected<std::vector<kept_message>> end_waiting();
 
@@ -83,12 +90,14 @@ public:
 
   /// Whether the host shall find the engines that may be siblings, and give them to `ask_for_owners`.
   bool begin_search();
-  std::vector<post> ask_for_owners(const std::vector<possible_sibling>& engines);
+  std::vector<post> ask_for_owners(std::vector<possible_sibling> engines, const std::optional<key_spread>& spread);
   void note_waiting_key();
+  void note_first_peer(time_ms linked_ms) noexcept;
 
-  /// These four functions write to the open turn. Pass no `owners` if this engine already knows the change.
+  /// These four functions write to the open turn. No key moves without a sibling, so one that is up to date answers for
+  /// all engines.
+  void hear_from(const identity& engine, bool is_up_to_date);
   void hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners);
-  void hear_of_unrelated(const identity& from);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 
@@ -97,10 +106,14 @@ public:
 
 private:
   time_ms now() const noexcept { return now_us_ / 1000; }
-  bool is_searching() const noexcept { return (awaits_answers_ && has_keys_) || now() < search_until_ms_; }
+  bool is_searching() const noexcept {
+    return (awaits_answers_ && has_keys_) || peers_known_ms_ != 0 || now() < search_until_ms_;
+  }
   bytes summary() const;
   expected<unit> doubt_questions();
+  void await_answers();
   void stop_awaiting_answers();
+  void forget_being_alone(turn_rows::changes& rows);
   expected<unit> forget_owners();
 
   const identity engine_;
@@ -119,8 +132,9 @@ private:
   std::vector<identity> owners_;
   std::set<identity> candidates_; ///< the engines that were asked whether they are siblings
   std::set<identity> silent_;     ///< the awaited candidates that have not answered
-  std::set<identity> unrelated_;  ///< the awaited candidates that are not siblings
-  bool awaits_answers_ = false, has_keys_ = false;
+  std::set<identity> answered_;   ///< the awaited candidates whose answers have decided nothing
+  bool awaits_answers_ = false, has_keys_ = false, is_alone_ = false;
+  time_ms peers_known_ms_ = 0; ///< when an engine that was alone asks again
   time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
 };
 

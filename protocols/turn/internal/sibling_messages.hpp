@@ -26,10 +26,11 @@ enum class sibling_word : std::uint8_t {
   keys = 12,          ///< answers that with idempotency keys, and at last without any
   owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver; see restore_doubts.hpp
   owners = 14,        ///< answers that with the engines that have the keys by this change
+  owners_of_backup = 15, ///< likewise, but the sender was restored, too, and may have forgotten a later change
 };
 
 inline bool is_about_owners(sibling_word word) {
-  return word == sibling_word::owners_wanted || word == sibling_word::owners;
+  return word == sibling_word::owners_wanted || word == sibling_word::owners || word == sibling_word::owners_of_backup;
 }
 
 inline bool is_greeting(sibling_word word) {

@@ -207,6 +207,45 @@ class RestoreTest(NodeTest):
         await self.shell("add", (await self.b.status())["ticket"])
         self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
 
+    async def test_an_engine_that_is_newer_than_the_backup_is_asked_as_soon_as_its_node_links(self):
+        keys = [str(i) for i in range(20)]
+        for key in keys:
+            await self.at(self.bank).book(key, "monday")
+        await self.back_up()
+        self.other = await self.open(self.b, "other")
+        for node in "ab":
+            await self.spread(node)
+        await self.until(lambda: self.has_finished("other", "b"))
+        moved = next(key for key in keys if hanse.engine_for(key, [self.bank, self.other]) == self.other)
+        await self.b.stop()
+        await self.restore()
+        await self.at(self.bank).read(moved)
+        await asyncio.sleep(5)  # the engine searches less and less often
+        self.b = await self.start("b")
+        await self.open(self.b, "other")
+        await self.shell("add", (await self.a.status())["ticket"], at="b")
+        self.assertEqual((await self.error_of(self.at(self.bank, self.b).book(moved, " twice"))).code, "table_full")
+
+    async def test_siblings_from_one_backup_do_not_vouch_for_each_other(self):
+        twin, self.other = await self.open(self.a, "twin"), await self.open(self.b, "other")
+        before, after = [self.bank, twin], [self.bank, twin, self.other]
+        moved = next(key for key in map(str, itertools.count())
+                     if (hanse.engine_for(key, before), hanse.engine_for(key, after)) == (self.bank, self.other))
+        await self.shell("engine", "spread", "--from", self.bank, "--to", *before)
+        for name in "bank", "twin":
+            await self.until(lambda name=name: self.has_finished(name, "a"))
+        await self.at(self.bank).book(moved, "monday")
+        await self.back_up()
+        for node in "ab":
+            await self.shell("engine", "spread", "--from", *before, "--to", *after, at=node)
+        await self.until(lambda: self.has_finished("other", "b"))
+        await self.b.stop()
+        await self.restore()
+        await self.open(self.a, "twin")
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+        await asyncio.sleep(3)  # for the next round of questions
+        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+
     async def test_objects_go_on_if_an_engine_with_the_same_protocol_shares_no_keys(self):
         await self.open(self.b, "other")
         await self.at(self.bank).book("ann", "monday")
