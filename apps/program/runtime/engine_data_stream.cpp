@@ -1,5 +1,7 @@
 #include "hanse/program/runtime/engine_data_stream.hpp"
 
+#include "hanse/program/runtime/remembered_exports.hpp"
+
 namespace hanse::app {
 
 namespace {
@@ -31,7 +33,12 @@ expected<bytes> engine_data_reader::next(std::size_t size_max) {
 }
 
 expected<std::vector<key_value_write>> engine_data_reader::next_rows() {
-  if (kind_ == streamed_rows::data) return read_engine_data(*host_, engine_, last_, data_page_bytes);
+  if (kind_ == streamed_rows::data) {
+    if (has_read_rows_) return next_export_rows(*host_, engine_, last_);
+    HANSE_TRY(auto rows, read_engine_data(*host_, engine_, last_, data_page_bytes));
+    has_read_rows_ = rows.empty();
+    return has_read_rows_ ? next_export_rows(*host_, engine_, {}) : rows;
+  }
   if (!unread_keys_) {
     HANSE_TRY(unread_keys_, read_idempotency_keys(*host_, engine_));
   }
@@ -92,8 +99,9 @@ expected<unit> engine_data_writer::write_page(byte_view page, byte_view hash) {
   if (!in.finish()) return damaged_engine_data();
   has_ended_ = rows.empty();
   if (has_ended_) return ok();
-  if (kind_ == streamed_rows::data) return write_engine_data(*host_, engine_, std::move(rows));
-  return write_idempotency_keys(*host_, engine_, std::move(rows));
+  if (kind_ == streamed_rows::idempotency_keys) return write_idempotency_keys(*host_, engine_, std::move(rows));
+  HANSE_CHECK(take_export_rows(*host_, engine_, rows));
+  return write_engine_data(*host_, engine_, std::move(rows));
 }
 
 expected<unit> engine_data_writer::finish() const {

@@ -31,6 +31,7 @@ private:
   digest hash_;
   bytes last_;
   bytes unsent_;
+  bool has_read_rows_ = false; ///< the digests of its exported states follow
   bool has_ended_ = false;
 };
 

@@ -6,6 +6,7 @@
 #include "hanse/actors/object_data.hpp"
 #include "hanse/actors/objects.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
+#include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/directory.hpp"
@@ -55,6 +56,15 @@ expected<unit> copy_data(node& host, const engine_record& from, const identity& 
     std::erase_if(
         rows, [](const auto& row) { return as_text(row.key) == internal::row_key(internal::row_kind::generation); });
     HANSE_CHECK(write_engine_data(host, to, std::move(rows)));
+  }
+}
+
+expected<unit> copy_exports(node& host, const identity& from, const identity& to) {
+  for (bytes after;;) {
+    auto rows = next_export_rows(host, from, after);
+    if (rows.empty()) return ok();
+    after = rows.back().key;
+    HANSE_CHECK(take_export_rows(host, to, rows));
   }
 }
 
@@ -135,7 +145,6 @@ expected<unit> discard(engine_host& h, engine_record e) {
   e.key_file.clear();
   HANSE_CHECK(h.records().save(e));
   HANSE_CHECK(complete_move(h, e.id));
-  forget_exports(h.node(), e.id);
   return h.records().remove(e.id);
 }
 
@@ -172,6 +181,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
     if (was_running) HANSE_CHECK(h.node().release(engine.id, true));
     HANSE_CHECK(copy_data(h.node(), engine, next.id));
     HANSE_CHECK(copy_idempotency_keys(h.node(), engine.id, next.id));
+    HANSE_CHECK(copy_exports(h.node(), engine.id, next.id));
     const auto written = std::exchange(next.key_file, engine.key_file);
     next.place = engine_place::here;
     HANSE_CHECK(h.records().save(next));

@@ -4,7 +4,7 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
-#include "hanse/program/runtime/state_imports.hpp"
+#include "hanse/program/runtime/remembered_exports.hpp"
 
 namespace hanse::app {
 

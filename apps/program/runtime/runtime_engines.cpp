@@ -57,7 +57,6 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
       HANSE_CHECK(delete_for_good(h, record, internal::key_of_child(h.node(), e.id, child)));
   }
   HANSE_CHECK(complete_move(h, e.id));
-  forget_exports(h.node(), e.id);
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
   const auto first_key = h.keys().of_name(e.name); // release 0.3 has left it when the engine moved away
   if (const auto key = h.keys().load(first_key); key && key->identity() == e.id) HANSE_CHECK(remove_file(first_key));

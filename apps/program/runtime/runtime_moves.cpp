@@ -8,6 +8,7 @@
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/control/engine_file.hpp"
 #include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/program/runtime/staged_restore.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
@@ -555,6 +556,7 @@ expected<unit> complete_move(engine_host& h, const identity& engine) {
   if (e.place != engine_place::gone) return ok();
   h.exports().erase(engine);
   HANSE_CHECK(remove_key_of(h, e));
+  forget_exports(h.node(), engine);
   return erase_engine_data(h.node(), engine);
 }
 

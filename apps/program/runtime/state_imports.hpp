@@ -1,7 +1,4 @@
-// Imports the states of objects without overwriting what has happened since their export. An exported line has only a
-// key and a state, so the node remembers digests of what it has exported:
-//
-//   DATA_DIR/exports/ENGINE/TIME   a digest of the key and one of the state for each line, and for each later import
+// Imports the states of objects without overwriting what has happened since their export (remembered_exports.hpp).
 #pragma once
 
 #include "hanse/actors/object_data.hpp"
@@ -10,13 +7,9 @@
 
 namespace hanse::app {
 
-/// Remembers a page of an export. It only logs an error, because an export must also work on a full disk.
-void note_exported(node& n, const identity& engine, const std::vector<object_state>& page, bool is_first_page);
-void forget_exports(node& n, const identity& engine);
-
 /// Writes all states in one turn, or none. Errors: those of `write_object_states`, `schema_mismatch` if the engine
 /// cannot read a state with its own types, and unless it `is_forced`, `stale` if an object has changed since its
-/// export.
+/// export, or may have.
 expected<unit> import_states(node& n, const identity& engine, std::vector<object_state> states, bool is_forced);
 
 /// The imports whose last parts have yet to come. Not thread-safe.

@@ -356,6 +356,51 @@ class SpreadTest(NodeTest):
         await self.remote(self.one).append("ann", "!")
         self.assertIn('"ann" has changed', await self.shell("engine", "set-states", "one", "-", given=exported.replace("old", "third"), fails=True))
 
+    async def repair_before_a_booking(self):
+        for key in "ann", "bob":
+            await self.remote(self.one).append(key, "old " + key)
+        repaired = (await self.shell("engine", "states", "one")).replace("old ann", "mended")
+        await self.remote(self.one).append("bob", "!")
+        return repaired
+
+    async def refusal_of(self, lines, at="a"):
+        return await self.shell("engine", "set-states", "one", "-", given=lines, at=at, fails=True)
+
+    def export_files(self):
+        return sorted((self.folder / "a/data/exports" / self.one).iterdir())
+
+    async def test_an_import_notices_a_change_after_a_move_and_a_new_key(self):
+        repaired = await self.repair_before_a_booking()
+        other = await self.start("b")
+        await self.shell("engine", "move", "one", "--to", self.folder / "b/data/control.sock")
+        await self.shell("engine", "rekey", "one", "--force", at="b")
+        await other.durable_engine("accounts/1.0", name="one")(Accounts)
+        self.assertIn('"bob" has changed', await self.refusal_of(repaired, at="b"))
+        await self.shell("engine", "set-states", "one", "-", given=repaired.splitlines()[0], at="b")
+        self.assertEqual(list((self.folder / "a/data/exports").iterdir()), [])
+
+    async def test_an_import_notices_a_change_after_many_later_exports(self):
+        repaired = await self.repair_before_a_booking()
+        for _ in range(20):
+            self.request(command="engine_states", engine="one")
+        self.assertIn('"bob" has changed', await self.refusal_of(repaired))
+
+    async def test_a_migration_of_all_lines_notices_a_change_after_a_week_but_a_script_goes_on(self):
+        migrated = (await self.repair_before_a_booking()).replace("old bob", "migrated")
+        (file,) = self.export_files()
+        file.rename(file.with_name(str(int(file.name) - 7 * 86_400_000)))
+        self.assertIn('"bob" has changed', await self.refusal_of(migrated))
+        await self.shell("engine", "set-states", "one", "-", given='{"key": "bob", "state": "reset"}')
+
+    async def test_an_import_needs_force_if_the_node_had_no_space_for_an_export_of_the_last_day(self):
+        repaired = await self.repair_before_a_booking()
+        os.truncate(self.export_files()[0], 100 << 20)
+        for _ in range(20):
+            self.request(command="engine_states", engine="one")
+        self.assertIn("may have changed", await self.refusal_of(repaired))
+        self.assertLess(sum(file.stat().st_size for file in self.export_files()), 1 << 20)
+        await self.shell("engine", "set-states", "one", "-", "--force", given=repaired)
+
     async def test_a_script_replaces_states_that_nobody_has_exported(self):
         for state in "first", "second":
             await self.remote(self.one).append("ann", "!")
@@ -547,6 +592,35 @@ class UpgradeTest(NodeTest):
         self.assertEqual(await self.remote(other, key=8).append("ann", "$"), 2)
         await self.upgrade()
         self.assertEqual([await self.remote(engine, key=key).append("ann", "$") for engine in (self.b, other) for key in (8, 7)], [2, 1, 2, 1])
+
+    async def upgrade_the_new_engine_while_the_old_one_is_away(self):
+        other_node, other = await self.move_ann_on_0_6()
+        await self.old_node.stop()
+        await other_node.stop()
+        other_node, _ = await self.begin("c")
+        await asyncio.sleep(5)  # until then, the request would wait instead
+        refusal = await self.error_of(self.remote(other, key=7).append("ann", "$"))
+        self.assertEqual(refusal.code, "table_full")
+        self.assertIn("--end-waiting", str(refusal))
+        self.assertEqual(await self.remote(other).read("ann"), "$")
+        return other_node, other
+
+    async def test_an_idempotency_key_of_0_6_is_not_booked_again_while_the_old_engine_is_away(self):
+        other_node, other = await self.upgrade_the_new_engine_while_the_old_one_is_away()
+        old_node, _ = await self.begin("b")
+        async with asyncio.timeout(60):
+            while isinstance(answer := (await asyncio.gather(self.remote(other, key=7).append("ann", "$"), return_exceptions=True))[0], hanse.Error):
+                await asyncio.sleep(0.1)
+        self.assertEqual(answer, 1)
+        await old_node.stop()
+        await other_node.stop()
+        await self.begin("c")
+        self.assertEqual([await self.remote(other, key=key).append("ann", "$") for key in (7, 8)], [1, 2])
+
+    async def test_the_operator_ends_the_wait_for_the_idempotency_keys_of_0_6(self):
+        _, other = await self.upgrade_the_new_engine_while_the_old_one_is_away()
+        await self.shell("engine", "resume", "c", "--end-waiting", at="c")
+        self.assertEqual(await self.remote(other, key=8).append("ann", "$"), 2)
 
     async def test_a_request_that_0_6_has_passed_on_and_postponed_takes_effect_once_after_the_upgrade(self):
         other_node, other = await self.move_ann_on_0_6()
