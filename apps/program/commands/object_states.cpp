@@ -20,6 +20,7 @@ constexpr std::chrono::hours state_import_timeout{1};
 struct state_line {
   std::string key;
   bytes state;
+  std::string digest;
 };
 
 struct set_states_options {
@@ -38,24 +39,27 @@ expected<state_line> state_in_line(const std::string& line) {
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));
   std::optional<std::string> key;
   bytes state;
+  std::string digest;
   if (body.size() > body_size_max)
     return error{errc::too_long, "a key with its state has at most " + std::to_string(body_size_max) + " bytes"};
   msgpack_reader in{body, SIZE_MAX};
   in.allow_arguments();
   in.array_exactly(1);
-  for (auto members = in.map(2); members > 0; --members) {
+  for (auto members = in.map(3); members > 0; --members) {
     const auto name = in.text(codec_size_max);
     if (name == "key")
       key = in.text(codec_size_max);
     else if (name == "state")
       state = to_bytes(in.raw());
+    else if (name == "digest")
+      digest = in.text(codec_size_max);
   }
-  if (!in.finish() || !key || state.empty())
+  if (!in.finish() || !key || state.empty() || !from_hex(digest))
     return error{errc::bad_value, R"(write {"key": "…", "state": …}, as `hanse engine states` does)"};
   if (key->size() > object_key_size_max || key->find('\0') != key->npos)
     return error{errc::bad_value, "a key has at most " + std::to_string(object_key_size_max) + " bytes, and no zero"};
   HANSE_CHECK(check_values(state));
-  return state_line{*std::move(key), std::move(state)};
+  return state_line{*std::move(key), std::move(state), std::move(digest)};
 }
 
 expected<std::vector<state_line>> read_states(const std::string& file) {
@@ -82,13 +86,14 @@ expected<std::vector<state_line>> read_states(const std::string& file) {
 std::vector<json> parts_of(const std::vector<state_line>& states) {
   std::vector<json> parts(1, json::array());
   std::size_t size = 0;
-  for (const auto& [key, state] : states) {
+  for (const auto& [key, state, digest] : states) {
     if (size >= state_bytes_per_request) {
       parts.push_back(json::array());
       size = 0;
     }
     parts.back().push_back({{"key", key}, {"msgpack", to_hex(state)}});
-    size += key.size() + state.size() + state_overhead_bytes;
+    if (!digest.empty()) parts.back().back()["digest"] = digest;
+    size += key.size() + state.size() + digest.size() + state_overhead_bytes;
   }
   return parts;
 }
@@ -132,6 +137,7 @@ void add_object_state_commands(CLI::App& engine, command_context& context) {
                          {{"command", "engine_states"}}, print_states);
   states.add("ENGINE", "engine", engine_help)->required();
   states.add("--prefix", "prefix", "Only keys that begin with this text");
+  states.add_flag("--digests", "digests", "Add a digest to each line, with which set-states notices every change");
 
   auto [set, o] = add_command(engine, context, "set-states", "Replace the states of objects, or make new objects",
                               set_states, "Example:\n  hanse engine set-states orders orders.jsonl");

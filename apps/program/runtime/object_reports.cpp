@@ -56,7 +56,7 @@ control_result list_objects(node& n, const identity& engine, const std::string& 
 }
 
 control_result list_object_states(node& n, const identity& engine, const std::string& prefix,
-                                  const std::optional<std::string>& after) {
+                                  const std::optional<std::string>& after, bool with_digests) {
   HANSE_TRY(const auto keys, object_keys(n, engine, prefix, after ? *after + '\1' : "", objects_per_page));
   json answer{{"states", json::array()}};
   std::vector<object_state> page;
@@ -66,7 +66,10 @@ control_result list_object_states(node& n, const identity& engine, const std::st
     if (stored.empty()) continue;
     HANSE_TRY(auto state, body_to_json(stored));
     answer["states"].push_back({{"key", keys[count]}, {"state", std::move(state)}});
-    page.push_back({keys[count], stored});
+    if (with_digests)
+      answer["states"].back()["digest"] = to_hex(as_byte_view(digest_of_state(stored)));
+    else
+      page.push_back({keys[count], stored});
     size += stored.size();
   }
   note_exported(n, engine, page, !after);

@@ -10,7 +10,7 @@ namespace hanse::app {
 control_result list_objects(node& n, const identity& engine, const std::string& prefix,
                             const std::optional<std::string>& after);
 control_result list_object_states(node& n, const identity& engine, const std::string& prefix,
-                                  const std::optional<std::string>& after);
+                                  const std::optional<std::string>& after, bool with_digests);
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after);
 
 /// Shows an object as it is, and then may end its conversations or erase it. Errors: `not_found`, `engine_down`.

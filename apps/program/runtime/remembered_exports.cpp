@@ -147,16 +147,19 @@ void note_imported(node& n, const fs::path& file, const line_digests& changes) {
 }
 
 /// A migration changes every line of an export, and keeps all its keys.
-std::vector<past_export> exports_like(node& n, const identity& engine, const line_digests& lines) {
-  const auto folder = folder_of_exports(n, engine);
+std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines) {
+  std::multimap<time_ms, fs::path, std::greater<>> files;
+  for (const auto& engine : engines) {
+    const auto folder = folder_of_exports(n, engine);
+    for (const auto& [at_ms, size] : exports_in(folder)) files.emplace(at_ms, folder / std::to_string(at_ms));
+  }
   std::vector<past_export> exports;
-  for (const auto& [at_ms, size] : exports_in(folder)) {
-    auto past = read_export(folder / std::to_string(at_ms), lines);
+  for (const auto& [at_ms, file] : files) {
+    auto past = read_export(file, lines);
     const bool is_migrated = past.exported.size() > 1 && !past.has_other_keys;
     if (2 * past.unedited >= lines.size() || is_migrated || n.services().now_ms() < at_ms + unlike_export_ms)
       exports.push_back(std::move(past));
   }
-  std::ranges::reverse(exports);
   std::ranges::stable_sort(exports, std::greater{}, &past_export::unedited);
   return exports;
 }

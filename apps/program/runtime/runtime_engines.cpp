@@ -251,27 +251,37 @@ control_result engine_set_aside(guarded_engines& engines, control_request& r) {
   return list_failed_messages(h->node(), e.id, after);
 }
 
-/// `List` is list_objects or list_object_states.
-template <auto List>
-control_result engine_objects(guarded_engines& engines, control_request& r) {
+/// `list` is list_objects or list_object_states.
+control_result list_page_of_objects(guarded_engines& engines, control_request& r, const auto& list) {
   const auto name = r.in.required_text("engine"), prefix = r.in.text("prefix");
   const auto after = r.in.has("after") ? std::optional{r.in.text("after")} : std::nullopt;
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
-  return List(h->node(), e.id, prefix, after);
+  return list(h->node(), e.id, prefix, after);
+}
+
+control_result engine_objects(guarded_engines& engines, control_request& r) {
+  return list_page_of_objects(engines, r, list_objects);
+}
+
+control_result engine_states(guarded_engines& engines, control_request& r) {
+  const auto with_digests = r.in.flag("digests");
+  return list_page_of_objects(engines, r, [&](auto&... page) { return list_object_states(page..., with_digests); });
 }
 
 control_result engine_set_states(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   const auto has_more = r.in.flag("more"), is_forced = r.in.flag("force");
   const auto number = r.in.number("import", 0, wire_number_max, 0);
-  std::vector<object_state> part;
+  std::vector<imported_state> part;
   r.in.each("states", [&](object_reader& item) {
     auto key = item.text("key");
     auto state = from_hex(item.required_text("msgpack"));
     if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
-    part.push_back({std::move(key), *std::move(state)});
+    const auto digest = from_hex(item.text("digest"));
+    if (!digest) return item.problem("digest", "expected hexadecimal digits");
+    part.push_back({{std::move(key), *std::move(state)}, std::string{as_text(*digest)}});
   });
   HANSE_CHECK(r.check());
   auto h = engines.lock();
@@ -331,8 +341,8 @@ command_table engine_commands(const node_parts& n, guarded_engines& engines) {
           {"stored_engines", command_of(list_stored_engines, engines)},
           {"engine_keys", command_of(engine_keys, engines)},
           {"engine_get", command_of(engine_get, engines)},
-          {"engine_objects", command_of(engine_objects<list_objects>, engines)},
-          {"engine_states", command_of(engine_objects<list_object_states>, engines)},
+          {"engine_objects", command_of(engine_objects, engines)},
+          {"engine_states", command_of(engine_states, engines)},
           {"engine_set_states", command_of(engine_set_states, engines)},
           {"engine_waiting", command_of(engine_waiting, engines)},
           {"engine_object", command_of(engine_object, engines)},

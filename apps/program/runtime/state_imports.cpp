@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/durable/internal/object_checks.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -36,62 +37,79 @@ expected<unit> check_states(node& n, const identity& engine, const std::vector<o
   return ok();
 }
 
+/// What the objects of an import must still be.
+struct expected_states {
+  line_digests digests = {}; ///< an object without one may be anything
+  bool is_blind = false;     ///< then only new objects may be written
+};
+
+expected<unit> check_unchanged(const expected_states& wanted, const object_state& next, byte_view stored) {
+  const auto before = wanted.digests.find(digest_of_key(next.key));
+  const auto now = digest_of_state(stored);
+  if (now == digest_of_state(next.state)) return ok();
+  if (wanted.is_blind && !stored.empty())
+    return error{errc::stale, "the object \"" + next.key +
+                                  "\" may have changed since its export, because the node had no space to remember all "
+                                  "exports of the last day; repair an export of `hanse engine states --digests`"};
+  if (before == wanted.digests.end() || now == before->second) return ok();
+  return error{errc::stale, "the object \"" + next.key +
+                                "\" has changed since its export; leave it out, repair a new export, or use --force to "
+                                "overwrite the change"};
+}
+
+/// An object may have come from a sibling since its export.
+std::vector<identity> with_siblings(node& n, const identity& engine) {
+  const auto spread = spread_of(n, engine);
+  auto engines = spread ? spread->siblings : std::vector<identity>{};
+  engines.push_back(engine);
+  return engines;
+}
+
 } // namespace
 
-/// Whatever an engine has stored is taken back without a check of its type. An export in which no line is edited can
-/// only be meant to take the objects back to it.
-expected<unit> import_states(node& n, const identity& engine, std::vector<object_state> states, bool is_forced) {
+/// Whatever an engine has stored is taken back without a check of its type. An export without digests in which no line
+/// is edited can only be meant to take the objects back to it.
+expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> imported, bool is_forced) {
   line_digests lines;
-  for (const auto& [key, state] : states) lines[digest_of_key(key)] = digest_of_state(state);
-  const auto exports = exports_like(n, engine, lines);
-  std::vector<object_state> edited;
+  for (const auto& [next, digest] : imported) lines[digest_of_key(next.key)] = digest_of_state(next.state);
+  const bool has_digests = std::ranges::any_of(imported, [](const auto& line) { return !line.digest.empty(); });
+  const auto exports = has_digests ? std::vector<past_export>{} : exports_like(n, with_siblings(n, engine), lines);
+  expected_states wanted{.is_blind = !has_digests && has_forgotten_export(n, engine)};
+  std::vector<object_state> states, edited;
   std::map<std::filesystem::path, line_digests> changes; // for each export
-  line_digests known;
   bool rolls_back = true;
-  for (const auto& next : states) {
+  for (auto& line : imported) {
+    const auto& next = states.emplace_back(std::move(line.next));
     const auto key = digest_of_key(next.key);
     const auto& state = lines.at(key);
     const auto* past = export_of(key, exports);
-    if (past) known[key] = past->latest.at(key);
-    if (past && known[key] != state) changes[past->file][key] = state;
+    if (has_digests) wanted.digests[key] = line.digest.empty() ? digest_of_state({}) : line.digest;
+    if (past) wanted.digests[key] = past->latest.at(key);
+    if (past && past->latest.at(key) != state) changes[past->file][key] = state;
     if (past && past->exported.at(key) == state) continue;
     rolls_back = false;
     const auto stored = read_object_state(n, engine, next.key);
     if (!stored || stored->empty() || digest_of_state(*stored) != state) edited.push_back(next);
   }
   HANSE_CHECK(check_states(n, engine, edited));
-  const bool is_blind = has_forgotten_export(n, engine);
-  internal::state_check check = [known = std::move(known), is_blind](const object_state& next,
-                                                                     byte_view stored) -> expected<unit> {
-    const auto before = known.find(digest_of_key(next.key));
-    const auto now = digest_of_state(stored);
-    if (now == digest_of_state(next.state)) return ok();
-    if (is_blind && !stored.empty())
-      return error{errc::stale, "the object \"" + next.key +
-                                    "\" may have changed since its export, because the node had no space to remember "
-                                    "all exports of the last day; make sure that it has not, and use --force"};
-    if (before == known.end() || now == before->second) return ok();
-    return error{errc::stale, "the object \"" + next.key +
-                                  "\" has changed since its export; leave it out, repair a new export, or use --force "
-                                  "to overwrite the change"};
-  };
-  if (rolls_back || is_forced) check = nullptr;
+  internal::state_check check;
+  if (!rolls_back && !is_forced) check = std::bind_front(check_unchanged, std::move(wanted));
   HANSE_CHECK(internal::replace_states(n, engine, std::move(states), std::move(check)));
   for (const auto& [file, digests] : changes) note_imported(n, file, digests);
   return ok();
 }
 
 /// Numbers follow the clock, so that a part from before a restart finds no other import.
-std::uint64_t unfinished_imports::keep(const identity& engine, std::vector<object_state> states, time_ms now) {
+std::uint64_t unfinished_imports::keep(const identity& engine, std::vector<imported_state> states, time_ms now) {
   last_number_ = std::max(last_number_ + 1, now * 1000);
   imports_[last_number_] = {engine, now, std::move(states)};
   return last_number_;
 }
 
-expected<std::vector<object_state>> unfinished_imports::take(const identity& engine, std::uint64_t number,
-                                                             time_ms now) {
+expected<std::vector<imported_state>> unfinished_imports::take(const identity& engine, std::uint64_t number,
+                                                               time_ms now) {
   std::erase_if(imports_, [now](const auto& entry) { return entry.second.kept_ms + unfinished_import_ms < now; });
-  if (number == 0) return std::vector<object_state>{};
+  if (number == 0) return std::vector<imported_state>{};
   const auto found = imports_.find(number);
   if (found == imports_.end() || found->second.engine != engine)
     return error{errc::stale, "the import was interrupted, and has changed nothing; repeat it"};
