@@ -258,7 +258,7 @@ void turn_shell::find_siblings() {
 void turn_shell::mind_restore() {
   const bool is_unheard = services_->is_unheard;
   machine_->set_node_unheard(is_unheard);
-  if (const time_ms linked_ms = services_->first_peer_ms) machine_->note_first_peer(linked_ms);
+  machine_->note_links({services_->first_established_link_us, services_->last_link_us});
   if (std::exchange(is_node_unheard_, is_unheard) && !is_unheard)
     machine_->count_restores_of_node(services_->incarnation().restores);
 }

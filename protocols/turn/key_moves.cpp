@@ -187,9 +187,8 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     return std::optional<bytes>{};
   };
   if (blocks_claim) return wait(claim_patience_ms);
-  if (const auto sibling = awaited_sibling()) {
+  if (const auto sibling = awaited_sibling(key)) {
     if (now() < postpone_until_ms_) return wait(keys_pause_ms);
-    turn_.is_too_early = true;
     return error{errc::table_full, "the engine " + to_short_string(sibling) +
                                        " may know this idempotency key from before the upgrade, and does not answer; "
                                        "start it, or run `hanse engine resume --end-waiting` here if it is gone"};
@@ -204,7 +203,7 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
   HANSE_TRY(const auto at, place_for_turn(key));
-  if (at.is != place::kind::here || awaited_sibling()) return std::optional<bytes>{};
+  if (at.is != place::kind::here || awaited_sibling(key)) return std::optional<bytes>{};
   return m_.objects.peek(key);
 }
 
@@ -303,9 +302,9 @@ expected<unit> key_moves::take_word_about_owners(const inbound& in, const siblin
     read_array(payload, list_of(owners, spread_engines_max));
     HANSE_CHECK(payload.finish());
     const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
-    if (!owners.empty() && !in.sender_node.established) return ok();
-    m_.doubts.hear_from(from, !owners.empty() && part.of.word == sibling_word::owners);
-    if (!owners.empty() && !is_known) m_.doubts.hear_of_owners(from, change, std::move(owners));
+    const bool is_trusted = in.sender_node.established;
+    m_.doubts.hear_from(from, is_trusted && !owners.empty() && part.of.word == sibling_word::owners);
+    if (!owners.empty() && !is_known) m_.doubts.hear_of_owners(from, is_trusted, change, std::move(owners));
     return ok();
   }
   const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
@@ -428,13 +427,22 @@ expected<unit> key_moves::share_old_keys() {
 }
 
 /// Returns a sibling that alone may know whether the turn's request is a repetition. A sibling has checked what it
-/// passes on.
-identity key_moves::awaited_sibling() const {
+/// passes on. Callers use either list of a change, and the lists of earlier changes are gone.
+identity key_moves::awaited_sibling(std::string_view key) const {
   const auto* in = m_.objects.message();
   if (!in || !in->message.idempotency_key() || in->message.destination != engine_) return {};
-  for (const auto& [sibling, until_ms] : asked_)
-    if (now() < until_ms) return sibling;
+  for (const auto& sibling : awaited_siblings())
+    if (spread_->earlier != digest{} || sibling == rendezvous(key, spread_->from) ||
+        sibling == rendezvous(key, spread_->to))
+      return sibling;
   return {};
+}
+
+std::vector<identity> key_moves::awaited_siblings() const {
+  std::vector<identity> siblings;
+  for (const auto& [sibling, until_ms] : asked_)
+    if (now() < until_ms) siblings.push_back(sibling);
+  return siblings;
 }
 
 /// A sibling on Hanse 0.6 cannot give its idempotency keys, but it welcomes this greeting without rules. It would begin
@@ -450,10 +458,8 @@ void key_moves::ask_for_keys() {
   if (now() >= ask_until_ms_) asked_.clear();
   if (asked_.empty()) return;
   if (now() >= ask_ms_) {
-    for (const auto& [sibling, until_ms] : asked_) {
-      tell(sibling, sibling_word::keys_wanted);
-      if (now() < until_ms) ask_for_release(sibling);
-    }
+    for (const auto& [sibling, until_ms] : asked_) tell(sibling, sibling_word::keys_wanted);
+    for (const auto& sibling : awaited_siblings()) ask_for_release(sibling);
     ask_ms_ = now() + (now() < postpone_until_ms_ ? keys_pause_ms : hello_pause_ms);
   }
   sweep_ms_ = std::min(sweep_ms_, ask_ms_);

@@ -216,9 +216,14 @@ bool restore_doubts::begin_search() {
   return true;
 }
 
-void restore_doubts::note_first_peer(time_ms linked_ms) noexcept {
-  if (!is_alone_ || peers_known_ms_ != 0) return;
-  search_ms_ = peers_known_ms_ = std::min(linked_ms, now()) + adverts_patience_ms;
+void restore_doubts::note_links(const link_times& links) noexcept {
+  const bool has_new_link = std::exchange(last_link_us_, links.last_us) != links.last_us;
+  if (peers_known_ms_ != 0) return;
+  if (is_alone_ && links.first_established_us != 0)
+    peers_known_ms_ = std::min(links.first_established_us, now_us_) / 1000 + adverts_patience_ms;
+  else if (!has_new_link || !is_searching())
+    return;
+  search_ms_ = peers_known_ms_;
   search_pause_ms_ = 0;
   held_until_ms_ = now() + unanswered_search_ms;
 }
@@ -229,11 +234,12 @@ std::vector<post> restore_doubts::ask_for_owners(std::vector<possible_sibling> e
   if (peers_known_ms_ != 0) {
     forget_being_alone(rows_.next);
     await_answers();
+    candidates_.clear();
     rows_.next[summary_row()] = summary();
   }
   for (const auto& owner : spread ? spread->to : std::vector<identity>{}) // it has no advert while it is stopped
     engines.push_back({owner, !spread->is_lost(owner)});
-  candidates_ = silent_; // the advert of one may have ended meanwhile
+  const auto asked_before = std::exchange(candidates_, silent_); // the advert of one may have ended meanwhile
   for (const auto& [engine, is_awaited] : engines) {
     if (engine == engine_ || candidates_.size() >= 2 * spread_engines_max) continue;
     candidates_.insert(engine);
@@ -242,7 +248,8 @@ std::vector<post> restore_doubts::ask_for_owners(std::vector<possible_sibling> e
   std::vector<post> posts;
   for (const auto& engine : candidates_)
     posts.push_back(sibling_posts(engine_, engine, {sibling_word::owners_wanted}, 0, {}).front());
-  held_until_ms_ = std::min(held_until_ms_, now() + (posts.empty() ? 0 : owners_patience_ms));
+  if (!std::ranges::includes(asked_before, candidates_)) answers_due_ms_ = now() + owners_patience_ms;
+  held_until_ms_ = std::min(held_until_ms_, std::max(now(), answers_due_ms_));
   if (silent_.empty() && std::exchange(awaits_answers_, false)) rows_.next[summary_row()] = summary();
   return posts;
 }
@@ -258,8 +265,10 @@ void restore_doubts::hear_from(const identity& engine, bool is_up_to_date) {
   }
 }
 
-void restore_doubts::hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners) {
-  if (!candidates_.contains(from) || change == change_) return;
+void restore_doubts::hear_of_owners(const identity& from, bool is_trusted, const digest& change,
+                                    std::vector<identity> owners) {
+  const bool may_tell = is_trusted || owners_.empty() || std::ranges::count(owners_, from) != 0;
+  if (!may_tell || !candidates_.contains(from) || change == change_) return;
   change_ = change;
   owners_ = std::move(owners);
   rows_.turn[summary_row()] = summary();

@@ -154,9 +154,11 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
     troubles.has_given_up = !first.empty();
     troubles.used_bytes = e.bytes;
-    const auto read_machine = [&troubles](internal::turn_machine& machine) -> expected<unit> {
+    const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
+      troubles.awaited_siblings = machine.moves().awaited_siblings();
       troubles.owners = machine.doubts().owners();
+      std::erase(troubles.owners, e.id);
       const auto& silent = machine.doubts().silent_engines();
       if (machine.doubts().has_keys()) troubles.silent_engines.assign(silent.begin(), silent.end());
       HANSE_TRY(const auto askers, machine.doubts().awaited_askers());

@@ -36,6 +36,7 @@ struct engine_troubles {
   std::vector<failed_object> failed;                            ///< the oldest one, if any
   std::vector<waiting_conversation> waiting;                    ///< the oldest few
   std::vector<identity> awaited_askers, silent_engines, owners; ///< see restore_doubts.hpp
+  std::vector<identity> awaited_siblings;                       ///< see key_moves.hpp
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

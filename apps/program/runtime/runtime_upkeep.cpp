@@ -176,10 +176,11 @@ void examine_conversations(const engine_troubles& e, time_ms now, json& findings
 }
 
 void examine_doubts(const engine_troubles& e, json& findings) {
-  const auto report = [&](const std::string& says, const std::vector<identity>& engines, const char* advice) {
+  const auto report = [&](const std::string& says, const std::vector<identity>& engines, const char* advice,
+                          const char* about = "restore") {
     std::string names;
     for (const auto& engine : engines) names += ' ' + to_string(engine);
-    if (!names.empty()) findings.push_back(finding("restore", false, e.name + says + names, advice, e.name));
+    if (!names.empty()) findings.push_back(finding(about, false, e.name + says + names, advice, e.name));
   };
   report(" was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
          "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the calls dead letters.");
@@ -189,6 +190,9 @@ void examine_doubts(const engine_troubles& e, json& findings) {
   report(" was restored, and some of its keys wait, because resharding has moved the keys to", e.owners,
          "Repeat the last `hanse engine spread` at this node, and erase the objects here that the log names in "
          "key_has_two_objects. If the other engines are gone, run `hanse engine resume --end-waiting`.");
+  report(" was upgraded, and refuses requests whose idempotency keys may be at", e.awaited_siblings,
+         "Start these engines, or wait for an hour. If they are gone, run `hanse engine resume --end-waiting`.",
+         "objects");
 }
 
 void examine_durable_engines(const node_parts& n, json& findings) {

@@ -73,7 +73,8 @@ public:
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
 
-  /// Lets requests run without the idempotency keys that siblings have from Hanse 0.6.
+  /// Returns the siblings for whose idempotency keys from Hanse 0.6 requests wait.
+  std::vector<identity> awaited_siblings() const;
   expected<unit> stop_asking_for_keys();
 
   /// As that of turn_objects. An object that has moved away counts as alive, because only its next engine knows.
@@ -82,8 +83,7 @@ public:
   // --- for the turn_machine ---
 
   /// As `turn_objects::open`. It also returns none if it has passed the turn's message on, or if that waits for its
-  /// object. Errors: also `table_full` while it needs a word of a sibling, which `is_too_early` tells from other
-  /// causes.
+  /// object. Errors: also `table_full` before the change has begun, which `is_too_early` tells from other causes.
   expected<std::optional<bytes>> open(std::string_view key);
   bool is_too_early() const noexcept { return turn_.is_too_early; }
 
@@ -159,7 +159,7 @@ private:
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
   expected<unit> share_old_keys();
-  identity awaited_sibling() const;
+  identity awaited_sibling(std::string_view key) const;
   void ask_for_release(const identity& sibling);
   void ask_for_keys();
   expected<unit> give_keys(const identity& to);

@@ -9,7 +9,9 @@
 // belongs to a sibling now, its object goes on waiting until that sibling claims it.
 //
 // Only a peer can name an engine that is newer than the backup. An engine cannot wait for a peer that may be gone for
-// good, so it asks again when its node has first linked to an established one, however late that is.
+// good, so it asks again when its node has first linked to an established one, however late that is. For a day, it
+// also looks for new engines after each link. The backup may not know a sibling's node, so the word of any engine can
+// make keys wait. Only that of an established node can end a wait.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
 //                       'a'                               []: it has asked only the engines that its node knew alone
@@ -30,6 +32,11 @@ namespace hanse::internal {
 struct restore_news {
   bool has_gone_back = false;  ///< its `gone_back_row` may not be on the disk yet
   bool is_one_of_many = false; ///< then only an engine with objects looks for siblings, because each search costs
+};
+
+/// When peers have linked to the node since its start; 0: never.
+struct link_times {
+  time_us first_established_us = 0, last_us = 0;
 };
 
 /// A durable engine that has the same protocols as the restored engine, and so may share its keys.
@@ -92,12 +99,12 @@ public:
   bool begin_search();
   std::vector<post> ask_for_owners(std::vector<possible_sibling> engines, const std::optional<key_spread>& spread);
   void note_waiting_key();
-  void note_first_peer(time_ms linked_ms) noexcept;
+  void note_links(const link_times& links) noexcept;
 
   /// These four functions write to the open turn. No key moves without a sibling, so one that is up to date answers for
   /// all engines.
   void hear_from(const identity& engine, bool is_up_to_date);
-  void hear_of_owners(const identity& from, const digest& change, std::vector<identity> owners);
+  void hear_of_owners(const identity& from, bool is_trusted, const digest& change, std::vector<identity> owners);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 
@@ -107,7 +114,7 @@ public:
 private:
   time_ms now() const noexcept { return now_us_ / 1000; }
   bool is_searching() const noexcept {
-    return (awaits_answers_ && has_keys_) || peers_known_ms_ != 0 || now() < search_until_ms_;
+    return (awaits_answers_ && has_keys_) || peers_known_ms_ != 0 || holds_turns() || now() < search_until_ms_;
   }
   bytes summary() const;
   expected<unit> doubt_questions();
@@ -135,6 +142,8 @@ private:
   std::set<identity> answered_;   ///< the awaited candidates whose answers have decided nothing
   bool awaits_answers_ = false, has_keys_ = false, is_alone_ = false;
   time_ms peers_known_ms_ = 0; ///< when an engine that was alone asks again
+  time_ms answers_due_ms_ = 0; ///< of the latest new candidates
+  time_us last_link_us_ = 0;
   time_ms search_ms_ = 0, search_pause_ms_ = 0, search_until_ms_ = 0, held_until_ms_ = 0;
 };
 

@@ -50,7 +50,7 @@ public:
   void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
-  void note_first_peer(time_ms linked_ms) noexcept { doubts_.note_first_peer(linked_ms); }
+  void note_links(const link_times& links) noexcept { doubts_.note_links(links); }
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
   void ask_for_owners(const std::vector<possible_sibling>& engines);
   void push(std::vector<inbound> messages);

@@ -226,6 +226,24 @@ class RestoreTest(NodeTest):
         await self.shell("add", (await self.a.status())["ticket"], at="b")
         self.assertEqual((await self.error_of(self.at(self.bank, self.b).book(moved, " twice"))).code, "table_full")
 
+    async def test_a_sibling_on_a_node_that_the_backup_does_not_know_is_asked_when_that_links(self):
+        keys = [str(i) for i in range(20)]
+        for key in keys:
+            await self.at(self.bank).book(key, "monday")
+        await self.back_up()
+        c = await self.start("c")
+        await self.shell("add", (await c.status())["ticket"])
+        self.other = await self.open(c, "other")
+        for node in "ac":
+            await self.spread(node)
+        await self.until(lambda: self.has_finished("other", "c"))
+        moved = next(key for key in keys if hanse.engine_for(key, [self.bank, self.other]) == self.other)
+        await self.b.stop()
+        await self.restore()
+        await asyncio.sleep(8)  # the engine searches less and less often
+        await self.shell("add", (await self.a.status())["ticket"], at="c")
+        self.assertEqual((await self.error_of(self.at(self.bank, c).book(moved, " twice"))).code, "table_full")
+
     async def test_siblings_from_one_backup_do_not_vouch_for_each_other(self):
         twin, self.other = await self.open(self.a, "twin"), await self.open(self.b, "other")
         before, after = [self.bank, twin], [self.bank, twin, self.other]

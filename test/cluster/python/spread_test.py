@@ -401,6 +401,28 @@ class SpreadTest(NodeTest):
         self.assertLess(sum(file.stat().st_size for file in self.export_files()), 1 << 20)
         await self.shell("engine", "set-states", "one", "-", "--force", given=repaired)
 
+    async def test_an_import_notices_a_change_after_its_object_has_gone_to_a_sibling(self):
+        key = self.key_that_moves()
+        await self.remote(self.one).append(key, "old")
+        repaired = (await self.shell("engine", "states", "one")).replace("old", "mended")
+        await self.shell(*GROW)
+        await self.finish()
+        await self.remote(self.three).append(key, "!")
+        self.assertIn("has changed", await self.shell("engine", "set-states", "three", "-", given=repaired, fails=True))
+
+    async def test_lines_with_digests_show_each_change_whatever_was_exported_since(self):
+        await self.remote(self.one).append("ann", "old")
+        exported = await self.shell("engine", "states", "one", "--digests")
+        await self.remote(self.one).append("ann", "!")
+        await self.shell("engine", "states", "one")
+        for lines in exported, exported.replace("old", "mended"):
+            self.assertIn('"ann" has changed', await self.refusal_of(lines))
+        repaired = (await self.shell("engine", "states", "one", "--digests")).replace("old", "mended")
+        await self.remote(self.one).append("bob", "opened")
+        self.assertIn('"bob" has changed', await self.refusal_of(repaired + '{"key": "bob", "state": ""}'))
+        await self.shell("engine", "set-states", "one", "-", given=repaired + '{"key": "cid", "state": "new"}')
+        self.assertEqual([await self.remote(self.one).read(key) for key in ("ann", "bob", "cid")], ["mended!", "opened", "new"])
+
     async def test_a_script_replaces_states_that_nobody_has_exported(self):
         for state in "first", "second":
             await self.remote(self.one).append("ann", "!")
@@ -598,11 +620,12 @@ class UpgradeTest(NodeTest):
         await self.old_node.stop()
         await other_node.stop()
         other_node, _ = await self.begin("c")
-        await asyncio.sleep(5)  # until then, the request would wait instead
         refusal = await self.error_of(self.remote(other, key=7).append("ann", "$"))
         self.assertEqual(refusal.code, "table_full")
         self.assertIn("--end-waiting", str(refusal))
         self.assertEqual(await self.remote(other).read("ann"), "$")
+        doctor = await asyncio.to_thread(subprocess.run, self.command("node", "doctor", at="c"), capture_output=True, text=True)
+        self.assertIn(self.b, doctor.stdout)
         return other_node, other
 
     async def test_an_idempotency_key_of_0_6_is_not_booked_again_while_the_old_engine_is_away(self):
