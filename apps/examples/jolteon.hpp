@@ -188,7 +188,6 @@ private:
 
   // --- vote ---
 
-  // [vote]
   void on_proposal(const signed_block& b) {
     if (!b.is_by(leader(b->round), chain_) || !is_valid(b->qc) || !is_valid(b->tc)) return;
     on_qc(b->qc);
@@ -208,7 +207,6 @@ private:
     const auto respects_lock = [&](const auto& t) { return round_of(b.qc) >= round_of(t->qc_high); };
     return b.round == round_of(b.tc) + 1 && std::ranges::all_of(b.tc, respects_lock);
   }
-  // [vote]
 
   void stop_voting(round_t r) {
     voted_round_ = r;

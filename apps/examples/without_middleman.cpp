@@ -50,21 +50,17 @@ hanse::expected<hanse::unit> send_numbers(hanse::node& node, const std::string& 
   self->monitor(server.node());
   // [connect]
 #if CAF_MAJOR_VERSION >= 1
-  // [send]
   for (std::int64_t x = 0; std::cin >> x;) self->mail(caf::add_atom_v, x).send(server);
   self->mail(caf::get_atom_v).send(server);
-  // [send]
 #else
   for (std::int64_t x = 0; std::cin >> x;) self->send(server, caf::add_atom_v, x);
   self->send(server, caf::get_atom_v);
 #endif
-  // [receive]
   auto outcome = hanse::ok();
   self->receive([](std::int64_t sum) { std::cout << "the sum is " << sum << std::endl; },
                 [&outcome](const caf::down_msg& down) {
                   outcome = hanse::error{hanse::errc::in_doubt, "numbers may be lost: " + to_string(down.reason)};
                 });
-  // [receive]
   if (!outcome)
     self->receive([](const caf::node_down_msg&) { std::cerr << "the server's node is down\n"; },
                   caf::after(std::chrono::seconds{5}) >> [] { std::cerr << "the server's node still runs\n"; });

@@ -6,7 +6,6 @@
 
 namespace ballots {
 
-// [vote]
 struct vote {
   static constexpr auto signed_as = "vote";
   std::uint64_t round = 0;
@@ -17,7 +16,6 @@ template <class Inspector>
 bool inspect(Inspector& f, vote& x) {
   return f.object(x).fields(f.field("round", x.round), f.field("block", x.block));
 }
-// [vote]
 
 } // namespace ballots
 

@@ -27,7 +27,6 @@ async def main() -> None:
 # [three]
 
 
-# [values]
 async def show_colours(lab: hanse.Domain) -> None:
     await lab.set("colour/sky", "blue")
     print(await lab.get("colour/sky"), await lab.keys("colour/"))
@@ -35,7 +34,6 @@ async def show_colours(lab: hanse.Domain) -> None:
         if value is None:
             break
         await lab.erase(key)
-# [values]
 
 
 class Adder:
