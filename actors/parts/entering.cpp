@@ -151,7 +151,7 @@ entrance creating(std::string name, create_options options) {
         config.stack.membership.parameters[remove_silent_parameter] = std::to_string(options.remove_silent_s);
       if (const auto silence = remove_silent_ms(config.stack); !silence) return op.fail(silence.error());
       const bool is_new_version = !known || config != known->value;
-      if (is_new_version) config.version = std::max(config.version + 1, op.core().services->now_ms());
+      if (is_new_version) config.version = internal::rising_number::after(config.version, op.core().services->now_ms());
       if (auto fine = check(config); !fine) return op.fail({fine.code(), "the domain's " + fine.error().detail});
       const auto advert = is_new_version ? sign(config, owner) : *known;
       if (role != domain_role::member || !options.psk.empty()) return enter_and_open(op, advert, {options.psk}, done);

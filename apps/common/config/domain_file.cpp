@@ -230,7 +230,7 @@ expected<domain_config> in_new_form(domain_config config, std::uint64_t now) {
   if (!has_value_entries(config))
     return error{errc::unsupported_protocol,
                  "the domain runs " + to_string(config.stack.membership.id) + ", not blocklace/1"};
-  config.version = std::max(config.version + 1, now);
+  config.version = internal::rising_number::after(config.version, now);
   return config;
 }
 

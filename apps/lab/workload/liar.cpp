@@ -103,7 +103,7 @@ envelope liar::lie(const identity& source, std::uint32_t victim) {
   envelope e;
   e.source = source;
   e.destination = site_.engine_id_of(victim);
-  e.id = last_id_ = std::max(last_id_ + 1, now() * 1000);
+  e.id = last_id_ = internal::rising_number::after(last_id_, now() * 1000);
   e.protocol = workload_protocol();
   e.sent_ms = now();
   bytes body(16);

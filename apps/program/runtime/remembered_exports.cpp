@@ -133,7 +133,7 @@ void note_exported(node& n, const identity& engine, const std::vector<object_sta
   auto at_ms = exports.empty() ? 0 : exports.rbegin()->first;
   if (exports.empty() || is_first_page) {
     make_space(folder);
-    at_ms = std::max(n.services().now_ms(), at_ms + 1);
+    at_ms = internal::rising_number::after(at_ms, n.services().now_ms());
   } else if (exports.rbegin()->second == 0) { // an earlier page is lost
     return;
   }

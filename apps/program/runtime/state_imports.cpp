@@ -101,7 +101,7 @@ expected<unit> import_states(node& n, const identity& engine, std::vector<import
 
 /// Numbers follow the clock, so that a part from before a restart finds no other import.
 std::uint64_t unfinished_imports::keep(const identity& engine, std::vector<imported_state> states, time_ms now) {
-  last_number_ = std::max(last_number_ + 1, now * 1000);
+  last_number_ = internal::rising_number::after(last_number_, now * 1000);
   imports_[last_number_] = {engine, now, std::move(states)};
   return last_number_;
 }

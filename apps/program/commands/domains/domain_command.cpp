@@ -115,7 +115,8 @@ expected<domain_file> make_domain(const create_options& options) {
       domain.config.stack.membership.id == protocol_stack{}.membership.id)
     domain.config.stack.membership.parameters.try_emplace(predecessor_parameter, to_string(domain_before));
   if (options.version != 0) domain.config.version = options.version;
-  if (domain.config.version == 0) domain.config.version = std::max(wall_clock_ms(), version_before + 1);
+  if (domain.config.version == 0)
+    domain.config.version = internal::rising_number::after(version_before, wall_clock_ms());
   if (domain.config.version <= version_before)
     return error{errc::stale, options.replaces + " is version " + std::to_string(version_before) +
                                   "; the new version must be higher"};
