@@ -1,5 +1,5 @@
 # What makes a build quick: unity builds, precompiled headers, and code that stays unoptimised.
-# docs/design/decisions.md has the reasons.
+# CONTRIBUTING.md has the reasons.
 option(HANSE_QUICK_BUILD "Compile tests, examples and benchmarks unoptimised, with precompiled headers" OFF)
 set(HANSE_QUICK_LIBRARIES "" CACHE STRING "The libraries that a quick build compiles likewise, as a regular expression")
 

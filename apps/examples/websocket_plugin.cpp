@@ -94,7 +94,6 @@ public:
     if (thread_.joinable()) thread_.join();
   }
 
-  // [transport]
   hanse::transport_traits traits() const override { return {.scheme = "ws", .form = hanse::address_form::host_port}; }
 
   expected<hanse::transport_listener> listen(const hanse::transport_address& address) override {
@@ -112,7 +111,6 @@ public:
     }
     return incoming;
   }
-  // [transport]
 
   expected<socket_fd> dial(const hanse::transport_address& address, const hanse::dial_options& options) override {
     HANSE_TRY(auto network, hanse::connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled,

@@ -27,7 +27,7 @@ LARGE = " " * 900_000
 QUOTA_BYTES = 400_000
 STEPS = {"declined": "d", "an exception": "x", "failed": "xxxxx", "a full outbox": "o", "a full quota": "q"}
 KINDS = {"an unreliable message": "unreliable", "a reliable message of a caller that is not durable": "reliable",
-         "a one-way message of a durable engine": "numbered", "a question": "question", "a reliable event": "event",
+         "a one-way message of a durable engine": "numbered", "a durable call": "question", "a reliable event": "event",
          "a postponed request": "postponed-request", "a postponed event": "postponed-event",
          "a timer, a continuation, or a postponed one-way message": "timer",
          "a one-way message that was skipped, or is retried from the dead letters": "skipped",

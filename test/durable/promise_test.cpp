@@ -123,7 +123,6 @@ TEST_CASE("a message from a backup that is older than its receiver's memory is i
 }
 
 TEST_CASE("an engine learns in a turn that its message was refused, once, although it restarts") {
-  // [review]
   const auto review = [](const hanse::durable_context& context) {
     std::string refused;
     for (auto page = context.given_up(); !page.empty(); page = context.given_up(page.back().number))
@@ -134,7 +133,6 @@ TEST_CASE("an engine learns in a turn that its message was refused, once, althou
       }
     return refused;
   };
-  // [review]
   world w{test::seed()};
   w.start("client");
   host_account(w, "b"); // speaks another protocol

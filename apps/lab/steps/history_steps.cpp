@@ -172,7 +172,7 @@ step_action check_progress(step_reader& r) {
 step_kinds history_steps() {
   return {
       {"check_history",
-       {check_history, "Judges the calls of earlier steps, for example whether they are linearizable.", "operations"}},
+       {check_history, "Checks the calls of earlier steps, for example whether they are linearizable.", "operations"}},
       {"check_progress",
        {check_progress, "Checks that a call was answered, or an event reported, soon after the end of the last fault.",
         "assertions"}}};

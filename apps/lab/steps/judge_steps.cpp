@@ -1,4 +1,4 @@
-// The step check_python, which lets a function in Python judge the events and calls so far.
+// The step check_python, which lets a function in Python check the events and calls so far.
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/platforms/interpreters.hpp"
@@ -74,7 +74,7 @@ step_action check_python(step_reader& r) {
 } // namespace
 
 step_kinds judge_steps() {
-  return {{"check_python", {check_python, "Lets a function in Python judge the events and calls so far.", "judged"}}};
+  return {{"check_python", {check_python, "Lets a function in Python check the events and calls so far.", "judged"}}};
 }
 
 } // namespace hanse::app

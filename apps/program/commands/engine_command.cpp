@@ -287,7 +287,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   add_object_state_commands(e, context);
   add_spread_command(e, context);
 
-  request_command failed(e, context, "failed", "List an engine's dead letters: messages that failed or were given up",
+  request_command failed(e, context, "failed", "List an engine's dead letters: failed and undelivered messages",
                          "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
                          print_failed_messages);
   failed.add("ENGINE", "engine", engine_help)->required();

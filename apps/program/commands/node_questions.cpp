@@ -183,7 +183,7 @@ void add_way_options(request_command& command) {
                 "The order does not matter; with --unreliable, the message may travel as a datagram")
       ->excludes(ordered);
   command.add_flag("--unreliable", "unreliable", "The message may get lost");
-  command.add_flag("--any-security", "any_security", "Also allow transports without forward secrecy, such as relays");
+  command.add_flag("--any-security", "any_security", "Also allow transports without forward secrecy, such as spools");
 }
 
 void add_send(CLI::App& program, command_context& context) {

@@ -365,8 +365,7 @@ void add_content_commands(CLI::App& program, command_context& context) {
   p.add_option("WHAT", put_to.what, "A file, a directory, or - for standard input")->required();
   p.add_option("--domain", put_to.domain, "The domain to store it in; needed only if the node is in several");
   p.add_option("--replicas", put_to.replicas, "How many other members store it, too")->check(CLI::Range(0, 64));
-  p.add_option("--lease", put_to.lease,
-               "How long to keep it, such as 7d; by default for ever here, and elsewhere as long as permitted");
+  p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
   p.add_flag("--private", put_to.is_private, "Encrypt it so that members cannot recognise content that they know");
 
   auto [g, get_from] =
