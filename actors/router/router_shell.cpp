@@ -24,6 +24,16 @@ namespace {
 /// needless requests. Longer: the first call to a member behind a NAT takes longer.
 constexpr std::chrono::seconds dial_patience{1};
 
+/// Adds the durable engines whose protocols this node may not see, because they may share the keys of `own`. If `own`
+/// is hidden, too, it gets an entry like theirs.
+void add_hidden_siblings(const directory& known, const identity& own, std::vector<engine_info>& engines) {
+  for (const auto& e : known.adverts().engines()) {
+    const auto& a = e.advert->value;
+    if (generation_of(a) != 0 && is_hidden(a.engine == own ? a : *known.shown_advert(a.engine)))
+      engines.push_back({a.engine, {}, {}, a.node, false, {hidden_protocol()}, a.version, false, true});
+  }
+}
+
 template <class Actor>
 Actor actor_of(const receiver& r) {
   return caf::actor_cast<Actor>(r.as<caf::strong_actor_ptr>());
@@ -224,9 +234,12 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](write_atom, const identity& engine, std::vector<record>& keys) {
         return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
       },
-      [&known](list_engines_atom, const identity& domain) {
+      [this, &known](list_engines_atom, const identity& scope) {
         auto engines = known.engines();
-        if (const auto* d = known.domain(domain)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
+        if (const auto* d = known.domain(scope))
+          std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
+        else if (scope != services_->self && known.adverts().node_of(scope) == services_->self)
+          add_hidden_siblings(known, scope, engines);
         return engines;
       },
       [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {

@@ -169,7 +169,9 @@ private:
     std::unique_lock<std::mutex> guard_;
   };
 
-  void find_siblings();
+  std::vector<internal::possible_sibling> possible_siblings(const std::vector<engine_info>& known,
+                                                            const std::weak_ptr<record_store>& disk) const;
+  void find_siblings(const std::weak_ptr<record_store>& disk);
   void mind_restore();
   void mind_backlog();
   void plan_tick();
@@ -223,7 +225,7 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
   config.restore.has_gone_back = internal::count_restore(core, id_);
   config.restore.is_one_of_many =
       config.restore.has_gone_back && core.locals().size() > 2 * internal::spread_engines_max;
-  config.find_siblings = [this] { find_siblings(); };
+  config.find_siblings = [this, disk] { find_siblings(disk); };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();
@@ -234,24 +236,38 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 
 // --- effects ---
 
-/// Engines that share keys have the same protocols.
-void turn_shell::find_siblings() {
+/// Engines that share keys have the same protocols, and mostly the same rules. So only a hidden engine waits for hidden
+/// ones. A stopped engine of this node cannot answer, but its data says whether it is a sibling.
+std::vector<internal::possible_sibling> turn_shell::possible_siblings(const std::vector<engine_info>& known,
+                                                                      const std::weak_ptr<record_store>& disk) const {
+  std::vector<std::vector<protocol_id>> own;
+  for (const auto& e : known)
+    if (e.id == id_) own.push_back(e.protocols);
+  const auto names_this_engine = [&](const identity& stopped) {
+    const auto spread = internal::read_spread(internal::rows_of(disk, stopped));
+    return !spread || (*spread && std::ranges::binary_search((*spread)->siblings, id_));
+  };
+  std::vector<internal::possible_sibling> found;
+  for (const auto& e : known) {
+    const bool is_alike = std::ranges::count(own, e.protocols) != 0;
+    if (e.is_durable && (is_alike || e.protocols == std::vector{hidden_protocol()}))
+      found.push_back({e.id, e.node == services_->self && !e.local ? names_this_engine(e.id) : is_alike});
+  }
+  std::ranges::stable_sort(found, std::greater{}, &internal::possible_sibling::is_awaited); // the last may be left out
+  return found;
+}
+
+void turn_shell::find_siblings(const std::weak_ptr<record_store>& disk) {
   const auto core = core_.lock();
   if (!core) return;
-  auto sink = internal::make_sink(core->system, [weak = weak_from_this()](caf::message& content) {
+  auto sink = internal::make_sink(core->system, [weak = weak_from_this(), disk](caf::message& content) {
     const auto self = weak.lock();
     if (!self || !content.match_elements<std::vector<engine_info>>()) return;
-    const auto& known = content.get_as<std::vector<engine_info>>(0);
-    const auto own = std::ranges::find(known, self->id_, &engine_info::id);
-    const auto& nodes = *self->services_->capacity().nodes;
-    std::vector<internal::possible_sibling> alike;
-    for (const auto& e : known)
-      if (own != known.end() && e.is_durable && e.protocols == own->protocols)
-        alike.push_back({e.id, e.node == own->node ? e.local : nodes.is_established(e.node)});
-    step(*self)->ask_for_owners(alike);
+    const auto found = self->possible_siblings(content.get_as<std::vector<engine_info>>(0), disk);
+    step(*self)->ask_for_owners(found);
   });
-  compat::deliver(core->router, std::move(sink), caf::make_message_id(1),
-                  caf::make_message(list_engines_atom_v, identity{}), nullptr);
+  compat::deliver(core->router, std::move(sink), caf::make_message_id(1), caf::make_message(list_engines_atom_v, id_),
+                  nullptr);
 }
 
 /// Keeps turns from beginning until a restored node has heard from a peer. Precondition: the mutex is locked.

@@ -6,6 +6,7 @@
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/protocols/routing/internal/advert_keys.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -47,16 +48,36 @@ std::vector<record> records_of_going_back(const identity& engine, const copy_row
   return {copy_record(engine, row), internal::engine_rows{{}, engine}.record_of(key, std::move(value))};
 }
 
-/// Returns a value that changes each time the node starts from a backup. It is empty if the node never has.
-expected<bytes> last_restore(const node_core& core) {
+/// Returns no bytes if the table lacks the key.
+expected<bytes> read_record(const node_core& core, std::string_view table, const bytes& key) {
   HANSE_TRY(const auto weak, core.durable->disk());
   const auto disk = weak.lock();
   if (!disk) return error{errc::cancelled, "the node has stopped"};
-  const auto mark = copy_mark();
-  auto end = mark.key;
+  auto end = key;
   end.emplace_back();
-  HANSE_TRY(const auto found, disk->scan(mark.table, mark.key, end, 1));
+  HANSE_TRY(const auto found, disk->scan(table, key, end, 1));
   return found.empty() ? bytes{} : found.front().value;
+}
+
+/// Returns a value that changes each time the node starts from a backup. It is empty if the node never has.
+expected<bytes> last_restore(const node_core& core) {
+  const auto mark = copy_mark();
+  return read_record(core, mark.table, mark.key);
+}
+
+/// An engine that had no data at the time of the backup has left only its advert.
+expected<bool> is_older_than_restore(const node_core& core, const identity& engine) {
+  HANSE_TRY(auto disk, core.durable->disk());
+  HANSE_TRY(const auto header,
+            internal::engine_rows(std::move(disk), engine).get(internal::row_key(internal::row_kind::header)));
+  if (!header.empty()) return true;
+  const auto key = internal::engine_advert_key(engine);
+  HANSE_TRY(const auto stored, read_record(core, advert_table, key));
+  if (stored.empty()) return false;
+  advert_store adverts;
+  HANSE_CHECK(adverts.restore(key, stored));
+  const auto& last = adverts.engine(engine)->value;
+  return last.node == core.services->self && generation_of(last) != 0;
 }
 
 expected<copy_row> read_copy_row(const node_core& core, const identity& engine) {
@@ -91,12 +112,11 @@ bool internal::count_restore(const node_core& core, const identity& engine) {
   if (!core.durable->has_disk() || core.services->incarnation().id == 0) return false;
   const auto row = read_copy_row(core, engine);
   if (!row || row->is_saved) return false;
-  const auto disk = core.durable->disk();
-  const auto header = disk ? engine_rows(*disk, engine).get(row_key(row_kind::header)) : disk.error();
-  const bool has_data = !header || !header->empty(); // otherwise the engine is newer than the restore
-  core.durable->write(core, has_data ? records_of_going_back(engine, *row) : std::vector{copy_record(engine, *row)},
+  const auto is_older = is_older_than_restore(core, engine);
+  const bool is_restored = !is_older || *is_older;
+  core.durable->write(core, is_restored ? records_of_going_back(engine, *row) : std::vector{copy_record(engine, *row)},
                       [](const error&) {});
-  return has_data;
+  return is_restored;
 }
 
 void internal::describe_copy(const node_core& core, engine_entry& entry) {

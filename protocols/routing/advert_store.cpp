@@ -3,6 +3,8 @@
 
 #include "hanse/protocols/routing/advert_store.hpp"
 
+#include "hanse/protocols/routing/internal/advert_keys.hpp"
+
 #include <algorithm>
 #include <utility>
 
@@ -71,6 +73,10 @@ std::vector<identity> sorted_keys(const Map& map) {
 }
 
 } // namespace
+
+bytes internal::engine_advert_key(const identity& engine) {
+  return key_of(engine_key, engine);
+}
 
 /// The tellers share one and a half times the size of a table, so that one of them can hold half of a full table.
 advert_store::advert_store(const internal::capacity& limits)

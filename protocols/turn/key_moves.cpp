@@ -36,6 +36,15 @@ time_ms lag_of_sender(const envelope& message) {
   return message.sent_ms - std::min(message.sent_ms, message.id / 1000);
 }
 
+/// Returns a list that places a key at the restored engine only if the engine has that key both before and after the
+/// change. The object of a key that it gains may still be at a sibling.
+std::vector<identity> owners_for(const identity& restored, const key_spread& spread) {
+  auto owners = spread.others(restored);
+  if (std::ranges::binary_search(spread.from, restored) && std::ranges::binary_search(spread.to, restored))
+    owners.push_back(restored);
+  return owners;
+}
+
 bool is_about_change(sibling_word word) {
   return word != sibling_word::message && word != sibling_word::answer && word != sibling_word::keys_wanted &&
          word != sibling_word::keys;
@@ -88,6 +97,7 @@ expected<unit> key_moves::change(const key_change& wish) {
   if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
   if (!spread_) HANSE_CHECK(m_.state.overwrite(upgrade_row(), encode_array(0U)));
+  m_.doubts.take_change(name_, next);
   has_shared_old_keys_ = false;
   spread_ = next;
   take_up_spread();
@@ -191,7 +201,8 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     if (now() < postpone_until_ms_) return wait(keys_pause_ms);
     return error{errc::table_full, "the engine " + to_short_string(sibling) +
                                        " may know this idempotency key from before the upgrade, and does not answer; "
-                                       "start it, or run `hanse engine resume --end-waiting` here if it is gone"};
+                                       "start it, or run `hanse engine resume " +
+                                       to_string(engine_) + " --end-waiting` if it is gone"};
   }
   // An object that goes from one conversation to the next can move only now.
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
@@ -299,7 +310,7 @@ expected<unit> key_moves::take_word_about_owners(const inbound& in, const siblin
   if (part.of.word != sibling_word::owners_wanted) {
     std::vector<identity> owners;
     msgpack_reader payload{part.payload};
-    read_array(payload, list_of(owners, spread_engines_max));
+    read_array(payload, list_of(owners, 2 * spread_engines_max));
     HANSE_CHECK(payload.finish());
     const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
     const bool is_trusted = in.sender_node.established;
@@ -312,7 +323,7 @@ expected<unit> key_moves::take_word_about_owners(const inbound& in, const siblin
     m_.send(sibling_posts(engine_, from, {word, name}, 0, encode_array(owners)).front());
   };
   if (is_sibling(from) && spread_->at != spread_stage::greeting)
-    answer(name_, spread_->to);
+    answer(name_, owners_for(from, *spread_));
   else if (is_sibling(from) && spread_->earlier != digest{})
     answer(spread_->earlier, spread_->from);
   else

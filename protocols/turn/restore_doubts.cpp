@@ -72,7 +72,7 @@ expected<bool> restore_doubts::load(const restore_news& news, const std::optiona
   if (!stored.empty()) {
     msgpack_reader in{stored};
     read_array(in, field(header_.restores, rising_number::restores_max), forgotten_number_, search_until_ms_, change_,
-               list_of(owners_, spread_engines_max), awaits_answers_);
+               list_of(owners_, 2 * spread_engines_max), awaits_answers_);
     HANSE_CHECK(in.finish());
   }
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
@@ -271,6 +271,16 @@ void restore_doubts::hear_of_owners(const identity& from, bool is_trusted, const
   if (!may_tell || !candidates_.contains(from) || change == change_) return;
   change_ = change;
   owners_ = std::move(owners);
+  rows_.turn[summary_row()] = summary();
+}
+
+/// A change that comes before the siblings have answered may be the one that the engine has missed.
+void restore_doubts::take_change(const digest& replaced, const key_spread& next) {
+  const bool is_doubted =
+      owners_.empty() ? may_miss_change() && is_searching() : change_ == replaced || change_ == next.name();
+  if (!is_doubted || next.at != key_spread::stage::greeting) return;
+  change_ = next.name();
+  owners_ = next.to;
   rows_.turn[summary_row()] = summary();
 }
 

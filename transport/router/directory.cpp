@@ -509,7 +509,10 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     if (origin != advert_origin::own && local_.contains(subject) && known &&
         (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);
-    if (options_.incarnation.is_new && !known && origin == advert_origin::learned && engine.value.node == scope_.self)
+    // A new key and a move each raise the generation to the next hundred.
+    const bool may_be_from_here =
+        engine.value.node == scope_.self || generation_of(engine.value) >= 3 * first_generation;
+    if (options_.incarnation.is_new && !known && origin == advert_origin::learned && may_be_from_here)
       scope_.forgotten.push_back(engine.value);
     was_known = known != nullptr;
     done = store_.put(std::move(engine), origin, effects, from);

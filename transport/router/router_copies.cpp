@@ -138,10 +138,11 @@ void router::check_key(const engine_entry& e) {
   const auto later = copies_.later_keys.find(e.name);
   if (later == copies_.later_keys.end() || !copies_.inherited.contains(e.id)) return;
   scope_.observer.troubled("retired_key", e.id,
-                           {errc::stale, "after the backup, the engine " + e.name + " has had the key " +
+                           {errc::stale, "after the backup, an engine " + e.name + " has had the key " +
                                              to_string(later->second) + ", and the restore has brought back " +
                                              to_string(e.id) + ". If that key was retired, run `hanse engine rekey " +
-                                             e.name + "` again"});
+                                             e.name +
+                                             "` again, or delete this engine if the other one has moved away"});
 }
 
 // --- other nodes ---

@@ -314,8 +314,8 @@ std::string what_a_backup_lacks(const fs::path& backup) {
 control_result restore_engine_from(const node_asker& node, const std::string& engine, const fs::path& backup) {
   HANSE_TRY(const auto id, stored_engine_named(node, engine));
   HANSE_CHECK(check_backup(backup));
-  const error missing{errc::not_found,
-                      backup.string() + " has no data of " + engine + " under its present key; take another backup"};
+  const error missing{errc::not_found, backup.string() + " has no data of " + engine +
+                                           " under its present key; use a later backup, or restore the whole node"};
   const auto place = text_member(read_stored_object(backup / "engines" / (to_string(id) + ".json")), "place");
   if (place == "arriving" || place == "gone") return missing;
   std::uint64_t part = 0;

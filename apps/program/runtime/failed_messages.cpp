@@ -157,6 +157,7 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
       troubles.awaited_siblings = machine.moves().awaited_siblings();
+      troubles.resharding = machine.moves().check_siblings();
       troubles.owners = machine.doubts().owners();
       std::erase(troubles.owners, e.id);
       const auto& silent = machine.doubts().silent_engines();

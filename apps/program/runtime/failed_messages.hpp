@@ -37,6 +37,7 @@ struct engine_troubles {
   std::vector<waiting_conversation> waiting;                    ///< the oldest few
   std::vector<identity> awaited_askers, silent_engines, owners; ///< see restore_doubts.hpp
   std::vector<identity> awaited_siblings;                       ///< see key_moves.hpp
+  expected<unit> resharding = ok();                             ///< the error that keeps it from beginning
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

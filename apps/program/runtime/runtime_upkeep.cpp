@@ -103,7 +103,8 @@ control_result backup(const node_parts& n, const node_config& config, const node
 }
 
 /// `subject` is the name of the engine, topic or peer, if a node can have several findings `about` the same.
-json finding(const char* about, bool is_good, std::string says, const char* advice, const std::string& subject = {}) {
+json finding(const char* about, bool is_good, std::string says, const std::string& advice,
+             const std::string& subject = {}) {
   return {{"about", about},     {"ok", is_good},           {"level", is_good ? "ok" : "fault"},
           {"subject", subject}, {"says", std::move(says)}, {"advice", is_good ? "" : advice}};
 }
@@ -176,23 +177,24 @@ void examine_conversations(const engine_troubles& e, time_ms now, json& findings
 }
 
 void examine_doubts(const engine_troubles& e, json& findings) {
-  const auto report = [&](const std::string& says, const std::vector<identity>& engines, const char* advice,
-                          const char* about = "restore") {
+  const auto report = [&](const char* about, const std::string& says, const std::vector<identity>& engines,
+                          const std::string& advice) {
     std::string names;
     for (const auto& engine : engines) names += ' ' + to_string(engine);
-    if (!names.empty()) findings.push_back(finding(about, false, e.name + says + names, advice, e.name));
+    const auto command = " `hanse engine resume " + e.name + " --end-waiting`.";
+    if (!names.empty()) findings.push_back(finding(about, false, e.name + says + names, advice + command, e.name));
   };
-  report(" was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
-         "Start these engines. If they are gone, `hanse engine resume --end-waiting` makes the calls dead letters.");
-  report(" was restored, and its objects wait for engines that may have taken over their keys:", e.silent_engines,
-         "Start these engines, or upgrade them from 0.6. If no keys were resharded to them after the backup, run "
-         "`hanse engine resume --end-waiting`.");
-  report(" was restored, and some of its keys wait, because resharding has moved the keys to", e.owners,
-         "Repeat the last `hanse engine spread` at this node, and erase the objects here that the log names in "
-         "key_has_two_objects. If the other engines are gone, run `hanse engine resume --end-waiting`.");
-  report(" was upgraded, and refuses requests whose idempotency keys may be at", e.awaited_siblings,
-         "Start these engines, or wait for an hour. If they are gone, run `hanse engine resume --end-waiting`.",
-         "objects");
+  report("restore",
+         " was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
+         "Start these engines. If they are gone, make the calls dead letters with");
+  report("restore",
+         " was restored, and its objects wait for engines that may have taken over their keys:", e.silent_engines,
+         "Start these engines, or upgrade them from 0.6. If they have had no part in a resharding of its keys, run");
+  report("restore", " was restored, and some of its keys wait, because it has missed a resharding with", e.owners,
+         "Repeat the last `hanse engine spread` at this node. Compare the objects that the log names in "
+         "key_has_two_objects, and erase them here. If the other engines are gone, run");
+  report("objects", " was upgraded, and refuses requests whose idempotency keys may be at", e.awaited_siblings,
+         "Start these engines, or wait for an hour. If they are gone, run");
 }
 
 void examine_durable_engines(const node_parts& n, json& findings) {
@@ -212,6 +214,10 @@ void examine_durable_engines(const node_parts& n, json& findings) {
           finding("objects", false,
                   "failed turns hold objects of " + e.name + ", such as \"" + turn.key + "\": " + to_string(turn.why),
                   advice, e.name));
+    if (!e.resharding)
+      findings.push_back(finding("objects", false,
+                                 "the resharding of " + e.name + " waits: " + e.resharding.error().detail,
+                                 "It goes on by itself when that is mended.", e.name));
     examine_doubts(e, findings);
     examine_conversations(e, n.node->services().now_ms(), findings);
   }

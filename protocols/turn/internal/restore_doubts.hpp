@@ -10,8 +10,8 @@
 //
 // Only a peer can name an engine that is newer than the backup. An engine cannot wait for a peer that may be gone for
 // good, so it asks again when its node has first linked to an established one, however late that is. For a day, it
-// also looks for new engines after each link. The backup may not know a sibling's node, so the word of any engine can
-// make keys wait. Only that of an established node can end a wait.
+// also looks for new engines after each link. The backup may not know a sibling's node, so the word or the silence of
+// any engine can make keys wait. Only an engine of an established node can answer for the others.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
 //                       'a'                               []: it has asked only the engines that its node knew alone
@@ -39,7 +39,7 @@ struct link_times {
   time_us first_established_us = 0, last_us = 0;
 };
 
-/// A durable engine that has the same protocols as the restored engine, and so may share its keys.
+/// A durable engine that may share the keys of the restored engine.
 struct possible_sibling {
   identity engine;
   bool is_awaited = false; ///< the objects wait for its answer
@@ -101,10 +101,11 @@ public:
   void note_waiting_key();
   void note_links(const link_times& links) noexcept;
 
-  /// These four functions write to the open turn. No key moves without a sibling, so one that is up to date answers for
+  /// These five functions write to the open turn. No key moves without a sibling, so one that is up to date answers for
   /// all engines.
   void hear_from(const identity& engine, bool is_up_to_date);
   void hear_of_owners(const identity& from, bool is_trusted, const digest& change, std::vector<identity> owners);
+  void take_change(const digest& replaced, const key_spread& next);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 

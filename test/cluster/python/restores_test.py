@@ -50,8 +50,8 @@ class RestoreTest(NodeTest):
         await self.shell("add", (await self.a.status())["ticket"], at="b")
         self.bank = await self.open(self.a, "bank")
 
-    async def open(self, node, name, kind=Bank):
-        return (await node.durable_engine(f"{kind.__name__.lower()}/1.0", name=name)(kind)).identity
+    async def open(self, node, name, kind=Bank, **options):
+        return (await node.durable_engine(f"{kind.__name__.lower()}/1.0", name=name, **options)(kind)).identity
 
     def at(self, engine, node=None, protocol="bank/1.0"):
         return (node or self.a).remote(engine, protocol, reliable=True, timeout=60)
@@ -136,9 +136,10 @@ class RestoreTest(NodeTest):
     async def spread(self, at):
         await self.shell("engine", "spread", "--from", self.bank, "--to", self.bank, self.other, at=at)
 
-    async def back_up_before_a_spread(self):
+    async def back_up_before_a_spread(self, at="b", **options):
         """Returns a key that has moved since the backup, and one that has stayed."""
-        self.other = await self.open(self.b, "other")
+        node = getattr(self, at)
+        self.other = await self.open(node, "other", **options)
         both = [self.bank, self.other]
         moved, stayed = (next(key for key in map(str, itertools.count()) if hanse.engine_for(key, both) == engine)
                          for engine in (self.other, self.bank))
@@ -146,9 +147,9 @@ class RestoreTest(NodeTest):
             await self.at(self.bank).book(key, "monday")
         await self.back_up()
         await self.spread("a")
-        await self.spread("b")
-        self.assertEqual(await self.until(lambda: self.has_finished("other", "b")), True)
-        await self.at(self.other, self.b).book(moved, " tuesday")
+        await self.spread(at)
+        self.assertEqual(await self.until(lambda: self.has_finished("other", at)), True)
+        await self.at(self.other, node).book(moved, " tuesday")
         return moved, stayed
 
     async def has_finished(self, name, at):
@@ -178,13 +179,74 @@ class RestoreTest(NodeTest):
         await self.open(self.a, "bank")
         await self.check_that_only_the_new_copy_acts(*keys)
 
-    async def restore_while_the_other_engine_is_away(self):
-        moved, stayed = await self.back_up_before_a_spread()
-        await self.b.stop()
-        await self.restore()
-        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+    async def check_that_it_waits(self, key):
+        self.assertEqual((await self.error_of(self.at(self.bank).book(key, " twice"))).code, "table_full")
         self.assertIn(self.other, (await self.findings("restore"))[0])
+
+    async def restore_while_the_other_engine_is_away(self, at="b", **options):
+        moved, stayed = await self.back_up_before_a_spread(at, **options)
+        await getattr(self, at).stop()
+        await self.restore()
+        await self.check_that_it_waits(moved)
         return moved, stayed
+
+    async def test_objects_wait_for_an_absent_engine_whose_node_was_never_added(self):
+        self.c = await self.start("c")
+        await self.shell("add", (await self.a.status())["ticket"], at="c")
+        await self.restore_while_the_other_engine_is_away("c")
+
+    async def test_objects_wait_for_an_absent_engine_whose_rules_hide_it(self):
+        rule = {"identities": [await self.open(self.b, "shop", Shop)]}
+        await self.open(self.a, "bank", callers=rule)
+        await self.restore_while_the_other_engine_is_away(callers=rule)
+
+    async def test_an_engine_whose_rules_hide_it_is_asked_for_the_keys(self):
+        moved, stayed = await self.back_up_before_a_spread(callers={"identities": [await self.open(self.b, "shop", Shop)]})
+        await self.restore()
+        await self.until(lambda: self.findings("restore"))
+        await self.check_that_it_waits(moved)
+        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
+
+    async def test_a_restored_engine_waits_for_a_stopped_sibling_on_its_own_node(self):
+        moved, _ = await self.back_up_before_a_spread("a")
+        await self.shell("engine", "stop", "other")
+        await self.shell("engine", "restore", "bank", "--from", self.folder / "monday")
+        await self.open(self.a, "bank")
+        await self.check_that_it_waits(moved)
+
+    async def test_a_moved_object_does_not_act_if_the_spread_is_repeated_before_its_sibling_is_back(self):
+        moved, stayed = await self.restore_while_the_other_engine_is_away()
+        await self.spread("a")
+        self.b = await self.start("b")
+        await self.open(self.b, "other")
+        await self.shell("add", (await self.b.status())["ticket"])
+
+        async def has_answer():
+            return not any("may have taken" in says for says in await self.findings("restore"))
+
+        await self.until(has_answer)
+        await self.check_that_only_the_new_copy_acts(moved, stayed)
+
+    async def test_an_engine_that_was_empty_at_the_backup_takes_no_key_before_the_spread_is_repeated(self):
+        self.other = await self.open(self.b, "other")
+        both = [self.bank, self.other]
+        keys = {hanse.engine_for(key, both): key for key in map(str, range(64))}
+        await self.at(self.other).book(keys[self.other], "monday")
+        await self.back_up()
+        grow = "engine", "spread", "--from", self.other, "--to", *both
+        for node in "ab":
+            await self.shell(*grow, at=node)
+        await self.until(lambda: self.has_finished("other", "b"))
+        await self.restore()
+        for key in keys.values():
+            await self.check_that_it_waits(key)
+        await self.shell(*grow)
+        await self.until(lambda: self.has_finished("bank", "a"))
+        self.assertEqual([await self.at(self.bank).book(keys[engine], "!") for engine in both], ["!", "monday!"])
+
+    async def test_an_engine_that_is_newer_than_the_restore_waits_for_nobody(self):
+        await self.restore_while_the_other_engine_is_away()
+        self.assertEqual(await self.at(await self.open(self.a, "new")).book("ann", "open"), "open")
 
     async def test_objects_wait_for_an_absent_engine_that_may_have_their_keys(self):
         keys = await self.restore_while_the_other_engine_is_away()
@@ -274,6 +336,7 @@ class RestoreTest(NodeTest):
 
     async def test_the_operator_ends_the_wait_for_an_absent_engine(self):
         _, stayed = await self.restore_while_the_other_engine_is_away()
+        self.assertIn("`hanse engine resume bank --end-waiting`", await self.shell("node", "doctor"))
         await self.shell("engine", "resume", "bank", "--end-waiting")
         self.assertEqual(await self.at(self.bank).read(stayed), "monday")
         self.assertEqual(await self.findings("restore"), [])
@@ -291,6 +354,17 @@ class RestoreTest(NodeTest):
         self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
         await self.shell("engine", "rekey", "sums")
         self.assertEqual(await self.findings("retired_key"), [])
+
+    async def test_the_doctor_names_a_retired_key_whose_engine_has_moved_away(self):
+        await self.at(self.bank).book("ann", "monday")
+        await self.back_up()
+        await self.shell("engine", "stop", "bank")
+        await self.shell("engine", "rekey", "bank")
+        await self.open(self.a, "bank")
+        await self.shell("engine", "move", "bank", "--to", self.folder / "b/data/control.sock")
+        later = await self.open(self.b, "bank")
+        await self.restore()
+        self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
 
 
 if __name__ == "__main__":
