@@ -2,11 +2,15 @@
 #include "hanse/program/commands/object_states.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/base/wall_clock.hpp"
 #include "hanse/common/control/control_client.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 #include <map>
+
+#include <sys/stat.h>
+#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -15,6 +19,7 @@ using nlohmann::json;
 
 constexpr std::size_t state_bytes_per_request = 256 * 1024; ///< so that it fits a message to another node
 constexpr std::size_t state_overhead_bytes = 32;
+constexpr std::chrono::seconds state_page_timeout{15};
 constexpr std::chrono::hours state_import_timeout{1};
 
 struct state_line {
@@ -23,14 +28,15 @@ struct state_line {
   std::string digest;
 };
 
+struct states_options {
+  std::string engine, prefix;
+  bool with_digests = false;
+};
+
 struct set_states_options {
   std::string engine, file;
   bool is_forced = false;
 };
-
-void print_states(command_context& c, const json& answer) {
-  for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
-}
 
 /// Reads the state with `body_from_text`, which refuses a number that would change. `parse_json` only checks the
 /// syntax, so that an error names the right column.
@@ -98,11 +104,35 @@ std::vector<json> parts_of(const std::vector<state_line>& states) {
   return parts;
 }
 
-/// A node of 0.6 can only write each part as it comes.
-bool collects_parts(command_context& c, json empty_request) {
-  empty_request["more"] = true;
-  const auto answer = ask_node(c.socket(), empty_request, state_import_timeout);
-  return answer || answer.error().detail.find("more: unknown key") == std::string::npos;
+/// Tries an argument with a request that changes nothing, because a node of 0.6 refuses newer arguments.
+bool node_takes(command_context& c, json request, const std::string& argument, const json& value) {
+  request[argument] = value;
+  const auto answer = ask_node(c.socket(), request, state_import_timeout);
+  return answer || answer.error().detail.find(argument + ": unknown key") == std::string::npos;
+}
+
+/// Lines on a terminal get digests. So the node does not take a look at the states for the source of a repaired file.
+void list_states(command_context& c, const states_options& o) {
+  json request{{"command", "engine_states"}, {"engine", o.engine}, {"prefix", o.prefix}};
+  if (o.with_digests || (::isatty(STDOUT_FILENO) == 1 && node_takes(c, request, "digests", true)))
+    request["digests"] = true;
+  const auto answer = c.ask("list the states", request, state_page_timeout);
+  if (!answer) return;
+  c.print(*answer, [&] {
+    for (const auto& line : answer->at("states")) c.out << line.dump() << '\n';
+  });
+}
+
+/// Returns how long a file has certainly not been written to, or 0 for a pipe. File systems round the time down.
+time_ms age_of_input(const std::string& file) {
+  struct stat about {};
+  const auto failed = file == "-" ? ::fstat(STDIN_FILENO, &about) : ::stat(file.c_str(), &about);
+  if (failed != 0 || !S_ISREG(about.st_mode)) return 0;
+  const auto [seconds, nanoseconds] = about.st_mtim;
+  const auto written_ms =
+      static_cast<time_ms>(1000 * seconds + (nanoseconds == 0 ? 2000 : nanoseconds / 1'000'000 + 20));
+  const auto now = wall_clock_ms();
+  return now - std::min(now, written_ms);
 }
 
 /// The node writes nothing before it has the last part, so that a wrong line changes nothing.
@@ -111,12 +141,14 @@ void set_states(command_context& c, const set_states_options& o) {
   if (!states) return c.fail("read " + o.file, states.error());
   auto parts = parts_of(*states);
   json request{{"command", "engine_set_states"}, {"engine", o.engine}, {"states", json::array()}};
-  if (parts.size() > 1 && !c.ask("set the states", request)) return; // it waits for a node that is still starting
-  const bool is_collected = parts.size() > 1 && collects_parts(c, request);
+  if (!c.ask("set the states", request)) return; // it waits for a node that is still starting
+  const bool is_collected = parts.size() > 1 && node_takes(c, request, "more", true);
+  const bool tells_age = node_takes(c, request, "age_ms", 0);
   if (o.is_forced) request["force"] = true; // a node of 0.6 refuses this argument
   std::size_t written = 0;
   for (auto& part : parts) {
     if (is_collected) request["more"] = &part != &parts.back();
+    if (tells_age) request["age_ms"] = age_of_input(o.file);
     request["states"] = std::move(part);
     const auto doing =
         written == 0 ? std::string{"set the states"} : "set more than the first " + std::to_string(written) + " states";
@@ -132,12 +164,13 @@ void set_states(command_context& c, const set_states_options& o) {
 
 void add_object_state_commands(CLI::App& engine, command_context& context) {
   const auto* engine_help = "The name or identity of an engine of the node";
-  request_command states(engine, context, "states", "Print the states of an engine's objects as JSON lines",
-                         "hanse engine states orders --prefix 2026- > orders.jsonl", "list the states",
-                         {{"command", "engine_states"}}, print_states);
-  states.add("ENGINE", "engine", engine_help)->required();
-  states.add("--prefix", "prefix", "Only keys that begin with this text");
-  states.add_flag("--digests", "digests", "Add a digest to each line, with which set-states notices every change");
+  auto [states, wanted] =
+      add_command(engine, context, "states", "Print the states of an engine's objects as JSON lines", list_states,
+                  "Example:\n  hanse engine states orders --digests > orders.jsonl");
+  states.add_option("ENGINE", wanted.engine, engine_help)->required();
+  states.add_option("--prefix", wanted.prefix, "Only keys that begin with this text");
+  states.add_flag("--digests", wanted.with_digests,
+                  "Add a digest to each line, with which set-states notices every change; the default on a terminal");
 
   auto [set, o] = add_command(engine, context, "set-states", "Replace the states of objects, or make new objects",
                               set_states, "Example:\n  hanse engine set-states orders orders.jsonl");

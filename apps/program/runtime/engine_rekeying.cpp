@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/engine_rekeying.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
@@ -13,6 +14,7 @@
 
 #include <cmath>
 #include <map>
+#include <set>
 
 namespace hanse::app {
 
@@ -104,14 +106,17 @@ struct likeness {
 };
 
 /// Only the callers know their list of engines. But `engine_for` leaves a pattern in the keys of the engines that speak
-/// one protocol. A stopped engine may have spoken any.
+/// one protocol, or that hide theirs. A stopped engine may have spoken any.
 expected<likeness> likeness_to_share(node& host, const identity& engine) {
-  HANSE_TRY(const auto known, host.engines());
-  const auto own = std::ranges::find(known, engine, &engine_info::id);
-  const auto protocol = own == known.end() || own->protocols.empty() ? std::string{} : own->protocols.front().name;
+  const auto& core = *host.core();
+  HANSE_TRY(const auto known, internal::ask<std::vector<engine_info>>(core, core.router, list_engines_atom_v, engine));
+  std::set<std::string> own;
+  for (const auto& e : known)
+    if (e.id == engine && !e.protocols.empty()) own.insert(e.protocols[0].name);
+  const bool may_speak_any = own.size() == own.count(hidden_protocol().name);
   std::map<std::string, std::vector<engine_info>> by_protocol;
   for (const auto& other : known)
-    if (other.id != engine && !other.protocols.empty() && (protocol.empty() || other.protocols[0].name == protocol))
+    if (other.id != engine && !other.protocols.empty() && (may_speak_any || own.contains(other.protocols[0].name)))
       by_protocol[other.protocols[0].name].push_back(other);
   likeness best;
   for (const auto& [name, alike] : by_protocol) {
@@ -192,6 +197,11 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
     HANSE_CHECK(discard(h, next));
     if (was_running && !h.is_running(engine.id)) HANSE_CHECK(h.run(engine));
     return changed.error();
+  }
+  if (next.key_file == h.keys().of_moved(engine.id)) { // that name belongs to the old identity
+    next.key_file = h.keys().of_moved(next.id);
+    HANSE_CHECK(h.keys().save(next.key_file, key, random));
+    HANSE_CHECK(h.records().save(next));
   }
   HANSE_CHECK(discard(h, engine));
   return next;

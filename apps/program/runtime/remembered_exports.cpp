@@ -147,17 +147,21 @@ void note_imported(node& n, const fs::path& file, const line_digests& changes) {
 }
 
 /// A migration changes every line of an export, and keeps all its keys.
-std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines) {
-  std::multimap<time_ms, fs::path, std::greater<>> files;
+std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines,
+                                      time_ms age_ms) {
+  const auto now = n.services().now_ms();
+  const auto rank = [&](time_ms at_ms) { return std::pair{age_ms == 0 || at_ms + age_ms <= now, at_ms}; };
+  std::vector<std::pair<time_ms, fs::path>> files;
   for (const auto& engine : engines) {
     const auto folder = folder_of_exports(n, engine);
-    for (const auto& [at_ms, size] : exports_in(folder)) files.emplace(at_ms, folder / std::to_string(at_ms));
+    for (const auto& [at_ms, size] : exports_in(folder)) files.emplace_back(at_ms, folder / std::to_string(at_ms));
   }
+  std::ranges::sort(files, std::greater{}, [&](const auto& file) { return rank(file.first); });
   std::vector<past_export> exports;
   for (const auto& [at_ms, file] : files) {
     auto past = read_export(file, lines);
     const bool is_migrated = past.exported.size() > 1 && !past.has_other_keys;
-    if (2 * past.unedited >= lines.size() || is_migrated || n.services().now_ms() < at_ms + unlike_export_ms)
+    if (2 * past.unedited >= lines.size() || is_migrated || now < at_ms + unlike_export_ms)
       exports.push_back(std::move(past));
   }
   std::ranges::stable_sort(exports, std::greater{}, &past_export::unedited);

@@ -35,9 +35,10 @@ void note_exported(node& n, const identity& engine, const std::vector<object_sta
 /// one.
 void note_imported(node& n, const std::filesystem::path& file, const line_digests& changes);
 
-/// Returns the exports of these engines from which the lines may come. Those with more unedited lines come first, and
-/// then newer ones.
-std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines);
+/// Returns the exports of these engines from which the lines may come. Those with more unedited lines come first,
+/// then those from before the lines were written, and then newer ones.
+std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines,
+                                      time_ms age_ms);
 
 /// Whether the node lacks the digests of an export of the last day.
 bool has_forgotten_export(node& n, const identity& engine);

@@ -274,6 +274,7 @@ control_result engine_set_states(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   const auto has_more = r.in.flag("more"), is_forced = r.in.flag("force");
   const auto number = r.in.number("import", 0, wire_number_max, 0);
+  const auto age_ms = r.in.number("age_ms", 0, wire_number_max, 0);
   std::vector<imported_state> part;
   r.in.each("states", [&](object_reader& item) {
     auto key = item.text("key");
@@ -293,7 +294,7 @@ control_result engine_set_states(guarded_engines& engines, control_request& r) {
   if (has_more) return json{{"import", h->state_imports().keep(e.id, std::move(states), now)}};
   h.reset(); // a change waits for the end of the engine's open turn
   const auto count = states.size();
-  HANSE_CHECK(import_states(host, e.id, std::move(states), is_forced));
+  HANSE_CHECK(import_states(host, e.id, std::move(states), age_ms, is_forced));
   return json{{"written", count}};
 }
 

@@ -500,7 +500,10 @@ control_result cancel_import(guarded_engines& engines, control_request& r) {
 
 /// Removes the key of an engine that has left. A note takes its place if the name must not start a new engine.
 expected<unit> remove_key_of(engine_host& h, const engine_record& e) {
-  HANSE_CHECK(remove_file(h.keys().of_moved(e.id)));
+  const auto moved = h.keys().of_moved(e.id);
+  const auto has_taken_file = [&](const auto& other) { return other.first != e.id && other.second.key_file == moved; };
+  if (std::ranges::any_of(h.records().all(), has_taken_file)) return ok(); // a crash has interrupted its rekey
+  HANSE_CHECK(remove_file(moved));
   if (!h.records().contains(e.key_file) || !h.keys().key_of(e)) return ok();
   if (e.is_configured || e.type.empty()) HANSE_CHECK(replace_file(moved_note_of(e.key_file), to_string(e.id), 0600));
   return remove_file(e.key_file);

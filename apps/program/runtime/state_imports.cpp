@@ -69,11 +69,13 @@ std::vector<identity> with_siblings(node& n, const identity& engine) {
 
 /// Whatever an engine has stored is taken back without a check of its type. An export without digests in which no line
 /// is edited can only be meant to take the objects back to it.
-expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> imported, bool is_forced) {
+expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> imported, time_ms age_ms,
+                             bool is_forced) {
   line_digests lines;
   for (const auto& [next, digest] : imported) lines[digest_of_key(next.key)] = digest_of_state(next.state);
   const bool has_digests = std::ranges::any_of(imported, [](const auto& line) { return !line.digest.empty(); });
-  const auto exports = has_digests ? std::vector<past_export>{} : exports_like(n, with_siblings(n, engine), lines);
+  const auto exports = has_digests || lines.empty() ? std::vector<past_export>{}
+                                                    : exports_like(n, with_siblings(n, engine), lines, age_ms);
   expected_states wanted{.is_blind = !has_digests && has_forgotten_export(n, engine)};
   std::vector<object_state> states, edited;
   std::map<std::filesystem::path, line_digests> changes; // for each export

@@ -14,8 +14,9 @@ struct imported_state {
 
 /// Writes all states in one turn, or none. Errors: those of `write_object_states`, `schema_mismatch` if the engine
 /// cannot read a state with its own types, and unless it `is_forced`, `stale` if an object has changed since its
-/// export, or may have.
-expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> states, bool is_forced);
+/// export, or may have. `age_ms` says how long ago their file was written; 0: unknown.
+expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> states, time_ms age_ms,
+                             bool is_forced);
 
 /// The imports whose last parts have yet to come. Not thread-safe.
 class unfinished_imports {

@@ -272,6 +272,29 @@ class SpreadTest(NodeTest):
         self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
         await self.shell("engine", "rekey", "one", "--force")
 
+    async def test_an_engine_whose_rules_hide_its_sibling_gets_a_new_key_only_by_force(self):
+        other = await self.start("b")
+        rule = {"identities": [(await other.engine("client/1.0")(object())).identity]}
+        hidden = await other.durable_engine("accounts/1.0", name="hidden", callers=rule)(Accounts)
+        await self.open("one", callers=rule)
+        await self.shell("add", (await other.status())["ticket"])
+        self.assertEqual((await self.error_of(self.remote(hidden.identity).read("ann"))).code, "permission_denied")
+        for key in map(str, range(200)):
+            if hanse.engine_for(key, [self.one, hidden.identity]) == self.one:
+                await self.remote(self.one).append(key, "x")
+        await self.shell("engine", "stop", "one")
+        self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
+
+    async def test_an_engine_in_cpp_that_has_moved_keeps_its_new_key_through_a_restart(self):
+        other = await self.start("b")
+        await self.shell("engine", "spawn", "sums", "--type", "calculator")
+        await self.shell("engine", "move", "sums", "--to", self.folder / "b/data/control.sock")
+        new = json.loads(await self.shell("--json", "engine", "rekey", "sums", at="b"))["identity"]
+        await other.stop()
+        await self.start("b")
+        self.assertIn(new, await self.shell("--json", "engine", "stop", "sums", at="b"))
+        self.assertEqual([file.stem for file in (self.folder / "b/data/engines").glob("hk1*.key")], [new])
+
     async def test_an_engine_whose_few_keys_only_look_like_a_share_gets_a_new_key(self):
         looks_shared = (key for key in map(str, itertools.count()) if hanse.engine_for(key, self.new) == self.one)
         for key in itertools.islice(looks_shared, 7):
@@ -316,6 +339,7 @@ class SpreadTest(NodeTest):
         await self.open("two", handler_callers=rules)
         await self.remote(self.one).append(self.key_that_moves(), "$")
         self.assertIn('the callers of "debit"', await self.shell(*GROW, fails=True))
+        self.assertIn('the callers of "debit"', await self.shell("node", "doctor"))
         self.assertEqual((await self.report("objects", "three"))["objects"], [])
         await self.open("three", handler_callers=rules)
         async with asyncio.timeout(60):
@@ -409,6 +433,27 @@ class SpreadTest(NodeTest):
         await self.finish()
         await self.remote(self.three).append(key, "!")
         self.assertIn("has changed", await self.shell("engine", "set-states", "three", "-", given=repaired, fails=True))
+
+    async def test_an_export_after_the_repair_does_not_hide_a_booking_on_the_repaired_object(self):
+        await self.remote(self.one).append("ann", "old")
+        file = self.folder / "repaired.jsonl"
+        file.write_text((await self.shell("engine", "states", "one")).replace("old", "mended"))
+        await self.remote(self.one).append("ann", "!")
+        await asyncio.sleep(3)  # the times of files may be coarse
+        later = await self.shell("engine", "states", "one")
+        self.assertIn('"ann" has changed', await self.shell("engine", "set-states", "one", file, fails=True))
+        file.write_text(later.replace("old", "mended"))
+        await self.shell("engine", "set-states", "one", file)
+        self.assertEqual(await self.remote(self.one).read("ann"), "mended!")
+
+    async def test_a_look_at_the_states_on_a_terminal_does_not_hide_a_booking(self):
+        await self.remote(self.one).append("ann", "old")
+        exported = await self.shell("engine", "states", "one")
+        await self.remote(self.one).append("ann", "!")
+        screen, terminal = (self.enterContext(open(end, "r+b", buffering=0)) for end in os.openpty())
+        await asyncio.to_thread(subprocess.run, self.command("engine", "states", "one"), stdout=terminal, check=True)
+        self.assertEqual(json.loads(screen.readline())["state"], "old!")
+        self.assertIn('"ann" has changed', await self.refusal_of(exported.replace("old", "mended")))
 
     async def test_lines_with_digests_show_each_change_whatever_was_exported_since(self):
         await self.remote(self.one).append("ann", "old")
