@@ -17,6 +17,7 @@ constexpr time_ms congested_pause_ms = 20;                               ///< fo
 constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< between two offers of a key that stays
 constexpr time_ms claim_patience_ms = 1000; ///< a continuation waits so long for a claim, so that it can move, too
 constexpr time_ms keys_pause_ms = 100;
+constexpr std::size_t listed_key_bytes = 256; ///< in an error
 
 /// How long after a start requests wait for the idempotency keys of a sibling. Later ones are refused.
 constexpr time_ms keys_patience_ms = 5000;
@@ -24,6 +25,11 @@ constexpr time_ms keys_patience_ms = 5000;
 /// Only a change that Hanse 0.6 has stored lacks this row.
 std::string upgrade_row() {
   return row_key(row_kind::spread, "u");
+}
+
+/// The payload of an offer whose object may have moved since the sender's backup. Hanse 0.6 ignores it.
+bytes from_backup() {
+  return encode_array(true);
 }
 
 question_id question_of_request(const envelope& message) {
@@ -89,7 +95,26 @@ expected<key_spread> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
   if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
+  if (next.at == spread_stage::greeting && m_.doubts.doubts_keys()) HANSE_CHECK(check_no_stale_objects(next));
   return next;
+}
+
+/// Only the engine to which an object has moved can tell that a copy is stale. Any other engine would take it.
+expected<unit> key_moves::check_no_stale_objects(const key_spread& next) const {
+  const bool is_other_change = !m_.doubts.is_about(next.name()) && !m_.doubts.is_about(name_);
+  std::string from, stale;
+  while (stale.size() < listed_key_bytes) {
+    HANSE_TRY(const auto key, next_object(from));
+    if (!key) break;
+    HANSE_TRY(const auto rival, m_.doubts.rival_for(*key));
+    if (rendezvous(*key, next.from) != engine_ || (rival && is_other_change)) stale += " \"" + *key + '"';
+    from = *key + '\1';
+  }
+  if (stale.empty()) return ok();
+  return error{errc::stale, "the engine was restored, and has objects that another resharding has moved away. If that "
+                            "was the last one, repeat it first. Otherwise, erase them with `hanse engine object "
+                            "--erase`, beginning with" +
+                                stale};
 }
 
 expected<unit> key_moves::change(const key_change& wish) {
@@ -97,7 +122,7 @@ expected<unit> key_moves::change(const key_change& wish) {
   if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
   if (!spread_) HANSE_CHECK(m_.state.overwrite(upgrade_row(), encode_array(0U)));
-  m_.doubts.take_change(name_, next);
+  m_.doubts.take_change(next);
   has_shared_old_keys_ = false;
   spread_ = next;
   take_up_spread();
@@ -106,6 +131,7 @@ expected<unit> key_moves::change(const key_change& wish) {
 
 expected<unit> key_moves::reach(spread_stage next) {
   if (spread_->at >= next) return ok();
+  m_.doubts.take_change(*spread_); // a sibling may have told of the change before while this engine was greeting
   spread_->at = next;
   HANSE_CHECK(write_spread(m_.state, *spread_));
   if (next == spread_stage::finished) HANSE_CHECK(m_.doubts.finish_change(name_));
@@ -139,7 +165,7 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
   if (at == spread_stage::offering || at == spread_stage::offered) {
     HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
     if (mark && mark->is == key_mark::kind::kept) return place{kind::leaving, mark->other};
-    if (mark && mark->is == key_mark::kind::disputed) return place{};
+    if (mark && mark->is == key_mark::kind::disputed) return place{.is_disputed = true};
     if (mark) return place{mark->is == key_mark::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
   }
   const auto owner = rendezvous(key, at == spread_stage::greeting ? spread_->from : spread_->to);
@@ -197,6 +223,10 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     return std::optional<bytes>{};
   };
   if (blocks_claim) return wait(claim_patience_ms);
+  if (at.is_disputed) {
+    HANSE_TRY(const auto head, head_of_key(key));
+    if (head.born != 0) turn_.disputed = key;
+  }
   if (const auto sibling = awaited_sibling(key)) {
     if (now() < postpone_until_ms_) return wait(keys_pause_ms);
     return error{errc::table_full, "the engine " + to_short_string(sibling) +
@@ -210,6 +240,13 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   if (!may_move) return state;
   tell(at.engine, sibling_word::offer, key);
   return wait(claim_patience_ms);
+}
+
+/// An operator who erases a disputed object chooses the other one. A handler that ends it does not.
+expected<unit> key_moves::finish_turn() {
+  if (!turn_.disputed) return ok();
+  HANSE_TRY(const auto head, head_of_key(*turn_.disputed));
+  return head.born == 0 ? erase_key_mark(m_.state, *turn_.disputed) : ok();
 }
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
@@ -382,8 +419,8 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
   const auto& from = message.source;
   switch (said.word) {
   case sibling_word::offer:
-    return payload.empty() ? take_offer(from, said.key)
-                           : m_.keys.adopt(said.key, payload, lag_of_sender(message), now());
+    if (payload.empty() || equal(payload, from_backup())) return take_offer(from, said.key, !payload.empty());
+    return m_.keys.adopt(said.key, payload, lag_of_sender(message), now());
   case sibling_word::offered_all:
     return std::erase(spread_->unfinished, from) > 0 ? write_spread(m_.state, *spread_) : ok();
   case sibling_word::claim:
@@ -501,15 +538,20 @@ expected<unit> key_moves::take_keys(const identity& from, byte_view records, tim
   return supplied_.contains(from) ? ok() : give_keys(from);
 }
 
-expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {
+expected<unit> key_moves::take_offer(const identity& from, std::string_view key, bool is_from_backup) {
   HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
   if (mark && (mark->is == key_mark::kind::claimed || mark->other != from)) return ok();
-  if (spread_->at == spread_stage::finished) { // the sender was restored from a backup
+  HANSE_TRY(const auto head, head_of_key(key));
+  const bool has_object = head.born != 0 || head.postponed != 0;
+  if (is_from_backup && !mark && !has_object && !std::ranges::binary_search(spread_->unfinished, from)) {
+    tell(from, sibling_word::conflict, key); // the object has ended since that backup
+    return ok();
+  }
+  if (spread_->at == spread_stage::finished) { // one of the two was restored from a backup
     spread_->at = spread_stage::offered;
     HANSE_CHECK(write_spread(m_.state, *spread_));
   }
-  HANSE_TRY(const auto head, head_of_key(key));
-  if ((!mark || mark->is == key_mark::kind::disputed) && (head.born != 0 || head.postponed != 0)) {
+  if ((!mark || mark->is == key_mark::kind::disputed) && has_object) {
     tell(from, sibling_word::conflict, key);
     return write_key_mark(m_.state, {std::string{key}, key_mark::kind::disputed, from});
   }
@@ -594,8 +636,9 @@ expected<unit> key_moves::take_conflict(const identity& from, std::string_view k
     return erase_key_mark(m_.state, key);
   }
   m_.report({"key_has_two_objects",
-             {errc::already_exists, "both engines have an object \"" + std::string{key} +
-                                        "\"; compare them, and erase one with `hanse engine object --erase`"},
+             {errc::already_exists,
+              "both engines have an object \"" + std::string{key} +
+                  "\", or the other one has ended; compare them, and erase one with `hanse engine object --erase`"},
              true,
              from});
   return ok();
@@ -677,10 +720,15 @@ expected<std::optional<std::string>> key_moves::next_key_to_sweep() const {
     HANSE_TRY(with_keys, m_.keys.next_object(*with_keys + '\1'));
   }
   if (with_keys && (!key || with_keys < key)) key = std::move(with_keys);
-  HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, swept_), 1));
-  for (const auto& [row, value] : next)
-    if (auto stored = row.substr(1, row.find('\0') - 1); !key || stored < *key) key = std::move(stored);
-  return key;
+  HANSE_TRY(auto stored, next_object(swept_));
+  return stored && (!key || stored < key) ? stored : key;
+}
+
+expected<std::optional<std::string>> key_moves::next_object(std::string_view from) const {
+  HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, from), 1));
+  if (next.empty()) return std::optional<std::string>{};
+  const auto& row = next.front().first;
+  return std::optional{row.substr(1, row.find('\0') - 1)};
 }
 
 expected<unit> key_moves::offer_next_objects() {
@@ -706,7 +754,8 @@ expected<unit> key_moves::offer_next_objects() {
     swept_ = key + '\1';
     if (owner == engine_) continue;
     HANSE_CHECK(write_key_mark(m_.state, {key, key_mark::kind::kept, owner}));
-    tell(owner, sibling_word::offer, key);
+    HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
+    tell(owner, sibling_word::offer, key, rival ? from_backup() : bytes{});
   }
   return ok();
 }
@@ -718,7 +767,7 @@ expected<unit> key_moves::offer_again() {
     if (is != key_mark::kind::kept || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
-    if (may_move || rival) tell(other, sibling_word::offer, key);
+    if (may_move || rival) tell(other, sibling_word::offer, key, rival ? from_backup() : bytes{});
   }
   const bool is_at_end = marks.size() < keys_swept_at_once;
   swept_ = is_at_end ? std::string{} : marks.back().key + '\1';

@@ -275,10 +275,8 @@ void restore_doubts::hear_of_owners(const identity& from, bool is_trusted, const
 }
 
 /// A change that comes before the siblings have answered may be the one that the engine has missed.
-void restore_doubts::take_change(const digest& replaced, const key_spread& next) {
-  const bool is_doubted =
-      owners_.empty() ? may_miss_change() && is_searching() : change_ == replaced || change_ == next.name();
-  if (!is_doubted || next.at != key_spread::stage::greeting) return;
+void restore_doubts::take_change(const key_spread& next) {
+  if (!doubts_keys() || next.at != key_spread::stage::greeting) return;
   change_ = next.name();
   owners_ = next.to;
   rows_.turn[summary_row()] = summary();

@@ -812,6 +812,7 @@ expected<unit> turn_machine::commit() {
 /// Erases the stored message that the open turn has handled, unless the turn has put it aside again.
 expected<unit> turn_machine::finish_handling() {
   HANSE_CHECK(objects_.finish_turn());
+  HANSE_CHECK(moves_.finish_turn());
   const auto& input = turn_->input;
   if (!input || input->skipped.empty() || turn_->is_skipped) return ok();
   return erase_kept_message(state_, {input->skipped, from_sortable(input->skipped.substr(1)), input->in});

@@ -304,6 +304,7 @@ std::string what_a_backup_lacks(const fs::path& backup) {
         "  - Stored content. Other members copy their replicas here again. Get and put again what this node had put.\n";
   return text +
          "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"
+         "  - Objects that resharding has moved here since. Only backups of their earlier engines have them.\n"
          "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`. "
          "Repeat them.\n"
          "If keys were resharded to an engine that is newer than the backup, start its node before this one.\n"

@@ -191,8 +191,9 @@ void examine_doubts(const engine_troubles& e, json& findings) {
          " was restored, and its objects wait for engines that may have taken over their keys:", e.silent_engines,
          "Start these engines, or upgrade them from 0.6. If they have had no part in a resharding of its keys, run");
   report("restore", " was restored, and some of its keys wait, because it has missed a resharding with", e.owners,
-         "Repeat the last `hanse engine spread` at this node. Compare the objects that the log names in "
-         "key_has_two_objects, and erase them here. If the other engines are gone, run");
+         "Repeat the last `hanse engine spread` at this node, if it names this engine. Compare the objects that the "
+         "log names in key_has_two_objects, and erase them here. Objects that had moved here begin again, unless you "
+         "import them from older backups. If the other engines are gone, run");
   report("objects", " was upgraded, and refuses requests whose idempotency keys may be at", e.awaited_siblings,
          "Start these engines, or wait for an hour. If they are gone, run");
 }

@@ -60,7 +60,8 @@ public:
   // --- for operators ---
 
   /// Returns what `change` would store. Errors: those of `next_spread`, `permission_denied` if the engine subscribes to
-  /// a topic, and `bad_value` if it has objects but is not among the engines that have the keys.
+  /// a topic, `bad_value` if it has objects but is not among the engines that have the keys, and `stale` if a restore
+  /// has brought back objects that another change has moved.
   expected<key_spread> plan(const key_change& wish) const;
   expected<unit> change(const key_change& wish);
 
@@ -111,6 +112,7 @@ public:
   std::vector<post> relay(const post& answer);
 
   std::size_t passed_on() const noexcept { return turn_.passed_on; } ///< messages that the turn gives to siblings
+  expected<unit> finish_turn();
   void end_turn() { turn_ = {}; }
 
   /// Greets the other engines, or offers them some keys.
@@ -131,18 +133,22 @@ private:
     };
     kind is = kind::here;
     identity engine = {};
+    bool is_disputed = false;
   };
   struct open_turn {
     identity carrier = {}; ///< the sibling that has passed the turn's message on
     std::optional<std::string> key = {};
     bool is_too_early = false;
     std::size_t passed_on = 0;
+    std::optional<std::string> disputed = {}; ///< the key of the open object, if a sibling has one, too
   };
 
   time_ms now() const noexcept { return m_.now_us / 1000; }
   expected<object_head> head_of_key(std::string_view key) const;
   expected<place> place_of(std::string_view key) const;
   expected<place> place_for_turn(std::string_view key) const;
+  expected<std::optional<std::string>> next_object(std::string_view from) const;
+  expected<unit> check_no_stale_objects(const key_spread& next) const;
   void take_up_spread();
   expected<unit> reach(key_spread::stage next);
   expected<unit> check_finished();
@@ -164,7 +170,7 @@ private:
   void ask_for_keys();
   expected<unit> give_keys(const identity& to);
   expected<unit> take_keys(const identity& from, byte_view records, time_ms behind_ms);
-  expected<unit> take_offer(const identity& from, std::string_view key);
+  expected<unit> take_offer(const identity& from, std::string_view key, bool is_from_backup);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
   expected<unit> take_object(std::string_view key, byte_view wire, time_ms behind_ms);

@@ -80,6 +80,10 @@ public:
   /// Whether the keys may have changed in a way that the engine's own key_spread does not show.
   bool may_miss_change() const noexcept { return awaits_answers_ || is_alone_ || !owners_.empty(); }
 
+  /// Whether the engine has missed a change, or still asks about that.
+  bool doubts_keys() const noexcept { return !owners_.empty() || (may_miss_change() && is_searching()); }
+  bool is_about(const digest& change) const noexcept { return change == change_; }
+
   /// Gives up asking, in the open turn. Returns the questions that have waited.
   expected<std::vector<kept_message>> end_waiting();
 
@@ -105,7 +109,7 @@ public:
   /// all engines.
   void hear_from(const identity& engine, bool is_up_to_date);
   void hear_of_owners(const identity& from, bool is_trusted, const digest& change, std::vector<identity> owners);
-  void take_change(const digest& replaced, const key_spread& next);
+  void take_change(const key_spread& next);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 

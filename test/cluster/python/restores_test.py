@@ -24,6 +24,9 @@ class Bank:
     def read(self, caller, account: hanse.Object[str]) -> str:
         return account.state
 
+    def close(self, caller, account: hanse.Object[str]) -> None:
+        account.done()
+
 
 class Shop:
     def __init__(self, context):
@@ -243,6 +246,58 @@ class RestoreTest(NodeTest):
         await self.shell(*grow)
         await self.until(lambda: self.has_finished("bank", "a"))
         self.assertEqual([await self.at(self.bank).book(keys[engine], "!") for engine in both], ["!", "monday!"])
+
+    async def check_that_it_stays_closed(self, moved):
+        await asyncio.sleep(4)  # for the next offer of the old copy
+        self.assertEqual(await self.at(self.other).read(moved), "")
+        await self.check_that_it_waits(moved)
+
+    async def test_an_object_that_has_moved_and_ended_comes_back_only_if_the_operator_ends_the_wait(self):
+        moved, _ = await self.back_up_before_a_spread()
+        await self.at(self.other).close(moved)
+        await self.restore()
+        await self.spread("a")
+        await self.check_that_it_stays_closed(moved)
+        await self.shell("engine", "resume", "bank", "--end-waiting")
+        self.assertEqual(await self.until(lambda: self.at(self.other).read(moved)), "monday")
+
+    async def restore_a_second_object(self):
+        moved, _ = await self.back_up_before_a_spread()
+        await self.restore()
+        await self.spread("a")
+
+        async def is_disputed():
+            return (await self.report("engine", "spread", "other", at="b"))["engines"][0]["keys"]
+
+        await self.until(is_disputed)
+        return moved
+
+    async def test_an_object_that_ends_beside_its_restored_copy_does_not_come_back(self):
+        moved = await self.restore_a_second_object()
+        await self.at(self.other).close(moved)
+        await self.check_that_it_stays_closed(moved)
+        await self.shell("engine", "object", "bank", moved, "--erase")
+        await self.until(lambda: self.has_finished("bank", "a"))
+        await self.until(lambda: self.has_finished("other", "b"))
+
+    async def test_the_operator_may_choose_the_restored_copy_of_an_object(self):
+        moved = await self.restore_a_second_object()
+        await self.shell("engine", "object", "other", moved, "--erase", at="b")
+        self.assertEqual(await self.until(lambda: self.at(self.other).read(moved)), "monday")
+
+    async def test_a_restored_engine_takes_the_next_spread_only_without_its_copies_of_moved_objects(self):
+        moved, stayed = await self.back_up_before_a_spread()
+        await self.restore()
+        await self.check_that_it_waits(moved)
+        third = await self.open(self.b, "third")
+        replace = "engine", "spread", "--from", self.bank, self.other, "--to", third
+        self.assertIn(f'"{moved}"', await self.shell(*replace, fails=True))
+        await self.shell("engine", "object", "bank", moved, "--erase")
+        for node in "ab":
+            await self.shell(*replace, at=node)
+        await self.until(lambda: self.has_finished("bank", "a"))
+        self.assertEqual([await self.at(third).read(key) for key in (moved, stayed)], ["monday tuesday", "monday"])
+        self.assertEqual(await self.findings("restore"), [])
 
     async def test_an_engine_that_is_newer_than_the_restore_waits_for_nobody(self):
         await self.restore_while_the_other_engine_is_away()
