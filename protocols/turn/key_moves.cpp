@@ -111,10 +111,11 @@ expected<unit> key_moves::check_no_stale_objects(const key_spread& next) const {
     from = *key + '\1';
   }
   if (stale.empty()) return ok();
-  return error{errc::stale, "the engine was restored, and has objects that another resharding has moved away. If that "
-                            "was the last one, repeat it first. Otherwise, erase them with `hanse engine object "
-                            "--erase`, beginning with" +
-                                stale};
+  return error{errc::stale,
+               "the engine was restored, and another resharding may have moved some of its objects, such as" + stale +
+                   ". If that was the last one, repeat it first. After an earlier one, erase the copies here. If there "
+                   "was none, run `hanse engine resume " +
+                   to_string(engine_) + " --end-waiting`"};
 }
 
 expected<unit> key_moves::change(const key_change& wish) {

@@ -200,7 +200,6 @@ class RestoreTest(NodeTest):
 
     async def test_objects_wait_for_an_absent_engine_whose_rules_hide_it(self):
         rule = {"identities": [await self.open(self.b, "shop", Shop)]}
-        await self.open(self.a, "bank", callers=rule)
         await self.restore_while_the_other_engine_is_away(callers=rule)
 
     async def test_an_engine_whose_rules_hide_it_is_asked_for_the_keys(self):
