@@ -211,8 +211,13 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](advertise_atom) { run([this] { router_.take_over(); }); },
       [this](advertise_atom, const std::vector<bytes>& wires) {
         run([&] {
-          for (const auto& wire : wires)
-            if (auto advert = decode_any_advert(wire)) router_.known().add_own(*std::move(advert));
+          for (const auto& wire : wires) {
+            const auto advert = decode_any_advert(wire);
+            if (!advert) continue;
+            router_.known().add_own(*advert);
+            const auto* engine = std::get_if<signed_engine_advert>(&*advert);
+            if (engine && engine->value.protocols.empty()) router_.known().remove_own(engine->value.engine);
+          }
         });
       },
       [&known](get_advert_atom, const identity& node) {

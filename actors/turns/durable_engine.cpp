@@ -236,20 +236,24 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 
 // --- effects ---
 
-/// Engines that share keys have the same protocols, which their rules may hide. A stopped engine of this node cannot
-/// answer, but its data says whether it is a sibling.
+/// Engines that share keys have the same protocols, which their rules may hide. A hidden engine may be of any kind, so
+/// it is always asked, but only another hidden one waits for it. A stopped engine of this node cannot answer, but its
+/// data says whether it is a sibling.
 std::vector<internal::possible_sibling> turn_shell::possible_siblings(const std::vector<engine_info>& known,
                                                                       const std::weak_ptr<record_store>& disk) const {
-  const auto own = std::ranges::find(known, id_, &engine_info::id);
+  std::vector<std::vector<protocol_id>> own; // a hidden engine has two entries
+  for (const auto& e : known)
+    if (e.id == id_) own.push_back(e.protocols);
   const auto names_this_engine = [&](const identity& stopped) {
     const auto spread = internal::read_spread(internal::rows_of(disk, stopped));
     return !spread || (*spread && std::ranges::binary_search((*spread)->siblings, id_));
   };
   std::vector<internal::possible_sibling> found;
   for (const auto& e : known) {
-    const bool is_alike = own != known.end() && e.protocols == own->protocols;
-    if (e.is_durable && (is_alike || e.protocols == std::vector{hidden_protocol()}))
-      found.push_back({e.id, e.node != services_->self || e.local || names_this_engine(e.id)});
+    const bool is_alike = std::ranges::count(own, e.protocols) != 0;
+    if (!e.is_durable || (!is_alike && e.protocols != std::vector{hidden_protocol()})) continue;
+    const bool is_stopped_here = e.node == services_->self && !e.local;
+    found.push_back({e.id, is_stopped_here ? names_this_engine(e.id) : is_alike});
   }
   std::ranges::stable_sort(found, std::greater{}, &internal::possible_sibling::is_awaited); // the last may be left out
   return found;

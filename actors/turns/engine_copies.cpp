@@ -7,6 +7,7 @@
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/internal/advert_keys.hpp"
+#include "hanse/protocols/routing/internal/retired_keys.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -90,15 +91,21 @@ expected<copy_row> read_copy_row(const node_core& core, const identity& engine) 
   return row;
 }
 
-/// Returns the highest generation that the node knows from adverts of an engine, or 0.
-expected<std::uint32_t> advertised_generation(const node_core& core, const identity& engine) {
+/// The highest numbers that the node knows from the adverts of an engine, or 0.
+struct advertised_numbers {
+  std::uint32_t generation = 0;
+  std::uint64_t version = 0;
+};
+
+expected<advertised_numbers> advertised_numbers_of(const node_core& core, const identity& engine) {
   HANSE_TRY(const auto stored,
             internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{advert_table}));
   advert_store adverts;
   for (const auto& r : stored)
     if (as_text(r.key).ends_with(as_text(engine.wire()))) HANSE_CHECK(adverts.restore(r.key, r.value));
   const auto* advert = adverts.newest_copy(engine);
-  return advert ? generation_of(advert->value) : 0;
+  if (!advert) return advertised_numbers{};
+  return advertised_numbers{generation_of(advert->value), adverts.engine(engine)->value.version};
 }
 
 engine_copy copy_in(const copy_row& row) {
@@ -147,6 +154,16 @@ expected<record> internal::record_of_restore(const node_core& core, const identi
                               to_bytes("the restore of this engine was interrupted; repeat it")});
 }
 
+expected<unit> internal::retire_key(const node_core& core, const key_pair& key) {
+  HANSE_TRY(const auto ours, read_copy_row(core, key.identity()));
+  HANSE_TRY(const auto advertised, advertised_numbers_of(core, key.identity()));
+  const auto version = next_advert_version(advertised.version, core.services->now_ms());
+  const std::vector protocols{retired_protocol(), durable_protocol(after_move(ours.generation))};
+  const engine_advert retirement{key.identity(), core.services->self, version, protocols, {}};
+  const engine_advert end{key.identity(), core.services->self, version + 1, {}, {}};
+  return ask<unit>(core, core.router, advertise_atom_v, std::vector{sign(retirement, key).wire, sign(end, key).wire});
+}
+
 expected<engine_copy> copy_of(node& n, const identity& engine) {
   HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), {}));
   HANSE_TRY(const auto row, read_copy_row(*n.core(), engine));
@@ -158,8 +175,9 @@ expected<std::uint32_t> take_over(node& n, const identity& engine) {
   if (core.durable->is_open(engine))
     return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
   HANSE_TRY(const auto ours, copy_of(n, engine));
-  HANSE_TRY(const auto advertised, advertised_generation(core, engine));
-  const auto highest = std::max(advertised, after_move(ours.generation)); // a copy that has left may run unheard
+  HANSE_TRY(const auto advertised, advertised_numbers_of(core, engine));
+  // A copy that has left may run unheard.
+  const auto highest = std::max(advertised.generation, after_move(ours.generation));
   HANSE_TRY(auto restore, last_restore(core));
   const copy_row row{after_move(highest), std::move(restore), {}};
   HANSE_CHECK(core.durable->write_and_wait(core, records_of_going_back(engine, row)));

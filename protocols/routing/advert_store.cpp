@@ -4,6 +4,7 @@
 #include "hanse/protocols/routing/advert_store.hpp"
 
 #include "hanse/protocols/routing/internal/advert_keys.hpp"
+#include "hanse/protocols/routing/internal/retired_keys.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -405,7 +406,11 @@ std::vector<bytes> advert_store::missing_in(const advert_summary& theirs) const 
   std::vector<bytes> wires;
   for (auto* list : {&nodes, &engines}) {
     std::ranges::sort(*list);
-    for (const auto& [unused, id, wire] : *list) wires.push_back(*wire);
+    for (const auto& [unused, id, wire] : *list) {
+      const auto* former = list == &engines ? engines_.at(id).former.get() : nullptr;
+      if (former && internal::is_retired(former->value)) wires.push_back(former->wire);
+      wires.push_back(*wire);
+    }
   }
   return wires;
 }

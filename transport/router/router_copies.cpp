@@ -7,6 +7,7 @@
 //
 // Engines have generations, because they also move. The lower generation is stale and stops. Equal ones are twins, and
 // both stop, because each may have done what the other does not know.
+#include "hanse/protocols/routing/internal/retired_keys.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse {
@@ -22,10 +23,15 @@ constexpr time_ms second_chance_ms = 2'000;  ///< a node that dials again after 
 constexpr std::size_t later_keys_max = 1024;
 
 error stopped_by(const engine_advert& rival, const engine_entry& e) {
+  const auto name = e.name.empty() ? to_string(e.id) : e.name;
+  if (internal::is_retired(rival))
+    return {errc::stale, "this copy of " + name +
+                             " is fenced, because its key was retired. If the engine runs elsewhere with its new key, "
+                             "delete this copy. Otherwise, run `hanse engine resume " +
+                             name + " --take-over`, and then `hanse engine rekey " + name + '`'};
   const auto theirs = generation_of(rival), ours = e.copy.generation;
   const auto where = " at the node " + to_string(rival.node);
-  return {errc::stale, "this copy of " + (e.name.empty() ? to_string(e.id) : e.name) + " (generation " +
-                           std::to_string(ours) + ") is fenced, because it " +
+  return {errc::stale, "this copy of " + name + " (generation " + std::to_string(ours) + ") is fenced, because it " +
                            (theirs > ours ? "is out of date: generation " + std::to_string(theirs) + " has run" + where
                                           : "has a twin" + where) +
                            ". Delete the wrong copy. To go on with this one, run `hanse engine resume " +

@@ -20,4 +20,7 @@ expected<record> record_of_arrival(const node_core& core, const identity& engine
 /// `bad_checksum`.
 expected<record> record_of_restore(const node_core& core, const identity& engine);
 
+/// Tells all nodes that no copy of this stopped engine may run any more. Errors: `io_error`, `bad_checksum`.
+expected<unit> retire_key(const node_core& core, const key_pair& key);
+
 } // namespace hanse::internal

@@ -6,6 +6,7 @@
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/actors/objects.hpp"
+#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
@@ -31,7 +32,7 @@ std::string_view obstacle_in(std::string_view row) {
   using internal::row_kind;
   switch (static_cast<row_kind>(row.front())) {
   case row_kind::unsent:
-    return "unsent messages; start their receivers";
+    return "unsent messages; let it run until their receivers have them";
   case row_kind::given_up:
   case row_kind::skipped:
     return "dead letters; see `hanse engine failed`";
@@ -169,7 +170,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   if (was_running && engine.type.empty())
     return error{errc::permission_denied, "a program runs " + engine.name + "; stop that program first"};
   if (!is_forced) HANSE_CHECK(check_shares_no_keys(h, engine));
-  HANSE_CHECK(h.keys().key_of(engine));
+  HANSE_TRY(const auto old_key, h.keys().key_of(engine));
   HANSE_TRY(const auto copy, copy_of(h.node(), engine.id));
   if (copy.stopped != errc::none) return copy.stopped;
 
@@ -198,6 +199,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
     if (was_running && !h.is_running(engine.id)) HANSE_CHECK(h.run(engine));
     return changed.error();
   }
+  HANSE_CHECK(internal::retire_key(*h.node().core(), old_key));
   if (next.key_file == h.keys().of_moved(engine.id)) { // that name belongs to the old identity
     next.key_file = h.keys().of_moved(next.id);
     HANSE_CHECK(h.keys().save(next.key_file, key, random));

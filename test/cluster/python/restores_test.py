@@ -51,7 +51,7 @@ class RestoreTest(NodeTest):
         self.a, self.b = await self.start("a"), await self.start("b")
         await self.shell("add", (await self.b.status())["ticket"])
         await self.shell("add", (await self.a.status())["ticket"], at="b")
-        self.bank = await self.open(self.a, "bank")
+        self.bank, self.rules = await self.open(self.a, "bank"), {}
 
     async def open(self, node, name, kind=Bank, **options):
         return (await node.durable_engine(f"{kind.__name__.lower()}/1.0", name=name, **options)(kind)).identity
@@ -65,6 +65,12 @@ class RestoreTest(NodeTest):
                 await asyncio.sleep(0.05)
         return found
 
+    async def until_listed(self, engine, at):
+        async def look():
+            return engine in await self.shell("--json", "engines", at=at)
+
+        await self.until(look)
+
     async def report(self, *words, at="a"):
         done = await asyncio.to_thread(subprocess.run, self.command("--json", *words, at=at), capture_output=True)
         return json.loads(done.stdout)
@@ -75,12 +81,13 @@ class RestoreTest(NodeTest):
     async def back_up(self):
         await self.shell("node", "backup", self.folder / "monday")
 
-    async def restore(self):
+    async def restore(self, opens=True):
         await self.a.stop()
         (self.folder / "a").rename(self.folder / "old")
         said = subprocess.check_output([PROGRAM, "node", "restore", self.folder / "monday", self.folder / "a"], text=True)
         self.a = await self.start("a")
-        await self.open(self.a, "bank")
+        if opens:
+            await self.open(self.a, "bank", **self.rules)
         return said
 
     async def back_up_a_postponed_debit(self):
@@ -198,9 +205,21 @@ class RestoreTest(NodeTest):
         await self.shell("add", (await self.a.status())["ticket"], at="c")
         await self.restore_while_the_other_engine_is_away("c")
 
-    async def test_objects_wait_for_an_absent_engine_whose_rules_hide_it(self):
-        rule = {"identities": [await self.open(self.b, "shop", Shop)]}
-        await self.restore_while_the_other_engine_is_away(callers=rule)
+    async def test_objects_wait_for_an_absent_engine_if_the_rules_of_both_hide_them(self):
+        self.rules = {"callers": {"identities": [await self.open(self.b, "shop", Shop)]}}
+        await self.shell("engine", "stop", "bank")
+        await self.open(self.a, "bank", **self.rules)
+        await self.restore_while_the_other_engine_is_away(**self.rules)
+
+    async def test_objects_of_an_open_engine_go_on_while_a_hidden_engine_of_another_kind_is_away(self):
+        await self.open(self.b, "shop", Shop, callers={"identities": [self.bank]})
+        await self.at(self.bank).book("ann", "monday")
+        await self.until_listed("shop", at="a")
+        await self.back_up()
+        await self.b.stop()
+        await self.restore()
+        self.assertEqual(await self.at(self.bank).read("ann"), "monday")
+        self.assertEqual(await self.findings("restore"), [])
 
     async def test_an_engine_whose_rules_hide_it_is_asked_for_the_keys(self):
         moved, stayed = await self.back_up_before_a_spread(callers={"identities": [await self.open(self.b, "shop", Shop)]})
@@ -399,26 +418,43 @@ class RestoreTest(NodeTest):
         await self.shell("engine", "spawn", "sums", "--type", "calculator")
         await self.back_up()
         later = (await self.report("engine", "rekey", "sums"))["identity"]
-
-        async def is_known_at_b():
-            return later in await self.shell("--json", "engines", at="b")
-
-        await self.until(is_known_at_b)
+        await self.until_listed(later, at="b")
         self.assertIn("rekey", await self.restore())
         self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
         await self.shell("engine", "rekey", "sums")
         self.assertEqual(await self.findings("retired_key"), [])
 
-    async def test_the_doctor_names_a_retired_key_whose_engine_has_moved_away(self):
+    async def back_up_before_a_rekey(self):
         await self.at(self.bank).book("ann", "monday")
         await self.back_up()
         await self.shell("engine", "stop", "bank")
         await self.shell("engine", "rekey", "bank")
-        await self.open(self.a, "bank")
+        return await self.open(self.a, "bank")
+
+    async def check_that_the_restored_key_is_fenced(self, later):
+        await self.until_listed(later, at="b")
+        await self.restore(opens=False)
+        await self.shell("add", (await self.b.status())["ticket"])
+        await self.until_listed(await self.open(self.b, "shop", Shop), at="a")
+        refusal = await self.error_of(self.open(self.a, "bank"))
+        self.assertEqual(refusal.code, "stale")
+        self.assertIn("its key was retired", str(refusal))
+
+    async def test_a_retired_key_does_not_run_beside_an_engine_that_has_moved_away(self):
+        later = await self.back_up_before_a_rekey()
         await self.shell("engine", "move", "bank", "--to", self.folder / "b/data/control.sock")
-        later = await self.open(self.b, "bank")
-        await self.restore()
-        self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
+        await self.open(self.b, "bank")
+        await self.check_that_the_restored_key_is_fenced(later)
+        self.assertEqual(await self.at(later).book("ann", " tuesday"), "monday tuesday")
+
+    async def test_a_peer_that_was_away_at_the_rekey_fences_the_retired_key_until_the_operator_takes_over(self):
+        await self.b.stop()
+        later = await self.back_up_before_a_rekey()
+        self.b = await self.start("b")
+        await self.shell("add", (await self.b.status())["ticket"])
+        await self.check_that_the_restored_key_is_fenced(later)
+        await self.shell("engine", "resume", "bank", "--take-over")
+        self.assertEqual(await self.at(await self.open(self.a, "bank")).read("ann"), "monday")
 
 
 if __name__ == "__main__":
