@@ -7,7 +7,7 @@
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/internal/advert_keys.hpp"
-#include "hanse/protocols/routing/internal/retired_keys.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -16,6 +16,7 @@ namespace hanse {
 namespace {
 
 constexpr std::uint32_t generations_per_move = 100;
+constexpr std::uint32_t generations_per_retirement = 1000; ///< a restored copy may move before it hears of that
 
 struct copy_row {
   std::uint32_t generation = first_generation;
@@ -66,19 +67,34 @@ expected<bytes> last_restore(const node_core& core) {
   return read_record(core, mark.table, mark.key);
 }
 
-/// An engine that had no data at the time of the backup has left only its advert.
-expected<bool> is_older_than_restore(const node_core& core, const identity& engine) {
+/// What the node has stored of an engine's adverts. Both are empty if it knows none.
+struct known_adverts {
+  engine_advert last, of_newest_copy;
+};
+
+expected<known_adverts> adverts_of(const node_core& core, const identity& engine) {
+  advert_store adverts;
+  for (const auto& key : internal::engine_advert_keys(engine)) {
+    HANSE_TRY(const auto stored, read_record(core, advert_table, key));
+    if (!stored.empty()) HANSE_CHECK(adverts.restore(key, stored));
+  }
+  if (!adverts.engine(engine)) return known_adverts{};
+  return known_adverts{adverts.engine(engine)->value, adverts.newest_copy(engine)->value};
+}
+
+expected<bool> has_header(const node_core& core, const identity& engine) {
   HANSE_TRY(auto disk, core.durable->disk());
   HANSE_TRY(const auto header,
             internal::engine_rows(std::move(disk), engine).get(internal::row_key(internal::row_kind::header)));
-  if (!header.empty()) return true;
-  const auto key = internal::engine_advert_key(engine);
-  HANSE_TRY(const auto stored, read_record(core, advert_table, key));
-  if (stored.empty()) return false;
-  advert_store adverts;
-  HANSE_CHECK(adverts.restore(key, stored));
-  const auto& last = adverts.engine(engine)->value;
-  return last.node == core.services->self && generation_of(last) != 0;
+  return !header.empty();
+}
+
+/// An engine that had no data at the time of the backup has left only its advert.
+expected<bool> is_older_than_restore(const node_core& core, const identity& engine) {
+  HANSE_TRY(const auto has_data, has_header(core, engine));
+  if (has_data) return true;
+  HANSE_TRY(const auto known, adverts_of(core, engine));
+  return known.last.node == core.services->self && generation_of(known.last) != 0;
 }
 
 expected<copy_row> read_copy_row(const node_core& core, const identity& engine) {
@@ -89,23 +105,6 @@ expected<copy_row> read_copy_row(const node_core& core, const identity& engine) 
   HANSE_TRY(auto restore, last_restore(core));
   if (restore != row.restore) return copy_row{row.generation + 1, std::move(restore), std::move(row.stopped), false};
   return row;
-}
-
-/// The highest numbers that the node knows from the adverts of an engine, or 0.
-struct advertised_numbers {
-  std::uint32_t generation = 0;
-  std::uint64_t version = 0;
-};
-
-expected<advertised_numbers> advertised_numbers_of(const node_core& core, const identity& engine) {
-  HANSE_TRY(const auto stored,
-            internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{advert_table}));
-  advert_store adverts;
-  for (const auto& r : stored)
-    if (as_text(r.key).ends_with(as_text(engine.wire()))) HANSE_CHECK(adverts.restore(r.key, r.value));
-  const auto* advert = adverts.newest_copy(engine);
-  if (!advert) return advertised_numbers{};
-  return advertised_numbers{generation_of(advert->value), adverts.engine(engine)->value.version};
 }
 
 engine_copy copy_in(const copy_row& row) {
@@ -156,18 +155,25 @@ expected<record> internal::record_of_restore(const node_core& core, const identi
 
 expected<unit> internal::retire_key(const node_core& core, const key_pair& key) {
   HANSE_TRY(const auto ours, read_copy_row(core, key.identity()));
-  HANSE_TRY(const auto advertised, advertised_numbers_of(core, key.identity()));
-  const auto version = next_advert_version(advertised.version, core.services->now_ms());
-  const std::vector protocols{retired_protocol(), durable_protocol(after_move(ours.generation))};
+  HANSE_TRY(const auto known, adverts_of(core, key.identity()));
+  const auto version = next_advert_version(known.last.version, core.services->now_ms());
+  const std::vector protocols{retired_protocol(), durable_protocol(ours.generation + generations_per_retirement)};
   const engine_advert retirement{key.identity(), core.services->self, version, protocols, {}};
   const engine_advert end{key.identity(), core.services->self, version + 1, {}, {}};
   return ask<unit>(core, core.router, advertise_atom_v, std::vector{sign(retirement, key).wire, sign(end, key).wire});
 }
 
+/// The router fences only a copy that starts. One that has not started yet must not escape by a move or a new key.
 expected<engine_copy> copy_of(node& n, const identity& engine) {
   HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), {}));
   HANSE_TRY(const auto row, read_copy_row(*n.core(), engine));
-  return copy_in(row);
+  HANSE_TRY(const auto known, adverts_of(*n.core(), engine));
+  const auto& rival = known.of_newest_copy;
+  if (!row.stopped.empty() || generation_of(rival) <= row.generation) return copy_in(row);
+  HANSE_TRY(const auto has_data, has_header(*n.core(), engine));
+  const bool may_be_empty_copy = !row.restore.empty() && !internal::is_retired(rival); // plain engines retire keys, too
+  if (!has_data && !may_be_empty_copy) return copy_in(row);
+  return engine_copy{row.generation, internal::fenced_by(rival, rival.name, row.generation)};
 }
 
 expected<std::uint32_t> take_over(node& n, const identity& engine) {
@@ -175,9 +181,9 @@ expected<std::uint32_t> take_over(node& n, const identity& engine) {
   if (core.durable->is_open(engine))
     return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
   HANSE_TRY(const auto ours, copy_of(n, engine));
-  HANSE_TRY(const auto advertised, advertised_numbers_of(core, engine));
+  HANSE_TRY(const auto known, adverts_of(core, engine));
   // A copy that has left may run unheard.
-  const auto highest = std::max(advertised.generation, after_move(ours.generation));
+  const auto highest = std::max(generation_of(known.of_newest_copy), after_move(ours.generation));
   HANSE_TRY(auto restore, last_restore(core));
   const copy_row row{after_move(highest), std::move(restore), {}};
   HANSE_CHECK(core.durable->write_and_wait(core, records_of_going_back(engine, row)));

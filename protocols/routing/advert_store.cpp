@@ -4,7 +4,7 @@
 #include "hanse/protocols/routing/advert_store.hpp"
 
 #include "hanse/protocols/routing/internal/advert_keys.hpp"
-#include "hanse/protocols/routing/internal/retired_keys.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -75,8 +75,8 @@ std::vector<identity> sorted_keys(const Map& map) {
 
 } // namespace
 
-bytes internal::engine_advert_key(const identity& engine) {
-  return key_of(engine_key, engine);
+std::array<bytes, 2> internal::engine_advert_keys(const identity& engine) {
+  return {key_of(former_key, engine), key_of(engine_key, engine)};
 }
 
 /// The tellers share one and a half times the size of a table, so that one of them can hold half of a full table.

@@ -1,6 +1,7 @@
 #include "hanse/transport/router/directory.hpp"
 
 #include "hanse/protocols/routing/gate.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 
 #include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/transport/carriers/relay.hpp"
@@ -36,6 +37,13 @@ bool is_answer(const envelope& e) {
 
 std::uint64_t version_of(const any_signed_advert& advert) {
   return std::visit([](const auto& a) { return a.value.version; }, advert);
+}
+
+/// Returns the advert of a newer copy, or the one that has retired the key of a plain engine, or null.
+const signed_engine_advert* objection_to(const advert_store& store, const engine_advert& advert) {
+  const auto* newest = store.newest_copy(advert.engine);
+  const bool is_plain = !advert.protocols.empty() && generation_of(advert) == 0;
+  return is_plain && newest && internal::is_retired(newest->value) ? newest : store.winner_against(advert);
 }
 
 } // namespace
@@ -331,6 +339,9 @@ bool directory::is_known(byte_view advert) const {
   if (!claim->is_engine) return is_there(store_.node(claim->subject));
   const auto* engine = store_.engine(claim->subject);
   if (!is_there(engine)) return false;
+  const bool may_retire_plain_engine =
+      claim->generation != 0 && generation_of(engine->value) == 0 && local_.contains(claim->subject);
+  if (may_retire_plain_engine) return false;
   const engine_advert claimed{claim->subject, claim->node, claim->version, {durable_protocol(claim->generation)}, {}};
   return std::is_eq(compare_copies(claimed, engine->value)) && !store_.winner_against(claimed);
 }
@@ -504,10 +515,11 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     version = engine.value.version;
     const auto* known = store_.engine(subject);
     const auto order = known ? compare_copies(engine.value, known->value) : std::strong_ordering::equal;
-    if (const auto* winner = store_.winner_against(engine.value); winner && from && from != scope_.self)
-      scope_.out.adverts.push_back({{winner->wire}, {}, from});
+    if (const auto* objection = objection_to(store_, engine.value); objection && from && from != scope_.self)
+      scope_.out.adverts.push_back({{objection->wire}, {}, from});
     if (origin != advert_origin::own && local_.contains(subject) && known &&
-        (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
+        (std::is_gt(order) || (std::is_eq(order) && internal::is_retired(engine.value)) ||
+         version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);
     // A new key and a move each raise the generation to the next hundred.
     const bool may_be_from_here =

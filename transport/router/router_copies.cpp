@@ -7,7 +7,7 @@
 //
 // Engines have generations, because they also move. The lower generation is stale and stops. Equal ones are twins, and
 // both stop, because each may have done what the other does not know.
-#include "hanse/protocols/routing/internal/retired_keys.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse {
@@ -21,22 +21,6 @@ constexpr time_ms objection_ms = 500;        ///< in which that peer refuses the
 constexpr time_ms twin_patience_ms = 20'000; ///< longer than a link outlives its peer
 constexpr time_ms second_chance_ms = 2'000;  ///< a node that dials again after this has not understood the warning
 constexpr std::size_t later_keys_max = 1024;
-
-error stopped_by(const engine_advert& rival, const engine_entry& e) {
-  const auto name = e.name.empty() ? to_string(e.id) : e.name;
-  if (internal::is_retired(rival))
-    return {errc::stale, "this copy of " + name +
-                             " is fenced, because its key was retired. If the engine runs elsewhere with its new key, "
-                             "delete this copy. Otherwise, run `hanse engine resume " +
-                             name + " --take-over`, and then `hanse engine rekey " + name + '`'};
-  const auto theirs = generation_of(rival), ours = e.copy.generation;
-  const auto where = " at the node " + to_string(rival.node);
-  return {errc::stale, "this copy of " + name + " (generation " + std::to_string(ours) + ") is fenced, because it " +
-                           (theirs > ours ? "is out of date: generation " + std::to_string(theirs) + " has run" + where
-                                          : "has a twin" + where) +
-                           ". Delete the wrong copy. To go on with this one, run `hanse engine resume " +
-                           to_string(e.id) + " --take-over`"};
-}
 
 } // namespace
 
@@ -213,13 +197,19 @@ expected<unit> router::check_copy(const engine_entry& e) const {
   const bool has_ended = known != directory_.adverts().engine(e.id);
   const bool is_twin =
       !has_ended && theirs == e.copy.generation && rival.node != scope_.self && rival.version > e.advert_version;
-  if (is_twin || theirs > e.copy.generation) return stopped_by(rival, e);
+  if (is_twin || theirs > e.copy.generation) return internal::fenced_by(rival, e.name, e.copy.generation);
   return ok();
 }
 
 /// Handles an advert of a running engine that is later than ours, or of a higher generation.
 void router::meet_rival(const engine_advert& rival) {
   const auto* e = engines_.find(rival.engine);
+  if (e && e->copy.generation == 0 && internal::is_retired(rival)) { // it has no data that two copies could double
+    copies_.inherited.insert(e->id);
+    scope_.observer.troubled("retired_key", e->id,
+                             {errc::stale, e->name + " runs with a key that was retired. Run `hanse engine rekey " +
+                                               e->name + "` again, or delete this engine if it has moved away since"});
+  }
   if (!e || e->copy.generation == 0) return;
   const auto theirs = generation_of(rival), ours = e->copy.generation;
   if (theirs == ours && rival.node == scope_.self) return; // an earlier life of this node, whose clock was ahead
@@ -227,7 +217,7 @@ void router::meet_rival(const engine_advert& rival) {
   // A later advert wins back the nodes that compare only versions, and tells a twin of this copy.
   if (goes_on || theirs == ours) advertise(*e, rival.version);
   if (goes_on) return;
-  e->halt(stopped_by(rival, *e));
+  e->halt(internal::fenced_by(rival, e->name, ours));
   (void)remove_engine(rival.engine, {}); // as in a move, so that senders keep their messages for the other copy
 }
 

@@ -166,6 +166,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   if (!h.records().contains(engine.key_file))
     return error{errc::permission_denied,
                  "the key file of " + engine.name + " is not in this node's folder of engines"};
+  await_fencing(h.node());
   const bool was_running = h.is_running(engine.id);
   if (was_running && engine.type.empty())
     return error{errc::permission_denied, "a program runs " + engine.name + "; stop that program first"};

@@ -7,6 +7,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/control/engine_file.hpp"
+#include "hanse/common/tasks/tasks.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
@@ -141,6 +142,7 @@ control_result stop_for_export(engine_host& h, const std::string& name,
                                const std::function<control_result(exported_engine&)>& hand_over) {
   HANSE_TRY(auto e, record_for_export(h, name));
   auto& host = h.node();
+  await_fencing(host);
   const bool was_running = h.is_running(e.id);
   auto stopped = ok();
   if (was_running) {
@@ -529,6 +531,13 @@ command_table move_commands(guarded_engines& engines, control_backend& own, cons
           {"cancel_import", command_of(cancel_import, engines)},
           {"resume_engine", command_of(resume_engine, engines)},
           {"restore_engine", command_of(restore_engine, engines)}};
+}
+
+void await_fencing(node& host) {
+  const auto deadline = steady_now() + std::chrono::milliseconds{move_patience_ms};
+  const auto is_over = [&] { return !host.services().is_unheard || steady_now() >= deadline; };
+  if (auto* time = virtual_time::current(); time && !is_over()) time->wait(is_over, deadline);
+  while (!is_over()) std::this_thread::sleep_for(std::chrono::milliseconds{10});
 }
 
 expected<unit> complete_move(engine_host& h, const identity& engine) {

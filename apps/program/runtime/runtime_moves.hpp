@@ -12,6 +12,9 @@
 
 namespace hanse::app {
 
+/// Waits until the peers of a node that was just restored have had time to fence its engines.
+void await_fencing(node& host);
+
 /// Completes or undoes what a move has left of an engine, as its record says. Error: `io_error`.
 expected<unit> complete_move(engine_host& h, const identity& engine);
 

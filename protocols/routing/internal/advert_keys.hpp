@@ -5,6 +5,7 @@
 
 namespace hanse::internal {
 
-bytes engine_advert_key(const identity& engine);
+/// Returns the keys in the order in which `advert_store::restore` needs them.
+std::array<bytes, 2> engine_advert_keys(const identity& engine);
 
 } // namespace hanse::internal

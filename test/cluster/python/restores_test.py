@@ -420,9 +420,26 @@ class RestoreTest(NodeTest):
         later = (await self.report("engine", "rekey", "sums"))["identity"]
         await self.until_listed(later, at="b")
         self.assertIn("rekey", await self.restore())
-        self.assertIn(later, (await self.until(lambda: self.findings("retired_key")))[0])
+        self.assertIn("`hanse engine rekey sums`", (await self.until(lambda: self.findings("retired_key")))[0])
+        await self.a.stop()
+        self.a = await self.start("a")
+        self.assertIn("`hanse engine rekey sums`", (await self.until(lambda: self.findings("retired_key")))[0])
         await self.shell("engine", "rekey", "sums")
         self.assertEqual(await self.findings("retired_key"), [])
+
+    async def check_that_it_cannot_escape(self, reason):
+        self.assertIn(reason, await self.shell("engine", "export", "bank", "--out", self.folder / "bank", fails=True))
+        self.assertIn(reason, await self.shell("engine", "rekey", "bank", fails=True))
+        self.assertIn(reason, (await self.findings("engine"))[0])
+
+    async def test_the_restored_copy_of_an_engine_that_has_moved_is_fenced_before_its_program_starts(self):
+        await self.at(self.bank).book("ann", "monday")
+        await self.back_up()
+        await self.shell("engine", "move", "bank", "--to", self.folder / "b/data/control.sock")
+        await self.open(self.b, "bank")
+        await self.restore(opens=False)
+        await self.check_that_it_cannot_escape("out of date")
+        self.assertEqual(await self.at(self.bank).book("ann", " tuesday"), "monday tuesday")
 
     async def back_up_before_a_rekey(self):
         await self.at(self.bank).book("ann", "monday")
@@ -436,6 +453,7 @@ class RestoreTest(NodeTest):
         await self.restore(opens=False)
         await self.shell("add", (await self.b.status())["ticket"])
         await self.until_listed(await self.open(self.b, "shop", Shop), at="a")
+        await self.check_that_it_cannot_escape("its key was retired")
         refusal = await self.error_of(self.open(self.a, "bank"))
         self.assertEqual(refusal.code, "stale")
         self.assertIn("its key was retired", str(refusal))

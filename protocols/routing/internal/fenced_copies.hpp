@@ -1,0 +1,33 @@
+// What an advert says about the other copies of its engine. See transport/router/router_copies.cpp.
+//
+// A key that is retired advertises a higher generation with `retired_protocol`, and then its end. Nodes keep both
+// adverts, so a copy that a restore brings back is fenced, also by a peer of release 0.6.
+#pragma once
+
+#include "hanse/protocols/routing/advert.hpp"
+
+namespace hanse::internal {
+
+inline protocol_id retired_protocol() {
+  return {"hanse.retired", 1, 0};
+}
+
+inline bool is_retired(const engine_advert& advert) {
+  return !advert.protocols.empty() && advert.protocols.front() == retired_protocol();
+}
+
+/// Says why a copy of the generation `ours` may not run beside `rival`, and what to do. The name may be empty.
+inline error fenced_by(const engine_advert& rival, const std::string& name, std::uint32_t ours) {
+  const auto id = to_string(rival.engine), where = " at the node " + to_string(rival.node);
+  const auto copy = "this copy of " + (name.empty() ? id : name) + " (generation " + std::to_string(ours) + ')';
+  const auto take_over = "run `hanse engine resume " + id + " --take-over`";
+  if (is_retired(rival))
+    return {errc::stale, copy + " is fenced, because its key was retired. If the engine runs elsewhere with its new " +
+                             "key, delete this copy. Otherwise, " + take_over + ", and then repeat the rekey"};
+  const auto theirs = generation_of(rival);
+  const auto why = theirs > ours ? "is out of date: generation " + std::to_string(theirs) + " has run" : "has a twin";
+  return {errc::stale, copy + " is fenced, because it " + why + where +
+                           ". Delete the wrong copy. To go on with this one, " + take_over};
+}
+
+} // namespace hanse::internal
