@@ -107,6 +107,18 @@ expected<copy_row> read_copy_row(const node_core& core, const identity& engine) 
   return row;
 }
 
+/// An engine that moves without data brings no row whose arrival could raise its generation, so its first start does.
+/// Otherwise the restore of its last node would replace it by an empty copy.
+expected<copy_row> count_empty_move(const node_core& core, const engine_entry& entry) {
+  HANSE_TRY(auto row, read_copy_row(core, entry.id));
+  if (entry.advert_version == 0 || row.generation >= after_move(first_generation)) return row;
+  HANSE_TRY(const auto has_data, has_header(core, entry.id));
+  if (has_data) return row;
+  row.generation = after_move(row.generation);
+  core.durable->write(core, {copy_record(entry.id, row)}, [](const error&) {});
+  return row;
+}
+
 engine_copy copy_in(const copy_row& row) {
   return {row.generation, row.stopped.empty() ? error{} : error{errc::stale, std::string{as_text(row.stopped)}}};
 }
@@ -127,7 +139,7 @@ bool internal::count_restore(const node_core& core, const identity& engine) {
 
 void internal::describe_copy(const node_core& core, engine_entry& entry) {
   if (!core.durable->has_disk()) return;
-  const auto row = read_copy_row(core, entry.id);
+  const auto row = count_empty_move(core, entry);
   entry.copy = row ? copy_in(*row) : engine_copy{0, row.error()};
   entry.halt = [weak = core.weak_from_this(), id = entry.id, row](const error& why) {
     const auto alive = weak.lock();

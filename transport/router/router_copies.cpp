@@ -193,7 +193,7 @@ expected<unit> router::check_copy(const engine_entry& e) const {
   if (!known || e.copy.generation == 0) return ok();
   const auto& rival = known->value;
   const auto theirs = generation_of(rival);
-  // An engine without data keeps its generation when it moves. It brings the version of its last advert instead.
+  // An engine that moves without its rows may keep its generation. It brings the version of its last advert instead.
   const bool has_ended = known != directory_.adverts().engine(e.id);
   const bool is_twin =
       !has_ended && theirs == e.copy.generation && rival.node != scope_.self && rival.version > e.advert_version;

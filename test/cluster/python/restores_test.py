@@ -441,6 +441,15 @@ class RestoreTest(NodeTest):
         await self.check_that_it_cannot_escape("out of date")
         self.assertEqual(await self.at(self.bank).book("ann", " tuesday"), "monday tuesday")
 
+    async def test_an_empty_copy_does_not_replace_an_engine_that_has_moved_before_its_first_booking(self):
+        await self.back_up()
+        await self.shell("engine", "move", "bank", "--to", self.folder / "b/data/control.sock")
+        await self.at(await self.open(self.b, "bank"), self.b).book("ann", "tuesday")
+        await self.restore(opens=False)
+        await self.until_listed(await self.open(self.b, "shop", Shop), at="a")
+        self.assertEqual((await self.error_of(self.open(self.a, "bank"))).code, "stale")
+        self.assertEqual(await self.at(self.bank).read("ann"), "tuesday")
+
     async def back_up_before_a_rekey(self):
         await self.at(self.bank).book("ann", "monday")
         await self.back_up()
