@@ -27,6 +27,37 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
 
+/// A new introducer gets the history only from members, so it admits them as newcomers first. Such an admission may win
+/// over a promotion by the introducer before. Returns these members, with the levels that they had.
+std::vector<member_view> lost_promotions(const membership_map& map, const blocklace& lace,
+                                         const std::vector<member_view>& retired) {
+  const auto& g = lace.graph();
+  std::map<identity, std::vector<block_index>> changes; // of each member, in causal order
+  for (const auto b : lace.accepted()) {
+    if (g[b].bare) continue;
+    const auto op = decode_map_op(g.payload(b));
+    if (const auto* member = op ? std::get_if<identity>(&op->key) : nullptr) changes[*member].push_back(b);
+  }
+  std::vector<member_view> lost;
+  for (auto& m : map.members()) {
+    const auto admission = map.last_grant(m.member);
+    if (admission == no_block || g.creator(admission) != lace.self() || m.level != map.terms().join_level) continue;
+    auto& others = changes[m.member];
+    std::erase(others, admission);
+    if (others.empty()) continue;
+    const auto last = others.back();
+    const auto was_unknown = [&](block_index b) {
+      return !g.in_past(b, admission) && (b == last || g.in_past(b, last));
+    };
+    const auto op = *decode_map_op(g.payload(last));
+    const bool is_promotion = op.kind == map_op_kind::add && op.level < m.level &&
+                              std::ranges::count(retired, g.creator(last), &member_view::member) != 0;
+    if (is_promotion && std::ranges::all_of(others, was_unknown))
+      lost.push_back({m.member, op.level, 0, std::move(m.value)});
+  }
+  return lost;
+}
+
 } // namespace
 
 expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const membership_setup& setup,
@@ -245,7 +276,10 @@ void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
   if (lacks_history(now)) return; // a demotion would cancel the rest
   if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
   if (!map_.may(lace_.self(), domain_action::admit)) return;
-  for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  auto retired = map_.retired_introducers();
+  if (retired.empty()) return;
+  for (auto& m : lost_promotions(map_, lace_, retired)) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  for (auto& m : retired) (void)admit(m.member, m.level, std::move(m.value), now, out);
 }
 
 expected<unit> domain_lattice::put(std::string key, bytes value, time_ms now, membership_effects& out) {
