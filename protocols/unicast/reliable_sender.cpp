@@ -40,7 +40,10 @@ expected<unit> reliable_sender::check_room(const out_stream* s, const envelope& 
   if (!s && !is_free && !places_.has_room(to.node, 1, to.established))
     return error{errc::table_full, "too many streams" + places_.largest_user_in_words()};
   const auto& room = is_answer ? answer_bytes_ : call_bytes_;
-  if (room.used() == 0 || room.has_room(s ? s->node : to.node, size, to.established)) return ok();
+  const auto& node = s ? s->node : to.node;
+  if (room.used() == 0 || room.has_room(node, size, to.established)) return ok();
+  // A message that exceeds the whole table must not wait until that is empty, because a dead node keeps its share.
+  if (size > config_.node_bytes_max && room.held(node) == 0 && room.used() <= config_.node_bytes_max / 2) return ok();
   return error{errc::queue_full,
                (is_answer ? "too many answers are on their way" : "too much is being sent by this node") +
                    room.largest_user_in_words()};

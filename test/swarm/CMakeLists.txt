@@ -35,3 +35,6 @@ if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each
   add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds} ${HANSE_FIRST_SEED})
   set_tests_properties(sim_swarm_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 60)
 endif()
+# A message that exceeds a tiny table must leave although a dead node holds a part of that table.
+add_test(NAME sim_conversations_beside_dead_node COMMAND conversations 1)
+set_tests_properties(sim_conversations_beside_dead_node PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917740311:1,5,6,7,9)
