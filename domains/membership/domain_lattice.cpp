@@ -29,8 +29,9 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
 
 /// A new introducer gets the history only from members, so it admits them as newcomers first. Such an admission may win
 /// over a promotion by the introducer before. Returns these members, with the levels that they had.
-std::vector<member_view> lost_promotions(const membership_map& map, const blocklace& lace,
-                                         const std::vector<member_view>& retired) {
+std::vector<member_view> lost_promotions(const membership_map& map, const blocklace& lace) {
+  const auto retired = map.retired_introducers();
+  if (retired.empty()) return {};
   const auto& g = lace.graph();
   std::map<identity, std::vector<block_index>> changes; // of each member, in causal order
   for (const auto b : lace.accepted()) {
@@ -276,10 +277,8 @@ void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
   if (lacks_history(now)) return; // a demotion would cancel the rest
   if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
   if (!map_.may(lace_.self(), domain_action::admit)) return;
-  auto retired = map_.retired_introducers();
-  if (retired.empty()) return;
-  for (auto& m : lost_promotions(map_, lace_, retired)) (void)admit(m.member, m.level, std::move(m.value), now, out);
-  for (auto& m : retired) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  for (auto& m : lost_promotions(map_, lace_)) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
 }
 
 expected<unit> domain_lattice::put(std::string key, bytes value, time_ms now, membership_effects& out) {
@@ -330,7 +329,11 @@ expected<unit> domain_lattice::expel_replaced(const identity& member, time_ms no
 }
 
 expected<unit> domain_lattice::write(const map_op& op, time_ms now, membership_effects& out) {
-  if (takes_power(op)) HANSE_CHECK(check_caught_up(now));
+  if (takes_power(op)) {
+    HANSE_CHECK(check_caught_up(now));
+    // An operator may expel the old introducer before `settle_introducers` has run.
+    for (auto& m : lost_promotions(map_, lace_)) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  }
   const auto id = lace_.write(encode(op), lace_effects_);
   perform(now, out, true);
   if (id) return ok();

@@ -16,6 +16,9 @@ foreach(replay IN ITEMS
   add_test(NAME sim_years_seed_${seed} COMMAND years)
   set_tests_properties(sim_years_seed_${seed} PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=${replay})
 endforeach()
+# The whole seed of that promotion also expels the old introducer at once.
+add_test(NAME sim_years_quick_expulsion COMMAND years 1 1798917740150)
+set_tests_properties(sim_years_quick_expulsion PROPERTIES LABELS sim)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_years_new_seeds COMMAND years ${new_seeds} ${HANSE_FIRST_SEED})
