@@ -236,9 +236,9 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 
 // --- effects ---
 
-/// Engines that share keys have the same protocols, which their rules may hide. A hidden engine may be of any kind, so
-/// it is always asked, but only another hidden one waits for it. A stopped engine of this node cannot answer, but its
-/// data says whether it is a sibling.
+/// Returns the durable engines that have this engine's protocols, or that hide their own. This engine waits for a
+/// hidden one only if it is hidden, too. A stopped engine of this node cannot answer, but its data says whether it is a
+/// sibling.
 std::vector<internal::possible_sibling> turn_shell::possible_siblings(const std::vector<engine_info>& known,
                                                                       const std::weak_ptr<record_store>& disk) const {
   std::vector<std::vector<protocol_id>> own; // a hidden engine has two entries

@@ -67,7 +67,7 @@ expected<bytes> last_restore(const node_core& core) {
   return read_record(core, mark.table, mark.key);
 }
 
-/// What the node has stored of an engine's adverts. Both are empty if it knows none.
+/// The stored adverts of an engine. Both are empty if the node does not know the engine.
 struct known_adverts {
   engine_advert last, of_newest_copy;
 };
@@ -107,8 +107,8 @@ expected<copy_row> read_copy_row(const node_core& core, const identity& engine) 
   return row;
 }
 
-/// An engine that moves without data brings no row whose arrival could raise its generation, so its first start does.
-/// Otherwise the restore of its last node would replace it by an empty copy.
+/// Returns an engine's copy row, and raises its generation if the engine has moved here without data. Without that, the
+/// empty copy in a backup of its old node could fence it.
 expected<copy_row> count_empty_move(const node_core& core, const engine_entry& entry) {
   HANSE_TRY(auto row, read_copy_row(core, entry.id));
   if (entry.advert_version == 0 || row.generation >= after_move(first_generation)) return row;
@@ -175,7 +175,7 @@ expected<unit> internal::retire_key(const node_core& core, const key_pair& key) 
   return ask<unit>(core, core.router, advertise_atom_v, std::vector{sign(retirement, key).wire, sign(end, key).wire});
 }
 
-/// The router fences only a copy that starts. One that has not started yet must not escape by a move or a new key.
+/// Also checks the stored adverts, so that a stale copy cannot move or get a new key before its first start.
 expected<engine_copy> copy_of(node& n, const identity& engine) {
   HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), {}));
   HANSE_TRY(const auto row, read_copy_row(*n.core(), engine));
@@ -194,7 +194,7 @@ expected<std::uint32_t> take_over(node& n, const identity& engine) {
     return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
   HANSE_TRY(const auto ours, copy_of(n, engine));
   HANSE_TRY(const auto known, adverts_of(core, engine));
-  // A copy that has left may run unheard.
+  // The engine may have moved, and this node may lack its new advert.
   const auto highest = std::max(generation_of(known.of_newest_copy), after_move(ours.generation));
   HANSE_TRY(auto restore, last_restore(core));
   const copy_row row{after_move(highest), std::move(restore), {}};

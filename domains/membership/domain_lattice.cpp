@@ -27,8 +27,8 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
 
-/// A new introducer gets the history only from members, so it admits them as newcomers first. Such an admission may win
-/// over a promotion by the introducer before. Returns these members, with the levels that they had.
+/// Returns the members whose promotions this node has undone, with their earlier levels. A new introducer admits
+/// members before it can fetch the history from them, and that admission may override an old introducer's promotion.
 std::vector<member_view> lost_promotions(const membership_map& map, const blocklace& lace) {
   const auto retired = map.retired_introducers();
   if (retired.empty()) return {};

@@ -39,7 +39,7 @@ std::uint64_t version_of(const any_signed_advert& advert) {
   return std::visit([](const auto& a) { return a.value.version; }, advert);
 }
 
-/// Returns the advert of a newer copy, or the one that has retired the key of a plain engine, or null.
+/// Returns an advert that contradicts this one, or null. It shows a newer copy, or that the key was retired.
 const signed_engine_advert* objection_to(const advert_store& store, const engine_advert& advert) {
   const auto* newest = store.newest_copy(advert.engine);
   const bool is_plain = !advert.protocols.empty() && generation_of(advert) == 0;

@@ -12,7 +12,7 @@
 
 namespace hanse::app {
 
-/// Waits until the peers of a node that was just restored have had time to fence its engines.
+/// After a restore, waits until peers have had time to fence the node's engines.
 void await_fencing(node& host);
 
 /// Completes or undoes what a move has left of an engine, as its record says. Error: `io_error`.

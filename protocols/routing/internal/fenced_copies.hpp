@@ -1,7 +1,7 @@
 // What an advert says about the other copies of its engine. See transport/router/router_copies.cpp.
 //
 // A key that is retired advertises a higher generation with `retired_protocol`, and then its end. Nodes keep both
-// adverts, so a copy that a restore brings back is fenced, also by a peer of release 0.6.
+// adverts, and use them to fence a restored copy with that key. Nodes of release 0.6 do so, too.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"
@@ -16,7 +16,7 @@ inline bool is_retired(const engine_advert& advert) {
   return !advert.protocols.empty() && advert.protocols.front() == retired_protocol();
 }
 
-/// Says why a copy of the generation `ours` may not run beside `rival`, and what to do. The name may be empty.
+/// Returns the error for a copy that `rival` fences. `ours` is that copy's generation, and `name` may be empty.
 inline error fenced_by(const engine_advert& rival, const std::string& name, std::uint32_t ours) {
   const auto id = to_string(rival.engine), where = " at the node " + to_string(rival.node);
   const auto copy = "this copy of " + (name.empty() ? id : name) + " (generation " + std::to_string(ours) + ')';
