@@ -1,6 +1,6 @@
 # What released versions stored and offered still works. README.md says how these tests get the releases.
 set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
-set(releases 0.1 0.2 0.3 0.4 0.5 0.6)
+set(releases 0.1 0.2 0.3 0.4 0.5 0.6 0.7)
 set(HANSE_RELEASED_PROGRAMS "" CACHE STRING "The releases whose C++ programs the tests compile; by default all")
 foreach(version IN LISTS releases)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)

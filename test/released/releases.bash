@@ -11,6 +11,7 @@ commit_of() { # commit_of VERSION
   0.4) echo c8becbb6 ;;
   0.5) echo 02dad0e8 ;;
   0.6) echo 28473928 ;;
+  0.7) echo 0993151a ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }
