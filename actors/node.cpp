@@ -289,7 +289,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (loaded) loaded->add_node(core->handles);
 
   node_advert advert{
-      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), outcomes_protocol()}, options.name};
+      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), restores_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
     advert.protocols.push_back(lookup_protocol());

@@ -15,6 +15,7 @@
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
+#include "hanse/protocols/turn/internal/resharding_record.hpp"
 
 namespace hanse {
 
@@ -23,16 +24,6 @@ namespace {
 /// How long a dial to a distant member may take before the member is asked to dial. Shorter: slow handshakes cause
 /// needless requests. Longer: the first call to a member behind a NAT takes longer.
 constexpr std::chrono::seconds dial_patience{1};
-
-/// Adds the durable engines whose protocols this node may not see, because they may share the keys of `own`. If `own`
-/// is hidden, too, it gets an entry like theirs.
-void add_hidden_siblings(const directory& known, const identity& own, std::vector<engine_info>& engines) {
-  for (const auto& e : known.adverts().engines()) {
-    const auto& a = e.advert->value;
-    if (generation_of(a) != 0 && is_hidden(a.engine == own ? a : *known.shown_advert(a.engine)))
-      engines.push_back({a.engine, {}, {}, a.node, false, {hidden_protocol()}, a.version, false, true});
-  }
-}
 
 template <class Actor>
 Actor actor_of(const receiver& r) {
@@ -68,6 +59,7 @@ router_shell::router_shell(pointer self, services_ptr services, const key_pair& 
   internal::supervise(services_, self_, "the router");
   for (const auto& why : router_.restore(restored))
     services_->log(log_level::warning, "not_restored", {{"reason", to_string(why)}});
+  for (const auto& known : router_.known().adverts().nodes(services_->now_ms())) note_release(known.advert);
 }
 
 /// Gives the router an input, and performs the effects.
@@ -157,6 +149,7 @@ router_actor::behavior_type router_shell::make_behavior() {
           return to_caf(allowed.error());
         }
         follow(e);
+        if (e.is_durable) engines_with_records_.push_back(e.id);
         run([&] { router_.add_engine(std::move(e)); });
         return {};
       },
@@ -239,12 +232,9 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](write_atom, const identity& engine, std::vector<record>& keys) {
         return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
       },
-      [this, &known](list_engines_atom, const identity& scope) {
+      [&known](list_engines_atom, const identity& scope) {
         auto engines = known.engines();
-        if (const auto* d = known.domain(scope))
-          std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
-        else if (scope != services_->self && known.adverts().node_of(scope) == services_->self)
-          add_hidden_siblings(known, scope, engines);
+        if (const auto* d = known.domain(scope)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
         return engines;
       },
       [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
@@ -335,7 +325,23 @@ void router_shell::take_posts(std::vector<post> posts) {
   router_.posted(std::move(posts));
 }
 
+/// Shows durable engines the records of their reshardings. This comes before any delivery, and before a restored node
+/// lets its engines begin, so that no turn works on a key that the node knows to have moved.
+void router_shell::show_resharding_records() {
+  if (services_->is_unheard && !router_.is_unheard()) // only now does it know whether it has to look them up
+    for (const auto& e : router_.engines().all())
+      if (e.is_durable) engines_with_records_.push_back(e.id);
+  const auto core = engines_with_records_.empty() ? nullptr : core_.lock();
+  const auto find = [this](const identity& record) {
+    router_.look_up(record);
+    return router_.known().adverts().engine(record);
+  };
+  for (const auto& id : std::exchange(engines_with_records_, {}))
+    if (const auto engine = core ? core->durable->find(id) : nullptr) internal::show_resharding_record(*engine, find);
+}
+
 void router_shell::finish() {
+  show_resharding_records();
   auto out = router_.finish();
   const auto& own = router_.own_incarnation();
   const bool is_unheard = router_.is_unheard(), has_changed = is_unheard != services_->is_unheard;
@@ -460,11 +466,6 @@ void router_shell::tell_services(const peer_change& change) {
   services_->counters.links->value(static_cast<int64_t>(router_.known().linked().size()));
   services_->set_gauge(change.peer, router_.gauge_of(change.peer));
   if (change.is_up) services_->log(log_level::info, "link_up", {{"peer", to_short_string(change.peer)}});
-  if (change.is_up) {
-    services_->last_link_us = services_->now_us();
-    if (services_->first_established_link_us == 0 && services_->capacity().nodes->is_established(change.peer))
-      services_->first_established_link_us = services_->now_us();
-  }
   for (const auto& service : router_.services().all()) {
     if (change.is_up)
       compat::send(self_, actor_of<service_actor>(service), link_up_atom_v, change.peer);
@@ -564,7 +565,20 @@ bool router_shell::is_from_refused_link() const {
   return sender && std::ranges::any_of(refused_links_, [&](const auto& link) { return link.second == sender->id(); });
 }
 
+void router_shell::note_release(const signed_node_advert* advert) {
+  const auto is_recent = [](const protocol_id& p) {
+    return p.name == restores_protocol().name && p.minor >= restores_protocol().minor;
+  };
+  if (advert && advert->value.node != services_->self && std::ranges::none_of(advert->value.protocols, is_recent))
+    services_->knows_older_node = true;
+}
+
 void router_shell::learned(const identity& subject, std::uint64_t version) {
+  const auto& adverts = router_.known().adverts();
+  note_release(adverts.node(subject));
+  if (const auto* advert = adverts.engine(subject))
+    if (const auto engine = internal::engine_of_resharding_record(advert->value))
+      engines_with_records_.push_back(engine);
   for (auto* observer : services_->observers()) observer->learned(subject, version);
   if (services_->logs(log_level::debug))
     services_->log(log_level::debug, "advert_learned",

@@ -32,6 +32,7 @@ private:
   void learned(const identity& subject, std::uint64_t version) override;
   void troubled(std::string_view event, const identity& subject, const error& why) override;
   bool is_from_refused_link() const;
+  void note_release(const signed_node_advert* advert);
 
   template <class F>
   auto run(F input);
@@ -39,6 +40,7 @@ private:
   void remove_ended(const identity& id, const error& why, bytes reason);
   void take_queue();
   void take_posts(std::vector<post> posts);
+  void show_resharding_records();
   void finish();
   void save(record_batch batch);
   template <class F>
@@ -65,6 +67,7 @@ private:
   std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
   std::set<identity> awaited_;                         ///< see `ask_to_dial_later`
   std::map<identity, std::string> behind_;             ///< the names of the engines of which the log says so
+  std::vector<identity> engines_with_records_;         ///< see `show_resharding_records`
   std::map<link_id, caf::actor_id> refused_links_;
   std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
   bool is_stopping_ = false, has_stopped_ = false;

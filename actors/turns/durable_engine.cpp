@@ -108,6 +108,8 @@ public:
     return work(*machine_);
   }
 
+  void show_record(const internal::advert_finder& find);
+
   void set_state_readers(std::vector<internal::new_state_reader> readers) {
     const std::lock_guard guard{mutex_};
     state_readers_ = std::move(readers);
@@ -169,9 +171,7 @@ private:
     std::unique_lock<std::mutex> guard_;
   };
 
-  std::vector<internal::possible_sibling> possible_siblings(const std::vector<engine_info>& known,
-                                                            const std::weak_ptr<record_store>& disk) const;
-  void find_siblings(const std::weak_ptr<record_store>& disk);
+  void publish(const internal::resharding_record& record) const;
   void mind_restore();
   void mind_backlog();
   void plan_tick();
@@ -222,10 +222,8 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                  const auto alive = weak.lock();
                                  return alive ? alive->hosts_of(publisher) : std::vector<identity>{};
                                }};
-  config.restore.has_gone_back = internal::count_restore(core, id_);
-  config.restore.is_one_of_many =
-      config.restore.has_gone_back && core.locals().size() > 2 * internal::spread_engines_max;
-  config.find_siblings = [this, disk] { find_siblings(disk); };
+  config.restore = {internal::count_restore(core, id_), services_->knows_older_node};
+  config.publish = [this](const internal::resharding_record& record) { publish(record); };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();
@@ -236,47 +234,29 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 
 // --- effects ---
 
-/// Returns the durable engines that have this engine's protocols, or that hide their own. This engine waits for a
-/// hidden one only if it is hidden, too. A stopped engine of this node cannot answer, but its data says whether it is a
-/// sibling.
-std::vector<internal::possible_sibling> turn_shell::possible_siblings(const std::vector<engine_info>& known,
-                                                                      const std::weak_ptr<record_store>& disk) const {
-  std::vector<std::vector<protocol_id>> own; // a hidden engine has two entries
-  for (const auto& e : known)
-    if (e.id == id_) own.push_back(e.protocols);
-  const auto names_this_engine = [&](const identity& stopped) {
-    const auto spread = internal::read_spread(internal::rows_of(disk, stopped));
-    return !spread || (*spread && std::ranges::binary_search((*spread)->siblings, id_));
-  };
-  std::vector<internal::possible_sibling> found;
-  for (const auto& e : known) {
-    const bool is_alike = std::ranges::count(own, e.protocols) != 0;
-    if (!e.is_durable || (!is_alike && e.protocols != std::vector{hidden_protocol()})) continue;
-    const bool is_stopped_here = e.node == services_->self && !e.local;
-    found.push_back({e.id, is_stopped_here ? names_this_engine(e.id) : is_alike});
-  }
-  std::ranges::stable_sort(found, std::greater{}, &internal::possible_sibling::is_awaited); // the last may be left out
-  return found;
+void turn_shell::show_record(const internal::advert_finder& find) {
+  const step machine{*this};
+  if (!machine->minds_resharding_record()) return;
+  std::optional<internal::resharding_record> known;
+  if (const auto* advert = find(internal::key_of_resharding_record(key_).identity()))
+    if (auto record = internal::read_resharding_record(advert->value)) known = *std::move(record);
+  // This fails only if the engine has stopped, and then its next start compares them.
+  static_cast<void>(machine->run_between_turns([known](internal::turn_machine& m) {
+    m.moves().compare_with(known);
+    return ok();
+  }));
 }
 
-void turn_shell::find_siblings(const std::weak_ptr<record_store>& disk) {
-  const auto core = core_.lock();
-  if (!core) return;
-  auto sink = internal::make_sink(core->system, [weak = weak_from_this(), disk](caf::message& content) {
-    const auto self = weak.lock();
-    if (!self || !content.match_elements<std::vector<engine_info>>()) return;
-    const auto found = self->possible_siblings(content.get_as<std::vector<engine_info>>(0), disk);
-    step(*self)->ask_for_owners(found);
-  });
-  compat::deliver(core->router, std::move(sink), caf::make_message_id(1), caf::make_message(list_engines_atom_v, id_),
-                  nullptr);
+void turn_shell::publish(const internal::resharding_record& record) const {
+  if (const auto core = core_.lock())
+    compat::anon_send(core->router, advertise_atom_v,
+                      std::vector<bytes>{internal::sign_resharding_record(record, key_).wire});
 }
 
 /// Keeps turns from beginning until a restored node has heard from a peer. Precondition: the mutex is locked.
 void turn_shell::mind_restore() {
   const bool is_unheard = services_->is_unheard;
   machine_->set_node_unheard(is_unheard);
-  machine_->note_links({services_->first_established_link_us, services_->last_link_us});
   if (std::exchange(is_node_unheard_, is_unheard) && !is_unheard)
     machine_->count_restores_of_node(services_->incarnation().restores);
 }
@@ -506,6 +486,10 @@ void internal::set_state_readers(durable_engine& engine, std::vector<new_state_r
 std::vector<internal::new_state_reader> internal::state_readers_of(durable_engine& engine) {
   auto* shell = dynamic_cast<turn_shell*>(&engine);
   return shell ? shell->state_readers() : std::vector<new_state_reader>{};
+}
+
+void internal::show_resharding_record(durable_engine& engine, const advert_finder& find) {
+  if (auto* shell = dynamic_cast<turn_shell*>(&engine)) shell->show_record(find);
 }
 
 void internal::refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why) {

@@ -8,7 +8,7 @@
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/internal/advert_keys.hpp"
 #include "hanse/protocols/routing/internal/fenced_copies.hpp"
-#include "hanse/protocols/turn/internal/restore_doubts.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
@@ -173,6 +173,25 @@ expected<unit> internal::retire_key(const node_core& core, const key_pair& key) 
   const engine_advert retirement{key.identity(), core.services->self, version, protocols, {}};
   const engine_advert end{key.identity(), core.services->self, version + 1, {}, {}};
   return ask<unit>(core, core.router, advertise_atom_v, std::vector{sign(retirement, key).wire, sign(end, key).wire});
+}
+
+expected<std::vector<identity>> internal::retired_receivers_of(const node_core& core, const identity& engine) {
+  std::vector<identity> receivers, retired;
+  const auto list_receivers = [&receivers](turn_machine& machine) {
+    receivers = machine.outbox().destinations();
+    return ok();
+  };
+  if (const auto running = core.durable->find(engine)) HANSE_CHECK(with_machine(*running, list_receivers));
+  for (const auto& receiver : receivers) {
+    HANSE_TRY(const auto known, adverts_of(core, receiver));
+    if (is_retired(known.of_newest_copy) && known.last.protocols.empty()) retired.push_back(receiver);
+  }
+  return retired;
+}
+
+expected<bool> internal::has_resharding_record(const node_core& core, const key_pair& key) {
+  HANSE_TRY(const auto known, adverts_of(core, key_of_resharding_record(key).identity()));
+  return known.last.version != 0;
 }
 
 /// Also checks the stored adverts, so that a stale copy cannot move or get a new key before its first start.

@@ -15,17 +15,8 @@ constexpr std::size_t keys_swept_at_once = 64;
 constexpr std::size_t congested_lane_size = 256;                         ///< then a sweep slows down
 constexpr time_ms congested_pause_ms = 20;                               ///< for each key
 constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< between two offers of a key that stays
-constexpr time_ms claim_patience_ms = 1000; ///< a continuation waits so long for a claim, so that it can move, too
-constexpr time_ms keys_pause_ms = 100;
+constexpr time_ms claim_patience_ms = 1000;   ///< a continuation waits so long for a claim, so that it can move, too
 constexpr std::size_t listed_key_bytes = 256; ///< in an error
-
-/// How long after a start requests wait for the idempotency keys of a sibling. Later ones are refused.
-constexpr time_ms keys_patience_ms = 5000;
-
-/// Only a change that Hanse 0.6 has stored lacks this row.
-std::string upgrade_row() {
-  return row_key(row_kind::spread, "u");
-}
 
 /// The payload of an offer whose object may have moved since the sender's backup. Hanse 0.6 ignores it.
 bytes from_backup() {
@@ -43,7 +34,8 @@ time_ms lag_of_sender(const envelope& message) {
 }
 
 /// Returns a list that places a key at the restored engine only if the engine has that key both before and after the
-/// change. The object of a key that it gains may still be at a sibling.
+/// change. The object of a key that it gains may still be at a sibling. The restored engine comes last, so a list
+/// that is cut short places no key at it.
 std::vector<identity> owners_for(const identity& restored, const key_spread& spread) {
   auto owners = spread.others(restored);
   if (std::ranges::binary_search(spread.from, restored) && std::ranges::binary_search(spread.to, restored))
@@ -62,17 +54,7 @@ bool is_about_change(sibling_word word) {
 
 expected<unit> key_moves::load() {
   HANSE_TRY(spread_, read_spread(m_.rows));
-  if (!spread_) return ok();
-  take_up_spread();
-  HANSE_TRY(const auto stored, m_.rows.get(upgrade_row()));
-  HANSE_TRY(ask_until_ms_, stored.empty() ? now() + idempotency_ms : only_number_in(stored));
-  if (stored.empty()) m_.state.add_between_turns(upgrade_row(), encode_array(ask_until_ms_));
-  if (now() >= ask_until_ms_) return ok();
-  for (const auto& sibling : spread_->siblings)
-    if (!spread_->is_lost(sibling))
-      asked_[sibling] = std::min(m_.marks.last_sent_ms(sibling) + idempotency_ms + clock_skew_max_ms, ask_until_ms_);
-  postpone_until_ms_ = now() + keys_patience_ms;
-  sweep_ms_ = 0;
+  if (spread_) take_up_spread();
   return ok();
 }
 
@@ -95,7 +77,7 @@ expected<key_spread> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
   if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
-  if (next.at == spread_stage::greeting && m_.doubts.doubts_keys()) HANSE_CHECK(check_no_stale_objects(next));
+  if (next.at == spread_stage::greeting && m_.doubts.has_missed_change()) HANSE_CHECK(check_no_stale_objects(next));
   return next;
 }
 
@@ -122,7 +104,6 @@ expected<unit> key_moves::change(const key_change& wish) {
   HANSE_TRY(const auto next, plan(wish));
   if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
-  if (!spread_) HANSE_CHECK(m_.state.overwrite(upgrade_row(), encode_array(0U)));
   m_.doubts.take_change(next);
   has_shared_old_keys_ = false;
   spread_ = next;
@@ -132,9 +113,13 @@ expected<unit> key_moves::change(const key_change& wish) {
 
 expected<unit> key_moves::reach(spread_stage next) {
   if (spread_->at >= next) return ok();
-  m_.doubts.take_change(*spread_); // a sibling may have told of the change before while this engine was greeting
+  m_.doubts.take_change(*spread_); // the record of an earlier change may have come while this engine was greeting
+  // The version is above the numbers in every earlier backup. The record leaves before the first object does.
+  if (spread_->at == spread_stage::greeting)
+    publish_record(std::max(record_version_, m_.header.next_number(m_.now_us) / 1000) + 1);
   spread_->at = next;
   HANSE_CHECK(write_spread(m_.state, *spread_));
+  remind_siblings();
   if (next == spread_stage::finished) HANSE_CHECK(m_.doubts.finish_change(name_));
   take_up_spread();
   return ok();
@@ -144,6 +129,33 @@ expected<unit> key_moves::check_finished() {
   if (spread_->at != spread_stage::offered || !spread_->unfinished.empty()) return ok();
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, 1));
   return marks.empty() ? reach(spread_stage::finished) : ok();
+}
+
+void key_moves::compare_with(const std::optional<resharding_record>& known) {
+  if (known) m_.doubts.hear(*known, spread_);
+  if (known) record_version_ = std::max(record_version_, known->version);
+  if (!spread_ || spread_->at == spread_stage::greeting) return;
+  if (!m_.header.was_restored) {
+    const bool is_published = known && known->change == name_ && known->node == node_;
+    if (!is_published && record_version_ == (known ? known->version : 0))
+      publish_record(std::max(record_version_, now()) + 1);
+  } else if (record_version_ == 0 || (known && known->change == name_ && known->node != node_)) {
+    // A later record may still be on its way to this node, so this version must stay below that one's.
+    publish_record(record_version_ + 1);
+  }
+}
+
+void key_moves::publish_record(std::uint64_t version) {
+  record_version_ = version;
+  m_.doubts.note_own_record(version);
+  m_.publish({version, node_, name_, owners_for(engine_, *spread_)});
+}
+
+/// A sibling waits for the answer to a claim that the forgotten incarnation has confirmed, until it hears of the
+/// restore.
+void key_moves::remind_siblings() {
+  if (!m_.doubts.has_missed_change()) return;
+  for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::owners_wanted);
 }
 
 void key_moves::tell(const identity& sibling, sibling_word word, std::string_view key, byte_view payload) {
@@ -181,8 +193,6 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
 expected<key_moves::place> key_moves::place_for_turn(std::string_view key) const {
   HANSE_TRY(const auto at, place_of(key));
   if (at.is != place::kind::here && at.is != place::kind::leaving) return at;
-  if (const auto& silent = m_.doubts.silent_engines(); !silent.empty())
-    return place{place::kind::doubted, *silent.begin()};
   HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
   return rival ? place{place::kind::doubted, rival} : at;
 }
@@ -205,12 +215,13 @@ expected<unit> key_moves::check_alive(byte_view message) const {
 // --- messages for objects ---
 
 expected<std::optional<bytes>> key_moves::open(std::string_view key) {
-  if (!spread_ && m_.doubts.owners().empty() && m_.doubts.silent_engines().empty()) return m_.objects.open(key);
+  if (!spread_ && !m_.doubts.has_missed_change()) return m_.objects.open(key);
   HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
   const bool blocks_claim = at.is == place::kind::doubted && at.engine == turn_.carrier; // which would end the doubt
   if (blocks_claim) m_.objects.waive_limits();
-  HANSE_TRY(auto state, m_.objects.open(key));
+  // A stale copy must not confirm a message by postponing it, because the operator will erase that copy.
+  HANSE_TRY(auto state, m_.objects.open(key, at.is != place::kind::doubted || blocks_claim));
   if (!state) return state;
   if (at.is != place::kind::here && at.is != place::kind::leaving && !blocks_claim) {
     HANSE_CHECK(send_away(key, at));
@@ -227,13 +238,6 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   if (at.is_disputed) {
     HANSE_TRY(const auto head, head_of_key(key));
     if (head.born != 0) turn_.disputed = key;
-  }
-  if (const auto sibling = awaited_sibling(key)) {
-    if (now() < postpone_until_ms_) return wait(keys_pause_ms);
-    return error{errc::table_full, "the engine " + to_short_string(sibling) +
-                                       " may know this idempotency key from before the upgrade, and does not answer; "
-                                       "start it, or run `hanse engine resume " +
-                                       to_string(engine_) + " --end-waiting` if it is gone"};
   }
   // An object that goes from one conversation to the next can move only now.
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
@@ -252,18 +256,16 @@ expected<unit> key_moves::finish_turn() {
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
   HANSE_TRY(const auto at, place_for_turn(key));
-  if (at.is != place::kind::here || awaited_sibling(key)) return std::optional<bytes>{};
+  if (at.is != place::kind::here) return std::optional<bytes>{};
   return m_.objects.peek(key);
 }
 
 /// Ends the turn of an open object that is not here.
 expected<unit> key_moves::send_away(std::string_view key, const place& to) {
   turn_.is_too_early = to.is == place::kind::unsettled || to.is == place::kind::doubted;
-  if (to.is == place::kind::doubted) {
-    m_.doubts.note_waiting_key();
+  if (to.is == place::kind::doubted)
     return error{errc::table_full, "this engine was restored, and the key \"" + std::string{key} + "\" may be at " +
                                        to_short_string(to.engine) + " by now; see `hanse node doctor`"};
-  }
   if (turn_.is_too_early)
     return error{errc::table_full, "the key \"" + std::string{key} + "\" is at " + to_short_string(to.engine) +
                                        ", and no key moves before `hanse engine spread` has reached every engine"};
@@ -341,23 +343,11 @@ std::vector<post> key_moves::relay(const post& answer) {
 
 // --- what siblings say ---
 
-/// An engine that still greets has the keys of the change before.
-expected<unit> key_moves::take_word_about_owners(const inbound& in, const sibling_part& part) {
-  const auto& from = in.message.source;
-  const auto& change = part.of.change;
-  if (part.of.word != sibling_word::owners_wanted) {
-    std::vector<identity> owners;
-    msgpack_reader payload{part.payload};
-    read_array(payload, list_of(owners, 2 * spread_engines_max));
-    HANSE_CHECK(payload.finish());
-    const bool is_known = spread_ && (change == name_ || change == spread_->earlier);
-    const bool is_trusted = in.sender_node.established;
-    m_.doubts.hear_from(from, is_trusted && !owners.empty() && part.of.word == sibling_word::owners);
-    if (!owners.empty() && !is_known) m_.doubts.hear_of_owners(from, is_trusted, change, std::move(owners));
-    return ok();
-  }
+/// A restored engine on Hanse 0.7 asks all engines with its protocols, and waits for each answer. An engine that still
+/// greets has the keys of the change before.
+expected<unit> key_moves::answer_restored(const identity& from) {
   const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
-    const auto word = m_.doubts.may_miss_change() ? sibling_word::owners_of_backup : sibling_word::owners;
+    const auto word = m_.doubts.has_missed_change() ? sibling_word::owners_of_backup : sibling_word::owners;
     m_.send(sibling_posts(engine_, from, {word, name}, 0, encode_array(owners)).front());
   };
   if (is_sibling(from) && spread_->at != spread_stage::greeting)
@@ -398,10 +388,10 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
   if (!payload) return std::optional<inbound>{};
   if (word == sibling_word::keys_wanted || word == sibling_word::keys) {
-    HANSE_CHECK(word == sibling_word::keys ? take_keys(from, *payload, lag_of_sender(message)) : give_keys(from));
+    if (word == sibling_word::keys_wanted) HANSE_CHECK(give_keys(from));
+    if (!payload->empty()) HANSE_CHECK(m_.keys.adopt(std::nullopt, *payload, lag_of_sender(message), now()));
     return std::optional<inbound>{};
   }
-  if (is_greeting(word) && payload->empty() && asked_.contains(from)) asked_[from] = 0; // it runs on Hanse 0.6
   const bool is_present = change == name_;
   if (is_present && !is_greeting(word)) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
   if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
@@ -475,51 +465,8 @@ expected<unit> key_moves::share_old_keys() {
   });
 }
 
-/// Returns a sibling that alone may know whether the turn's request is a repetition. A sibling has checked what it
-/// passes on. Callers use either list of a change, and the lists of earlier changes are gone.
-identity key_moves::awaited_sibling(std::string_view key) const {
-  const auto* in = m_.objects.message();
-  if (!in || !in->message.idempotency_key() || in->message.destination != engine_) return {};
-  for (const auto& sibling : awaited_siblings())
-    if (spread_->earlier != digest{} || sibling == rendezvous(key, spread_->from) ||
-        sibling == rendezvous(key, spread_->to))
-      return sibling;
-  return {};
-}
-
-std::vector<identity> key_moves::awaited_siblings() const {
-  std::vector<identity> siblings;
-  for (const auto& [sibling, until_ms] : asked_)
-    if (now() < until_ms) siblings.push_back(sibling);
-  return siblings;
-}
-
-/// A sibling on Hanse 0.6 cannot give its idempotency keys, but it welcomes this greeting without rules. It would begin
-/// a change that this engine has not begun, so it gets the name of the change before.
-void key_moves::ask_for_release(const identity& sibling) {
-  const bool has_change =
-      spread_->at != spread_stage::greeting && std::ranges::count(spread_->others(engine_), sibling) != 0;
-  const sibling_message hello{sibling_word::old_hello, has_change ? name_ : spread_->earlier};
-  m_.send(sibling_posts(engine_, sibling, hello, 0, rules_.greeting()).front());
-}
-
-void key_moves::ask_for_keys() {
-  if (now() >= ask_until_ms_) asked_.clear();
-  if (asked_.empty()) return;
-  if (now() >= ask_ms_) {
-    for (const auto& [sibling, until_ms] : asked_) tell(sibling, sibling_word::keys_wanted);
-    for (const auto& sibling : awaited_siblings()) ask_for_release(sibling);
-    ask_ms_ = now() + (now() < postpone_until_ms_ ? keys_pause_ms : hello_pause_ms);
-  }
-  sweep_ms_ = std::min(sweep_ms_, ask_ms_);
-}
-
-expected<unit> key_moves::stop_asking_for_keys() {
-  asked_.clear();
-  return std::exchange(ask_until_ms_, 0) == 0 ? ok() : m_.state.overwrite(upgrade_row(), encode_array(0U));
-}
-
-/// The sibling passes a repetition on if its object is here.
+/// A sibling on Hanse 0.7 refuses requests with idempotency keys until it has these. It passes a repetition on if its
+/// object is here.
 expected<unit> key_moves::give_keys(const identity& to) {
   const auto may_be_away = [this](const auto& object) {
     return !object || rendezvous(*object, spread_->to) != engine_;
@@ -529,14 +476,6 @@ expected<unit> key_moves::give_keys(const identity& to) {
   if (is_first) HANSE_CHECK(m_.keys.for_each_old_page(give, may_be_away));
   if (is_first || !is_congested(to)) give({});
   return ok();
-}
-
-/// The sibling may have been upgraded so long ago that it asks no more.
-expected<unit> key_moves::take_keys(const identity& from, byte_view records, time_ms behind_ms) {
-  if (!records.empty()) return m_.keys.adopt(std::nullopt, records, behind_ms, now());
-  if (asked_.erase(from) == 0) return ok();
-  if (asked_.empty()) HANSE_CHECK(stop_asking_for_keys());
-  return supplied_.contains(from) ? ok() : give_keys(from);
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key, bool is_from_backup) {
@@ -687,12 +626,6 @@ bool key_moves::begin_sweep() {
 }
 
 expected<unit> key_moves::sweep() {
-  HANSE_CHECK(sweep_stage());
-  ask_for_keys();
-  return ok();
-}
-
-expected<unit> key_moves::sweep_stage() {
   switch (spread_->at) {
   case spread_stage::greeting:
     sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);
@@ -774,8 +707,9 @@ expected<unit> key_moves::offer_again() {
   swept_ = is_at_end ? std::string{} : marks.back().key + '\1';
   sweep_ms_ = now() + (is_at_end ? sweep_pause_ms_ : congested_pause_ms);
   if (is_at_end) sweep_pause_ms_ = std::min(2 * sweep_pause_ms_, sweep_pause_max_ms);
-  if (is_at_end && !m_.doubts.owners().empty()) // their `offered_all` may have come after the backup
+  if (is_at_end && m_.doubts.has_missed_change()) // their `offered_all` may have come after the backup
     for (const auto& sibling : spread_->unfinished) tell(sibling, sibling_word::hello, {}, rules_.greeting());
+  if (is_at_end) remind_siblings();
   return check_finished();
 }
 

@@ -2,7 +2,6 @@
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 
 #include "hanse/protocols/turn/internal/object_rows.hpp"
-#include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -12,22 +11,13 @@ namespace {
 constexpr std::size_t doubts_at_once = 256;
 constexpr time_ms doubt_step_ms = 50; ///< between two such parts of a round
 constexpr time_ms doubt_pause_min_ms = 250, doubt_pause_max_ms = 60'000;
-constexpr time_ms owners_patience_ms = 1000;      ///< longer: each restore takes longer; shorter: far siblings are late
-constexpr time_ms adverts_patience_ms = 500;      ///< in which a new peer sends the adverts that it knows
-constexpr time_ms owners_search_ms = 86'400'000;  ///< for siblings that are away
-constexpr time_ms silent_pause_max_ms = 2000;     ///< between two searches while all keys wait
-constexpr time_ms overlap_ms = 3'600'000;         ///< for which the old machine may go on before it is fenced
-constexpr time_ms unanswered_search_ms = 600'000; ///< only if the host never answers
+constexpr time_ms overlap_ms = 3'600'000; ///< for which the old machine may go on before it is fenced
 
 using doubted_question = std::pair<identity, question_id>;
 constexpr std::size_t doubted_question_size = identity::size_bytes + 16;
 
 std::string summary_row() {
   return row_key(row_kind::restored, "s");
-}
-
-std::string alone_row() {
-  return row_key(row_kind::restored, "a");
 }
 
 std::string doubt_prefix() {
@@ -63,42 +53,37 @@ std::pair<std::string, bytes> gone_back_row(std::uint64_t restores) {
   return {row_key(row_kind::restored, "b"), encode_array(restores)};
 }
 
+/// Hanse 0.7 reads the last member as whether it searches for siblings.
 bytes restore_doubts::summary() const {
-  return encode_array(header_.restores, forgotten_number_, search_until_ms_, change_, owners_, awaits_answers_);
+  return encode_array(header_.restores, forgotten_number_, known_version_, change_, owners_, false);
 }
 
 expected<bool> restore_doubts::load(const restore_news& news, const std::optional<key_spread>& spread) {
   HANSE_TRY(const auto stored, rows_.get(summary_row()));
   if (!stored.empty()) {
     msgpack_reader in{stored};
-    read_array(in, field(header_.restores, rising_number::restores_max), forgotten_number_, search_until_ms_, change_,
-               list_of(owners_, 2 * spread_engines_max), awaits_answers_);
+    bool unused = false;
+    read_array(in, field(header_.restores, rising_number::restores_max), forgotten_number_, known_version_, change_,
+               list_of(owners_, 2 * spread_engines_max), unused);
     HANSE_CHECK(in.finish());
   }
+  has_questions_ = header_.was_restored = !stored.empty();
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
-  HANSE_TRY(const auto alone, rows_.get(alone_row()));
-  is_alone_ = !alone.empty();
-  has_questions_ = !stored.empty();
-  const bool has_gone_back = news.has_gone_back || !mark.empty();
-  if (has_gone_back || awaits_answers_ || is_alone_) {
-    HANSE_TRY(const auto objects, rows_.scan(row_key(row_kind::object), {}, 1));
-    has_keys_ = spread || !objects.empty();
-  }
-  if (awaits_answers_ && is_searching()) held_until_ms_ = now() + unanswered_search_ms;
-  if (!has_gone_back) return false;
+  if (!news.has_gone_back && mark.empty()) return false;
 
-  HANSE_TRY(const auto least, only_number_in(mark));
-  restores_of_backup_ = header_.restores;
+  header_.was_restored = true;
+  // The count keeps new numbers above forgotten ones if the clock was ahead. But a receiver on Hanse 0.6 that has seen
+  // a count drops all numbers without one, and this engine would send those if its node went back to 0.6. For the same
+  // reason, an engine that has a count must keep it.
+  if (header_.restores != 0 || !news.knows_older_node) {
+    HANSE_TRY(const auto least, only_number_in(mark));
+    restores_of_backup_ = header_.restores;
+    header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
+  }
+  known_version_ = header_.last_number / 1000;
   forgotten_number_ = std::max(header_.last_number, now_us_ + 1000 * overlap_ms);
-  header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);
   HANSE_CHECK(doubt_questions());
-  if (has_keys_ || !news.is_one_of_many) { // the next call may make its first object
-    held_until_ms_ = now() + unanswered_search_ms;
-    await_answers();
-    is_alone_ = true;
-    rows_.next[alone_row()] = encode_array();
-  }
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
   if (spread && spread->at != key_spread::stage::finished) {
@@ -118,8 +103,7 @@ void restore_doubts::count_restores_of_node(std::uint64_t count) {
 }
 
 time_ms restore_doubts::next_timer() const noexcept {
-  return std::min({has_questions_ ? ask_ms_ : UINT64_MAX, is_searching() ? search_ms_ : UINT64_MAX,
-                   held_until_ms_ != 0 ? held_until_ms_ : UINT64_MAX});
+  return has_questions_ ? ask_ms_ : UINT64_MAX;
 }
 
 expected<std::vector<kept_message>> restore_doubts::end_waiting() {
@@ -130,12 +114,7 @@ expected<std::vector<kept_message>> restore_doubts::end_waiting() {
     HANSE_TRY(auto kept, settle(doubted.first, doubted.second, false));
     if (kept) questions.push_back(*std::move(kept));
   }
-  if (header_.restores == 0) return questions;
-  search_until_ms_ = held_until_ms_ = 0;
-  candidates_.clear();
-  forget_being_alone(rows_.turn);
-  stop_awaiting_answers();
-  HANSE_CHECK(forget_owners());
+  if (has_missed_change()) HANSE_CHECK(forget_owners());
   return questions;
 }
 
@@ -157,7 +136,6 @@ expected<unit> restore_doubts::doubt_questions() {
 
 expected<std::vector<post>> restore_doubts::ask() {
   std::vector<post> posts;
-  if (now() >= held_until_ms_) held_until_ms_ = 0;
   if (!has_questions_ || now() < ask_ms_) return posts;
   HANSE_TRY(const auto page, rows_.scan(doubt_prefix(), asked_until_, doubts_at_once));
   has_questions_ = !page.empty() || !asked_until_.empty();
@@ -208,100 +186,29 @@ void restore_doubts::forget(const identity& asker, const question_id& question) 
 
 // --- keys ---
 
-bool restore_doubts::begin_search() {
-  if (!is_searching() || now() < search_ms_) return false;
-  search_pause_ms_ = longer_pause(search_pause_ms_);
-  if (awaits_answers_ && has_keys_) search_pause_ms_ = std::min(search_pause_ms_, silent_pause_max_ms);
-  search_ms_ = now() + search_pause_ms_;
-  return true;
-}
-
-void restore_doubts::note_links(const link_times& links) noexcept {
-  const bool has_new_link = std::exchange(last_link_us_, links.last_us) != links.last_us;
-  if (peers_known_ms_ != 0) return;
-  if (is_alone_ && links.first_established_us != 0)
-    peers_known_ms_ = std::min(links.first_established_us, now_us_) / 1000 + adverts_patience_ms;
-  else if (!has_new_link || !is_searching())
-    return;
-  search_ms_ = peers_known_ms_;
-  search_pause_ms_ = 0;
-  held_until_ms_ = now() + unanswered_search_ms;
-}
-
-std::vector<post> restore_doubts::ask_for_owners(std::vector<possible_sibling> engines,
-                                                 const std::optional<key_spread>& spread) {
-  if (now() < peers_known_ms_) return {};
-  if (peers_known_ms_ != 0) {
-    forget_being_alone(rows_.next);
-    await_answers();
-    candidates_.clear();
-    rows_.next[summary_row()] = summary();
+void restore_doubts::hear(const resharding_record& record, const std::optional<key_spread>& spread) {
+  if (!header_.was_restored || record.version <= known_version_) return;
+  known_version_ = record.version;
+  // The engine signs a finished change again when it moves to another node.
+  if (!spread || spread->name() != record.change || spread->at != key_spread::stage::finished) {
+    change_ = record.change;
+    owners_ = record.owners;
   }
-  for (const auto& owner : spread ? spread->to : std::vector<identity>{}) // it has no advert while it is stopped
-    engines.push_back({owner, !spread->is_lost(owner)});
-  const auto asked_before = std::exchange(candidates_, silent_); // the advert of one may have ended meanwhile
-  for (const auto& [engine, is_awaited] : engines) {
-    if (engine == engine_ || candidates_.size() >= 2 * spread_engines_max) continue;
-    candidates_.insert(engine);
-    if (is_awaited && awaits_answers_ && !answered_.contains(engine)) silent_.insert(engine);
-  }
-  std::vector<post> posts;
-  for (const auto& engine : candidates_)
-    posts.push_back(sibling_posts(engine_, engine, {sibling_word::owners_wanted}, 0, {}).front());
-  if (!std::ranges::includes(asked_before, candidates_)) answers_due_ms_ = now() + owners_patience_ms;
-  held_until_ms_ = std::min(held_until_ms_, std::max(now(), answers_due_ms_));
-  if (silent_.empty() && std::exchange(awaits_answers_, false)) rows_.next[summary_row()] = summary();
-  return posts;
-}
-
-void restore_doubts::hear_from(const identity& engine, bool is_up_to_date) {
-  if (is_up_to_date && candidates_.contains(engine)) {
-    if (peers_known_ms_ != 0) held_until_ms_ = 0;
-    if (is_alone_) forget_being_alone(rows_.turn);
-    if (awaits_answers_) stop_awaiting_answers();
-  } else if (silent_.erase(engine) != 0) {
-    answered_.insert(engine);
-    if (silent_.empty()) stop_awaiting_answers();
-  }
-}
-
-void restore_doubts::hear_of_owners(const identity& from, bool is_trusted, const digest& change,
-                                    std::vector<identity> owners) {
-  const bool may_tell = is_trusted || owners_.empty() || std::ranges::count(owners_, from) != 0;
-  if (!may_tell || !candidates_.contains(from) || change == change_) return;
-  change_ = change;
-  owners_ = std::move(owners);
   rows_.turn[summary_row()] = summary();
 }
 
-/// A change that comes before the siblings have answered may be the one that the engine has missed.
+void restore_doubts::note_own_record(std::uint64_t version) {
+  if (!header_.was_restored) return;
+  known_version_ = std::max(known_version_, version);
+  rows_.turn[summary_row()] = summary();
+}
+
+/// The change that the operator gives a restored engine takes the place of the one that it has missed.
 void restore_doubts::take_change(const key_spread& next) {
-  if (!doubts_keys() || next.at != key_spread::stage::greeting) return;
+  if (!has_missed_change() || next.at != key_spread::stage::greeting) return;
   change_ = next.name();
   owners_ = next.to;
   rows_.turn[summary_row()] = summary();
-}
-
-void restore_doubts::await_answers() {
-  awaits_answers_ = true;
-  search_until_ms_ = now() + owners_search_ms;
-}
-
-void restore_doubts::forget_being_alone(turn_rows::changes& rows) {
-  is_alone_ = false;
-  peers_known_ms_ = 0;
-  rows[alone_row()] = {};
-}
-
-void restore_doubts::stop_awaiting_answers() {
-  awaits_answers_ = false;
-  silent_.clear();
-  answered_.clear();
-  rows_.turn[summary_row()] = summary();
-}
-
-void restore_doubts::note_waiting_key() {
-  if (!std::exchange(has_keys_, true)) search_ms_ = 0;
 }
 
 void restore_doubts::keep_key(std::string_view key) {

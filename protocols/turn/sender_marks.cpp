@@ -119,11 +119,6 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   changed_.insert(in.message.source);
 }
 
-time_ms sender_marks::last_sent_ms(const identity& sender) const {
-  const auto known = marks_.find(sender);
-  return known == marks_.end() ? 0 : rising_number::time_of(known->second.number) / 1000;
-}
-
 identity sender_marks::node_of(const identity& sender) const {
   if (sender == screened_.first) return screened_.second;
   const auto known = marks_.find(sender);

@@ -49,6 +49,8 @@ input_kind turn_input::kind(const identity& engine) const {
   if (is_event(engine)) return timer.empty() ? input_kind::event : input_kind::postponed_event;
   if (!timer.empty()) return is_one_way ? input_kind::timer : input_kind::postponed_request;
   if (in.was_kept && is_one_way) return carrier ? input_kind::forwarded : input_kind::skipped;
+  // The position is that of the sibling's message. If the request waited there, so would those of all other callers.
+  if (carrier && !is_one_way) return input_kind::postponed_request;
   if (position.number == 0) return input_kind::reliable;
   return question ? input_kind::question : input_kind::numbered;
 }

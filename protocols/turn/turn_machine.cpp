@@ -151,8 +151,7 @@ bool turn_machine::survives(const expected<unit>& read) {
 }
 
 bool turn_machine::may_begin() const {
-  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_ && !is_node_unheard_ &&
-         !doubts_.holds_turns();
+  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_ && !is_node_unheard_;
 }
 
 bool turn_machine::may_work() const {
@@ -185,13 +184,6 @@ std::uint64_t turn_machine::push(const turn_event& event) {
   return missed ? *missed : 0;
 }
 
-void turn_machine::ask_for_owners(const std::vector<possible_sibling>& engines) {
-  if (life_ != life::open) return;
-  for (auto& question : doubts_.ask_for_owners(engines, moves_.spread()))
-    ready_.effects.emplace_back(std::move(question));
-  ready_.wakes = true;
-}
-
 void turn_machine::committed(bool is_durable) {
   if (!is_durable) halt({errc::cancelled, "the node's store has failed"}); // the store has reported it
   ready_.wakes |= commits_.is_full() || suspect_ == suspect::committing;
@@ -217,8 +209,6 @@ void turn_machine::tick() {
     auto doubts = is_node_unheard_ ? std::vector<post>{} : doubts_.ask();
     if (!doubts) return halt(doubts.error());
     for (auto& doubt : *doubts) ready_.effects.emplace_back(std::move(doubt));
-    if (!is_node_unheard_ && doubts_.begin_search())
-      config_.find_siblings ? void(ready_.effects.emplace_back(config_.find_siblings)) : ask_for_owners({});
     if (moves_.begin_sweep()) chores_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
@@ -432,10 +422,11 @@ expected<unit> turn_machine::try_again(const kept_message& question) {
   return ok();
 }
 
-expected<unit> turn_machine::end_doubts() {
+expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired) {
   HANSE_TRY(const auto questions, doubts_.end_waiting());
   for (const auto& question : questions) HANSE_CHECK(try_again(question));
-  return moves_.stop_asking_for_keys();
+  for (const auto& receiver : retired) sender_.give_up_on(receiver);
+  return ok();
 }
 
 /// Ends the open turn and returns true if its question is from a backup, and its asker has not confirmed it.
@@ -460,15 +451,15 @@ bool turn_machine::is_doubted() {
   return true;
 }
 
-/// Takes a word about owners in a chore, because turns may be waiting for it.
+/// Answers a restored engine in a chore, because that may be no sibling, and may wait for the answer.
 bool turn_machine::is_about_owners(const inbound& in) {
   if (in.message.kind != message_kind::tell || in.message.protocol.name != actors_protocol().name) return false;
   const auto call = read_call(in.message.body.view());
   const auto part =
       call && is_sibling_message(in.message, call->header) ? read_sibling_part(in.message) : errc::bad_type;
   if (!part || !internal::is_about_owners(part->of.word)) return false;
-  if (life_ == life::open && chores_.size() < words_in_chores_max)
-    chores_.emplace_back([in, part = *part](turn_machine& m) { return m.moves_.take_word_about_owners(in, part); });
+  if (part->of.word == sibling_word::owners_wanted && life_ == life::open && chores_.size() < words_in_chores_max)
+    chores_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.answer_restored(from); });
   return true;
 }
 
@@ -930,7 +921,9 @@ void turn_machine::abort(const error& why, bool may_retry) {
     sender_.outbox()->give_up_requests();
   }
   // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
-  const bool is_answer = result == turn_result::declined && input->outcome == request_outcome::failed && !held;
+  // But an error that may pass asks the caller to try again, and the undone turn makes that safe.
+  const bool is_answer = result == turn_result::declined && input->outcome == request_outcome::failed && !held &&
+                         !may_pass(why.code) && why.code != errc::rate_limited;
   if (is_answer && undone.holds_key && !survives(keys_.note_run(input->in, object, now()))) return;
   if (input && input->carrier) {
     input->in = *std::exchange(input->carrier, nullptr);

@@ -102,13 +102,13 @@ void turn_objects::store(const open_object& object) {
   state_.replace(object_row(object.key, object_part::head), object.stored_size, encode(object.head));
 }
 
-expected<std::optional<bytes>> turn_objects::open(std::string_view key) {
+expected<std::optional<bytes>> turn_objects::open(std::string_view key, bool may_wait) {
   turn_.is_for_object = true; // even if its key is refused
   HANSE_CHECK(check_object_text(key, "the key of an object"));
   if (turn_.object) return error{errc::permission_denied, "a turn works on one object; send the other one a message"};
   HANSE_TRY(turn_.object, load(key));
   HANSE_TRY(const auto is_behind, must_wait(*turn_.object));
-  if (!is_behind) return std::optional{turn_.object->head.state};
+  if (!is_behind || !may_wait) return std::optional{turn_.object->head.state};
   HANSE_CHECK(postpone());
   HANSE_CHECK(close(std::nullopt));
   return std::optional<bytes>{};
@@ -199,7 +199,7 @@ expected<unit> turn_objects::erase(std::string_view key) {
   HANSE_CHECK(erase_belongings(object));
   // After a restore, the key's new engine may have a copy of each postponed request.
   HANSE_TRY(const auto mark, read_key_mark(rows_, key));
-  const auto code = mark && header_.restores != 0 ? errc::in_doubt : errc::cancelled;
+  const auto code = mark && header_.was_restored ? errc::in_doubt : errc::cancelled;
   const question_outcome refusal{fault_of({code, "an operator has erased the object"})};
   for (; object.head.postponed > 0; --object.head.postponed) {
     HANSE_TRY(const auto kept, next_waiting_message(rows_, key, 0));

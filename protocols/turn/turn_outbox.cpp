@@ -63,6 +63,10 @@ answer dropped() {
   return failed(0, fault_of({errc::in_doubt, "an operator has dropped it, but it may have been handled"}));
 }
 
+answer for_retired_key() {
+  return failed(0, fault_of({errc::in_doubt, "the receiver's key was retired; it may have been handled before that"}));
+}
+
 answer unconfirmed(const std::string& why) {
   return failed(0,
                 fault_of({errc::in_doubt, "it was not confirmed for seven days, but may have been handled: " + why}));
@@ -81,7 +85,7 @@ bool is_any_answer(const envelope& e) {
 /// On its way over the disk, a message is in memory about ten times.
 std::size_t unsent_size_max(const capacity& limits) {
   const auto room = limits.piece_bytes.size();
-  return room >= kept_pieces_bytes_max ? message_size_max : std::max(room / 8, body_size_max);
+  return room >= kept_pieces_bytes_max ? message_size_max : std::max({room / 8, body_size_max, limits.unsent_size_min});
 }
 
 bool may_pass(errc code) {
@@ -329,6 +333,12 @@ std::size_t turn_outbox::count_to(const identity& destination) const {
   return found == lanes_.end() ? 0 : found->second.size;
 }
 
+std::vector<identity> turn_outbox::destinations() const {
+  std::vector<identity> all;
+  for (const auto& [destination, l] : lanes_) all.push_back(destination);
+  return all;
+}
+
 bool turn_outbox::has_sibling_messages_to(const identity& sibling) const {
   const auto found = lanes_.find(sibling);
   return found != lanes_.end() && found->second.sibling_messages != 0;
@@ -399,8 +409,8 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     const auto& u = unsent_.at(number);
     const auto& e = u.message.message;
     const bool is_failing = l.pause_ms != 0;
-    const bool ends =
-        u.is_needless || (now >= e.sent_ms + outbox_age_max_ms && !is_order(e)) || (is_failing && is_overdue(e, now));
+    const bool ends = u.is_needless || l.is_retired || (now >= e.sent_ms + outbox_age_max_ms && !is_order(e)) ||
+                      (is_failing && is_overdue(e, now));
     const auto& window = limits_.lane_window_bytes;
     if (!ends && (l.retry_ms || l.given_up != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
@@ -408,7 +418,7 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     if (!ends && !has_room_for_pieces(u)) return wait(number, now + outbox_retry_min_ms);
     l.waiting.erase(number);
     if (ends)
-      end(number, unconfirmed("the receiver or this engine was away"), false, out);
+      end(number, l.is_retired ? for_retired_key() : unconfirmed("the receiver or this engine was away"), false, out);
     else
       transmit(number, out);
   }
@@ -547,6 +557,13 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
     end(number, dropped(), false, out);
   }
   for (const auto& destination : destinations) pump(destination, now, out);
+}
+
+void turn_outbox::give_up_on(const identity& destination, time_ms now, outbox_effects& out) {
+  const auto found = lanes_.find(destination);
+  if (found == lanes_.end()) return;
+  found->second.is_retired = true;
+  pump(destination, now, out);
 }
 
 std::vector<post> turn_outbox::clear() {

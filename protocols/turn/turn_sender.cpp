@@ -251,6 +251,12 @@ void turn_sender::drop(const identity& holder) {
   follow(std::move(effects));
 }
 
+void turn_sender::give_up_on(const identity& retired) {
+  outbox_effects effects;
+  outbox_->give_up_on(retired, now(), effects);
+  follow(std::move(effects));
+}
+
 void turn_sender::follow(outbox_effects&& effects) {
   if (effects.failure.code != errc::none) return m_.halt(effects.failure);
   for (auto& p : effects.posts) {

@@ -1,6 +1,7 @@
 // Several copies of one durable engine: which of them runs.
 #include "durable/scripted.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/test/disk.hpp"
 
@@ -219,7 +220,7 @@ TEST_CASE("a replaced machine that comes back is fenced, until it takes over") {
   CHECK(t.note("4") == "14");
 }
 
-TEST_CASE("of two restores of one backup, the first goes on while it runs") {
+TEST_CASE("of two restores of one backup, the later one goes on") {
   copies_world t;
   const auto backup = t.w.back_up("a");
   t.w.crash("a");
@@ -228,19 +229,31 @@ TEST_CASE("of two restores of one backup, the first goes on while it runs") {
     t.w.restart(machine);
     REQUIRE(t.spawn(machine));
     t.w.run_for(5000);
+    CHECK(t.note(machine) == std::string{"1"} + machine);
   }
-  const auto local = t.w.call<std::string>(t.w["two"].remote<scripted_actor>(t.id), run_atom_v, std::string{"lost"});
   t.w.run_for(90'000);
-  CHECK(!local->value());
-  CHECK(t.w["two"].local_engines()->empty());
-  CHECK(t.note("2") == "12");
+  CHECK(t.w["one"].local_engines()->empty());
+  CHECK(t.w["one"].services().troubles().at(0).event == "node_fenced");
+  CHECK(t.note("2") == "1two2");
+}
 
-  t.w.crash("one");
-  t.w.restore(backup, "two");
-  t.w.restart("two");
-  REQUIRE(t.spawn("two"));
-  t.w.run_for(90'000);
-  CHECK(t.note("3") == "13");
+TEST_CASE("a peer that says another node has its key does not fence a node that was restored twice") {
+  copies_world t;
+  const auto backup = t.w.back_up("a");
+  for (int restores = 0; restores < 2; ++restores) {
+    t.restore(backup);
+    REQUIRE(t.spawn("a"));
+    t.w.run_for(5000);
+  }
+  for (int goodbyes = 0; goodbyes < 30; ++goodbyes) {
+    REQUIRE(t.note("") == "1"); // so that there is a link
+    const auto& core = *t.w["client"].core();
+    if (const auto link = internal::ask<caf::strong_actor_ptr>(core, core.router, get_link_atom_v, t.w["a"].id()))
+      compat::anon_send(caf::actor_cast<link_actor>(*link), close_link_atom_v, error{errc::already_exists}, false);
+    t.w.run_for(2000);
+  }
+  CHECK(t.w["a"].services().troubles().empty());
+  CHECK(t.note("2") == "12");
 }
 
 TEST_CASE("a node that has lost its disk is not fenced by its earlier restore") {

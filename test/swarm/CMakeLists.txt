@@ -38,3 +38,7 @@ endif()
 # A message that exceeds a tiny table must leave although a dead node holds a part of that table.
 add_test(NAME sim_conversations_beside_dead_node COMMAND conversations 1)
 set_tests_properties(sim_conversations_beside_dead_node PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917740311:1,5,6,7,9)
+# A request that was passed on to an engine at its quota must not hold up the requests of other callers.
+add_test(NAME sim_conversations_behind_full_sibling COMMAND conversations 1)
+set_tests_properties(sim_conversations_behind_full_sibling PROPERTIES LABELS sim
+  ENVIRONMENT HANSE_SEED=1798917741065:2,3,4,7,8,9,11,13)

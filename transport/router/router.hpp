@@ -119,6 +119,7 @@ public:
   bool watch(const identity& engine);
   /// Whether a message to `destination` could leave now, without waiting for an advert or a dial.
   bool is_within_reach(const identity& destination);
+  void look_up(const identity& subject); ///< searches for its advert, unless the flood would bring that
   void release_handle(const identity& engine) {
     watches_.release_handle(engine, scope_.now());
   } ///< this node dropped its last handle
@@ -355,7 +356,7 @@ private:
   bool is_replaced(const link_peer& far);
   bool refuses_link(link_id id, const receiver& link, const link_peer& far);
   void tell_of_successor(const identity& node, const receiver& link);
-  void note_hearing(const identity& peer, const error& refusal);
+  void note_hearing();
   void fence(const std::string& by);
   void check_key(const engine_entry& e);
 
@@ -426,7 +427,7 @@ private:
     internal::incarnation own, other; ///< `other`: the latest one that this node has heard of
     error fenced;                     ///< why this node takes no part any more
     time_ms heard_ms = 0;             ///< from then on, a peer would have objected to this incarnation
-    time_ms refused_ms = 0;           ///< since when peers prefer a twin
+    time_ms fresh_until_ms = 0;       ///< until then, this incarnation counts as the latest one
     std::set<link_id> refused_links;
     std::map<identity, std::pair<std::uint64_t, time_ms>> warned; ///< the lives of peers that may be replaced
     std::set<identity> inherited;                                 ///< the engines of the backup

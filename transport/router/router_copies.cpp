@@ -2,8 +2,8 @@
 // operators do then.
 //
 // Nodes have incarnations. A peer refuses the link of one that was replaced, and shows it the advert of its successor.
-// That advert has the node's own signature, so the node believes it, and is fenced. A later incarnation replaces an
-// earlier one, unless both come from one backup and the peer still has a link to the earlier one.
+// That advert has the node's own signature, so the node believes it, and is fenced. Nothing else fences a node,
+// because a peer may lie. A later incarnation replaces an earlier one, also if both come from one backup.
 //
 // Engines have generations, because they also move. The lower generation is stale and stops. Equal ones are twins, and
 // both stop, because each may have done what the other does not know.
@@ -16,10 +16,9 @@ using internal::incarnation;
 
 namespace {
 
-constexpr time_ms unheard_max_ms = 3'000;    ///< how long a restored node waits for its first peer
-constexpr time_ms objection_ms = 500;        ///< in which that peer refuses the link, or sends what it knows
-constexpr time_ms twin_patience_ms = 20'000; ///< longer than a link outlives its peer
-constexpr time_ms second_chance_ms = 2'000;  ///< a node that dials again after this has not understood the warning
+constexpr time_ms unheard_max_ms = 3'000;   ///< how long a restored node waits for its first peer
+constexpr time_ms objection_ms = 500;       ///< in which that peer refuses the link, or sends what it knows
+constexpr time_ms second_chance_ms = 2'000; ///< a node that dials again after this has not understood the warning
 constexpr std::size_t later_keys_max = 1024;
 
 } // namespace
@@ -27,7 +26,7 @@ constexpr std::size_t later_keys_max = 1024;
 void router::follow_copies() {
   for (const auto& rival : std::exchange(scope_.rivals, {})) meet_rival(rival);
   for (const auto& other : std::exchange(scope_.namesakes, {})) meet_namesake(other);
-  // An earlier restore of the same backup has not objected, so this one comes after it.
+  // This restore comes after an earlier one of the same backup, so its engines must count both.
   if (!is_unheard() && std::exchange(copies_.heard_ms, 0) != 0 && copies_.other.restores >= copies_.own.restores) {
     copies_.own.restores = copies_.other.next(0, 0).restores;
     advertise_incarnation(0);
@@ -48,6 +47,7 @@ void router::follow_copies() {
 void router::begin_incarnation() {
   copies_.own = directory_.options().incarnation;
   if (!copies_.own.is_new) return;
+  copies_.fresh_until_ms = scope_.now() + unheard_max_ms;
   const auto& known = directory_.adverts();
   for (const auto& engine : known.engines_of(scope_.self)) {
     copies_.inherited.insert(engine);
@@ -65,7 +65,7 @@ void router::meet_namesake(const node_advert& other) {
   auto& own = copies_.own;
   if (!advertised || copies_.fenced.code != errc::none) return;
   if (theirs.id != own.id && theirs.id > copies_.other.id) copies_.other = theirs;
-  const bool is_fresh = own.is_new && scope_.now() < started_ms_ + unheard_max_ms;
+  const bool is_fresh = scope_.now() < copies_.fresh_until_ms;
   if (theirs.id > own.id && (is_fresh || theirs.began_ms() < directory_.options().created_ms)) {
     own.id = theirs.next(scope_.now(), random_.next_u64()).id;
     return advertise_incarnation(other.version);
@@ -81,18 +81,10 @@ void router::advertise_incarnation(std::uint64_t above) {
   if (check(advert)) directory_.add_own(sign(advert, key_));
 }
 
-/// A peer has accepted a link, or has refused it because another node has this key. The peer's link to a twin that has
-/// lost its power lasts for a while, so only a later refusal is final.
-void router::note_hearing(const identity& peer, const error& refusal) {
-  const auto now = scope_.now();
-  if (refusal.code == errc::none) {
-    if (is_unheard()) copies_.heard_ms = std::min(copies_.heard_ms, now + objection_ms);
-    return;
-  }
-  if (copies_.own.id == 0 || copies_.other.id == 0 || !directory_.account_of(peer).established) return;
-  if (now >= copies_.refused_ms + 2 * twin_patience_ms) copies_.refused_ms = now;
-  copies_.heard_ms = now + twin_patience_ms;
-  if (now >= copies_.refused_ms + twin_patience_ms) fence("another restore of it, which still runs");
+/// A peer has accepted a link. It objects at once if it knows of a rival.
+void router::note_hearing() {
+  for (auto* until_ms : {&copies_.heard_ms, &copies_.fresh_until_ms})
+    *until_ms = std::min(*until_ms, scope_.now() + objection_ms);
 }
 
 void router::fence(const std::string& by) {
@@ -118,7 +110,6 @@ void router::take_over() {
                            std::max(copies_.own.restores, copies_.other.restores)};
   copies_.own = latest.next(scope_.now(), random_.next_u64());
   copies_.own.is_new = false;
-  copies_.refused_ms = 0;
   advertise_incarnation(0);
   scope_.observer.troubled("node_fenced", scope_.self, {});
 }
@@ -144,7 +135,7 @@ bool router::is_replaced(const link_peer& far) {
   if (const auto link = links_.find(far.node); link != links_.end()) {
     const auto& linked = link->second.incarnation;
     const bool is_other = linked.id != 0 && linked.id != theirs.id && link->second.life != far.life;
-    if (is_other && (theirs.id < linked.id || theirs.restores <= linked.restores)) return true;
+    if (is_other && theirs.id < linked.id) return true;
   }
   const auto* advert = directory_.adverts().node(far.node);
   if (!advert || theirs.id >= incarnation::in(advert->value.protocols).id) return false;

@@ -78,7 +78,6 @@ void router::link_closed(link_id id, const error& why) {
   const auto peer = pool_.peer_of(id);
   forget_link(id);
   copies_.refused_links.erase(id);
-  if (peer && why == errc::already_exists) note_hearing(*peer, why);
   run<pool_effects>([&](auto& fx) { pool_.link_closed(id, why, scope_.now(), fx); });
   const bool is_banned_there = why == errc::untrusted && peer && directory_.adverts().trust(*peer) != trust_banned;
   if (peer && (is_banned_there || why == errc::already_exists)) directory_.not_dialled(*peer, why);
@@ -222,7 +221,7 @@ void router::forget_link(link_id id) {
 
 void router::peer_up(const identity& peer) {
   directory_.set_connected(peer, true);
-  note_hearing(peer, {});
+  note_hearing();
   if (pool_.is_permanent(peer)) lookup_->expect(peer, route_patience_ms); // its adverts are on their way
   watches_.found(peer);
   run<unicast_effects>([&](auto& fx) {

@@ -66,6 +66,10 @@ void router::doubt_host(const identity& node, const envelope& e) {
   for (const auto& id : {node, e.destination}) lookup_->doubt({id, e.source, until_ms, node});
 }
 
+void router::look_up(const identity& subject) {
+  lookup_->doubt({subject, scope_.self});
+}
+
 void router::take_lookup(const inbound& in) {
   const auto& m = in.message;
   if (m.source != in.peer) return reject(in, errc::wrong_signer);

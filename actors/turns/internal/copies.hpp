@@ -23,4 +23,10 @@ expected<record> record_of_restore(const node_core& core, const identity& engine
 /// Tells all nodes that no copy of this stopped engine may run any more. Errors: `io_error`, `bad_checksum`.
 expected<unit> retire_key(const node_core& core, const key_pair& key);
 
+/// Returns the engines with a retired key for which this running engine has undelivered messages. Errors: as above.
+expected<std::vector<identity>> retired_receivers_of(const node_core& core, const identity& engine);
+
+/// Whether the node has a record that the engine with this key has taken part in a resharding. Errors: as above.
+expected<bool> has_resharding_record(const node_core& core, const key_pair& key);
+
 } // namespace hanse::internal

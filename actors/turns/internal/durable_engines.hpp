@@ -71,6 +71,11 @@ using new_state_reader = bool (*)(caf::deserializer&);
 void set_state_readers(durable_engine& engine, std::vector<new_state_reader> readers);
 std::vector<new_state_reader> state_readers_of(durable_engine& engine);
 
+/// Lets an engine that was restored or resharded compare its data with its resharding_record. `find` returns the advert
+/// of an identity, or null.
+using advert_finder = std::function<const signed_engine_advert*(const identity&)>;
+void show_resharding_record(durable_engine& engine, const advert_finder& find);
+
 /// See turn_machine::set_refused.
 void refuse_stored_message(durable_engine& engine, const envelope& stored, const error& why);
 

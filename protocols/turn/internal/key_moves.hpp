@@ -14,17 +14,12 @@
 //
 // An object stays while it has a conversation or undelivered messages. Only its old engine can take the answers and
 // withdraw the questions, and nothing that the object sends later may overtake those.
-//
-// Hanse 0.6 has moved objects without their idempotency keys. So for an hour after its upgrade, an engine asks its
-// siblings for those, and then gives them its own. A sibling that has handled a request for one of its objects has sent
-// it a message since. So requests with idempotency keys wait only for the siblings whose last message is that recent.
 #pragma once
 
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
 #include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
-#include "hanse/protocols/turn/internal/sender_marks.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/sibling_rules.hpp"
 
@@ -42,12 +37,12 @@ public:
     turn_objects& objects;
     object_packer packer;
     idempotency_rows& keys;
-    const sender_marks& marks;
     const turn_outbox& outbox;
     restore_doubts& doubts;
     const time_us& now_us;
     std::function<void(post)> send; ///< takes what the turn sends
     std::function<void(turn_report)> report;
+    std::function<void(resharding_record)> publish; ///< after the turn's commit
   };
 
   /// `limits` must outlive it.
@@ -74,10 +69,6 @@ public:
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
 
-  /// Returns the siblings for whose idempotency keys from Hanse 0.6 requests wait.
-  std::vector<identity> awaited_siblings() const;
-  expected<unit> stop_asking_for_keys();
-
   /// As that of turn_objects. An object that has moved away counts as alive, because only its next engine knows.
   expected<unit> check_alive(byte_view message) const;
 
@@ -95,8 +86,12 @@ public:
     return spread_ && std::ranges::binary_search(spread_->siblings, engine);
   }
 
-  /// Takes a word about owners, which may come from any engine. Errors: also those of msgpack_reader.
-  expected<unit> take_word_about_owners(const inbound& in, const sibling_part& part);
+  /// Compares the engine's data with its latest record that the node has, if any. It publishes a record that is
+  /// missing.
+  void compare_with(const std::optional<resharding_record>& known);
+
+  /// Takes `owners_wanted`, which may come from any engine.
+  expected<unit> answer_restored(const identity& from);
 
   /// Returns the result for the sender if a message of a sibling cannot be taken.
   expected<std::optional<errc>> screen(const envelope& message) const;
@@ -152,6 +147,8 @@ private:
   void take_up_spread();
   expected<unit> reach(key_spread::stage next);
   expected<unit> check_finished();
+  void publish_record(std::uint64_t version);
+  void remind_siblings();
   void tell(const identity& sibling, sibling_word word, std::string_view key = {}, byte_view payload = {});
 
   expected<unit> send_away(std::string_view key, const place& to);
@@ -165,11 +162,7 @@ private:
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
   expected<unit> share_old_keys();
-  identity awaited_sibling(std::string_view key) const;
-  void ask_for_release(const identity& sibling);
-  void ask_for_keys();
   expected<unit> give_keys(const identity& to);
-  expected<unit> take_keys(const identity& from, byte_view records, time_ms behind_ms);
   expected<unit> take_offer(const identity& from, std::string_view key, bool is_from_backup);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
@@ -179,7 +172,6 @@ private:
   expected<std::optional<inbound>> take_carried(const identity& from, std::string key, byte_view wire, time_ms behind);
   expected<unit> take_answer(byte_view wire);
 
-  expected<unit> sweep_stage();
   expected<std::optional<std::string>> next_key_to_sweep() const;
   expected<unit> offer_next_objects();
   expected<unit> offer_again();
@@ -193,9 +185,8 @@ private:
   std::set<identity> unheard_;
   sibling_rules rules_{engine_, node_};
   bool has_shared_old_keys_ = false;
-  std::map<identity, time_ms> asked_; ///< the siblings whose idempotency keys it lacks, and until when those matter
-  std::set<identity> supplied_;       ///< the siblings that have its own
-  time_ms ask_ms_ = 0, ask_until_ms_ = 0, postpone_until_ms_ = 0;
+  std::set<identity> supplied_;      ///< the siblings on Hanse 0.7 that have got its idempotency keys
+  std::uint64_t record_version_ = 0; ///< of the latest resharding_record that the node has
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on
   time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;

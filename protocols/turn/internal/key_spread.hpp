@@ -3,7 +3,6 @@
 //   row_kind::spread, 's'                                a key_spread
 //                     'k', key                           a key_mark, while the key is on its way
 //                     'q', asker, conversation, index    [key] of a question that the engine has passed on
-//                     'u'                                [time] until which the engine asks for idempotency keys
 #pragma once
 
 #include "hanse/protocols/turn/internal/engine_state.hpp"

@@ -15,7 +15,7 @@ struct turn_config {
   capacity limits = {};
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
   restore_news restore = {};
-  std::function<void()> find_siblings = {}; ///< the caller passes the engines that may be some to `ask_for_owners`
+  std::function<void(const resharding_record&)> publish = [](const resharding_record&) {}; ///< signs and advertises it
 };
 
 struct open_turn {

@@ -34,9 +34,6 @@ public:
   /// Returns the sender's node. It is known only if the sender has a mark or was the last one screened.
   identity node_of(const identity& sender) const;
 
-  /// Returns when a durable sender has sent its last message, by its own clock. Returns 0 if it has no mark.
-  time_ms last_sent_ms(const identity& sender) const;
-
   /// Erases the oldest marks of a node that no retransmission needs any more. Returns false if it has none.
   bool forget_oldest(const identity& node, time_ms now);
 

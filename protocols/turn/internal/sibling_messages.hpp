@@ -22,11 +22,11 @@ enum class sibling_word : std::uint8_t {
   message = 8,        ///< a carried_message for the key
   answer = 9,         ///< [is_reliable, carried_message], which the receiver sends in its own name
   hello = 10,         ///< the sender has the change and these rules, and asks whether the receiver has the change
-  keys_wanted = 11,   ///< the sender has run on Hanse 0.6, which ignores this word
+  keys_wanted = 11,   ///< the sender runs on Hanse 0.7, and was upgraded from 0.6
   keys = 12,          ///< answers that with idempotency keys, and at last without any
-  owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver; see restore_doubts.hpp
-  owners = 14,        ///< answers that with the engines that have the keys by this change
-  owners_of_backup = 15, ///< likewise, but the sender was restored, too, and may have forgotten a later change
+  owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver's claims
+  owners = 14,        ///< answers that with the engines that have the keys; only Hanse 0.7 reads it
+  owners_of_backup = 15, ///< likewise, but the sender was restored, too, and has missed a change
 };
 
 inline bool is_about_owners(sibling_word word) {

@@ -7,12 +7,12 @@ namespace hanse::internal {
 
 /// Says who has a copy of an input, and how it can come again.
 enum class input_kind : std::uint8_t {
-  unreliable, ///< it never comes again
-  reliable,   ///< a caller waits for its outcome
-  numbered,   ///< a durable sender keeps it
-  question,   ///< the same, and its asker can deal with an error
-  event,      ///< its topic has it
-  postponed_request,
+  unreliable,        ///< it never comes again
+  reliable,          ///< a caller waits for its outcome
+  numbered,          ///< a durable sender keeps it
+  question,          ///< the same, and its asker can deal with an error
+  event,             ///< its topic has it
+  postponed_request, ///< also one that a sibling has passed on
   postponed_event,
   // The engine has the only copy of these:
   timer,     ///< also a continuation, and a postponed one-way message

@@ -50,9 +50,7 @@ public:
   void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
-  void note_links(const link_times& links) noexcept { doubts_.note_links(links); }
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
-  void ask_for_owners(const std::vector<possible_sibling>& engines);
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
   void after_queued(turn_action action, const identity& topic = {}) { inputs_.after_queued(std::move(action), topic); }
@@ -112,8 +110,9 @@ public:
   /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
   expected<unit> drop_holdings(const identity& holder);
 
-  /// Stops waiting for the word of others after a restore. It is a chore.
-  expected<unit> end_doubts();
+  /// Ends the doubts of a restore, and gives up the messages for these receivers. It is a chore.
+  expected<unit> end_waiting(const std::vector<identity>& retired);
+  bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.spread(); }
   const restore_doubts& doubts() const noexcept { return doubts_; }
 
   // --- between turns, or beside the open one ---
@@ -223,12 +222,12 @@ private:
                     objects_,
                     {rows_, header_, state_, timers_, objects_},
                     keys_,
-                    marks_,
                     *sender_.outbox(),
                     doubts_,
                     now_us_,
                     [this](post p) { send(std::move(p)); },
-                    [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};
+                    [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); },
+                    [this](resharding_record record) { defer(std::bind_front(config_.publish, std::move(record))); }}};
   turn_gate gate_{config_};
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;

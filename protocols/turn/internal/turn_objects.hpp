@@ -31,8 +31,9 @@ public:
   // --- for handlers ---
 
   /// Returns the object's state, which is empty for a new object. Returns none if the handler must not run, because
-  /// its message now waits behind postponed ones. Errors: `bad_value`, `too_long`, `permission_denied`.
-  expected<std::optional<bytes>> open(std::string_view key);
+  /// its message now waits behind postponed ones. Only a caller that will undo the turn may forbid that wait.
+  /// Errors: `bad_value`, `too_long`, `permission_denied`.
+  expected<std::optional<bytes>> open(std::string_view key, bool may_wait = true);
 
   /// Returns what `open` would, and changes nothing.
   expected<std::optional<bytes>> peek(std::string_view key) const;

@@ -101,6 +101,7 @@ public:
   bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
   bool has_answer(const identity& asker, const question_id& question) const;
   std::size_t count_to(const identity& destination) const;
+  std::vector<identity> destinations() const;
 
   bool has_sibling_messages_to(const identity& sibling) const;
 
@@ -133,6 +134,9 @@ public:
   /// Gives up the committed messages for which `holder` is charged. One call reads at most a window of bodies from the
   /// disk, so some messages may remain for a later call.
   void drop(const identity& holder, time_ms now, outbox_effects& out);
+
+  /// Gives up all messages for an engine whose key was retired. One that is under way ends when that try has failed.
+  void give_up_on(const identity& destination, time_ms now, outbox_effects& out);
 
   bool is_empty() const noexcept { return unsent_.empty(); }
   std::size_t size() const noexcept { return unsent_.size(); }
@@ -197,6 +201,7 @@ private:
     time_ms pause_ms = 0;                      ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
     lane_count audited = {}; ///< zero except during an audit
+    bool is_retired = false; ///< see `give_up_on`
   };
 
   account holder_of(const identity& destination, bool is_call) const;

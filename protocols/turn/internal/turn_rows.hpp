@@ -79,6 +79,7 @@ struct engine_header {
   std::uint64_t last_number = 0; ///< of a stored message, an object or a conversation
   std::uint64_t set_aside = 0;   ///< how many so far
   std::uint64_t restores = 0;    ///< for the numbers that receivers compare; restore_doubts stores it
+  bool was_restored = false;     ///< likewise
 
   std::uint64_t next_number(std::uint64_t now_us) { return last_number = rising_number::after(last_number, now_us); }
 };

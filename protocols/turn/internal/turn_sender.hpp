@@ -77,6 +77,7 @@ public:
   void settle(std::vector<answer> outcomes);
   void tick();
   void drop(const identity& holder);
+  void give_up_on(const identity& retired);
 
   /// Adds a dead letter to the next commit. `holder` is charged for it, if the engine had confirmed the message.
   void give_up(envelope message, fault_body why, const identity& holder = {});
