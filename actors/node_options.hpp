@@ -54,6 +54,7 @@ struct limit_settings {
   std::uint64_t queue_bytes = 16 << 20;  ///< that wait for one peer
   std::uint64_t flooded_nodes = 256;     ///< up to so many nodes pass on all adverts; a larger network looks them up
   std::uint64_t memory_bytes = 0;        ///< the node sizes its tables and queues for so much memory; 0: no bound
+  bool is_memory_inferred = false;       ///< nobody has chosen that bound, so it shrinks queues, and not messages
 };
 
 struct node_options {

@@ -178,13 +178,15 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
   auto replace = [states = std::move(states), check = std::move(check)](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
     HANSE_TRY(const auto* rows, machine.rows());
+    std::vector<bytes> stored;
     for (const auto& next : states) {
       HANSE_CHECK(machine.moves().check_here(next.key));
-      HANSE_TRY(const auto stored, rows->get(object_row(next.key, object_part::head)));
-      HANSE_TRY(const auto head, decode_object_head(stored));
-      if (check) HANSE_CHECK(check(next, head.state));
-      HANSE_CHECK(objects->set_state(next.key, next.state));
+      HANSE_TRY(const auto row, rows->get(object_row(next.key, object_part::head)));
+      HANSE_TRY(auto head, decode_object_head(row));
+      stored.push_back(std::move(head.state));
     }
+    if (check) HANSE_CHECK(check(states, stored));
+    for (const auto& next : states) HANSE_CHECK(objects->set_state(next.key, next.state));
     return ok();
   };
   return run_chore(*n.core(), engine, std::move(replace));

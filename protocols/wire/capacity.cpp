@@ -54,7 +54,8 @@ constexpr limit_traits traits_of_limits[] = {
     {"held_event_bytes", &capacity::held_event_bytes, 1, 32},
 };
 
-static_assert(sizeof(capacity) == std::size(traits_of_limits) * sizeof(limit) + sizeof(capacity::nodes),
+static_assert(sizeof(capacity) == std::size(traits_of_limits) * sizeof(limit) + sizeof(capacity::unsent_size_min) +
+                                      sizeof(capacity::nodes),
               "each limit has its traits");
 
 } // namespace

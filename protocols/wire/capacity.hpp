@@ -113,6 +113,7 @@ struct capacity {
   limit kept_event_bytes = 32 * 1024 * 1024;
   limit held_event_bytes = 16 * 1024 * 1024; ///< received, and waiting for earlier events
 
+  std::size_t unsent_size_min = 0; ///< a durable engine may send a message of this size, whatever `piece_bytes` is
   std::shared_ptr<standings> nodes = {}; ///< null until the books are open
 
   /// Makes each limit small enough for a node that may use so much memory.

@@ -5,8 +5,9 @@
 
 namespace hanse::internal {
 
-/// Decides whether a state may replace the stored one, which is empty if there is no object.
-using state_check = std::function<expected<unit>(const object_state& next, byte_view stored)>;
+/// Decides whether the states may replace the stored ones. A stored state is empty if there is no such object.
+using state_check =
+    std::function<expected<unit>(const std::vector<object_state>& next, const std::vector<bytes>& stored)>;
 
 /// As `write_object_states`. It also fails with the error of `check`, which runs under the engine's lock.
 expected<unit> replace_states(node& n, const identity& engine, std::vector<object_state> states, state_check check);

@@ -14,6 +14,8 @@ namespace hanse::app {
 class stop_signals {
 public:
   /// Says what becomes of a signal that the parent has told this process to ignore, as `nohup` does with SIGHUP.
+  /// A shell ignores SIGINT for a command that it starts with `&`, to shield that from Ctrl-C. So `leave` still takes
+  /// a SIGINT that a process has sent with `kill`.
   enum class if_ignored : std::uint8_t { take, leave };
 
   explicit stop_signals(if_ignored choice = if_ignored::take) {
@@ -21,7 +23,9 @@ public:
     for (int s : {SIGINT, SIGTERM, SIGHUP}) {
       struct sigaction present {};
       ::sigaction(s, nullptr, &present);
-      if (choice == if_ignored::take || present.sa_handler != SIG_IGN) sigaddset(&set_, s);
+      const bool is_left = choice == if_ignored::leave && present.sa_handler == SIG_IGN;
+      if (s == SIGINT) ignores_terminal_ = is_left;
+      if (s == SIGINT || !is_left) sigaddset(&set_, s);
     }
     ::pthread_sigmask(SIG_BLOCK, &set_, &before_);
     fd_ = unique_fd{::signalfd(-1, &set_, SFD_CLOEXEC)}; // so that no code runs in a signal handler
@@ -32,11 +36,14 @@ public:
   /// Waits for a signal or for `other`. Returns the signal's number, or 0 for `other`.
   int wait(const stop_event& other) {
     pollfd entries[2] = {{fd_.get(), POLLIN, 0}, {other.fd(), POLLIN, 0}};
-    while (::poll(entries, 2, -1) < 0) {
+    while (true) {
+      if (::poll(entries, 2, -1) < 0) continue;
+      if (entries[0].revents == 0) return 0;
+      signalfd_siginfo taken{};
+      if (::read(fd_.get(), &taken, sizeof taken) != sizeof taken) return SIGTERM;
+      const bool is_ctrl_c = taken.ssi_signo == SIGINT && taken.ssi_code == SI_KERNEL;
+      if (!is_ctrl_c || !ignores_terminal_) return static_cast<int>(taken.ssi_signo);
     }
-    if (entries[0].revents == 0) return 0;
-    signalfd_siginfo taken{};
-    return ::read(fd_.get(), &taken, sizeof taken) == sizeof taken ? static_cast<int>(taken.ssi_signo) : SIGTERM;
   }
 
   /// Drops the signals that nobody has taken.
@@ -52,6 +59,7 @@ private:
   sigset_t set_;
   sigset_t before_;
   unique_fd fd_;
+  bool ignores_terminal_ = false;
 };
 
 /// Sets `abort` when the first signal arrives that is not ignored. Waits for it in a thread of its own.

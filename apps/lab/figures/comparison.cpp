@@ -309,6 +309,8 @@ nlohmann::json comparison::means() const {
   return rows;
 }
 
+/// Scripts read columns by their places, so a new column goes behind all others. The names of the figures are sorted,
+/// so a new figure needs a place of its own there.
 std::map<std::string, std::string> comparison::files() const {
   const auto figures = names_in_runs(*this, &measured_run::figures);
   const auto series = names_in_runs(*this, &measured_run::series);

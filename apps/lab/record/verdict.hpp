@@ -89,4 +89,7 @@ private:
   check_verdict verdict_;
 };
 
+/// Why a run has no evidence that has checked nothing else.
+inline constexpr const char* no_call_answered = "no call was answered";
+
 } // namespace hanse::app

@@ -123,7 +123,7 @@ void demand_evidence(run_report& report) {
   const auto is_zero = [](const auto& kind) { return kind.second == 0; };
   if (!report.ok || report.checked.empty() || !std::ranges::all_of(report.checked, is_zero)) return;
   const bool has_checks = report.checked.size() > report.checked.count("calls");
-  doubt_run(has_checks ? "no step has found anything to check" : "no call was answered", report);
+  doubt_run(has_checks ? "no step has found anything to check" : no_call_answered, report);
 }
 
 /// Notes what a search demands beyond a passing run. One run may only measure, and need not reach each event.

@@ -1,10 +1,12 @@
 #include "hanse/program/commands/backup.hpp"
 
 #include "hanse/actors/blocks/block_check.hpp"
+#include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse::app {
@@ -191,6 +193,27 @@ expected<identity> stored_engine_named(const node_asker& node, const std::string
                                     "; take an identity from `hanse engine list`"};
 }
 
+expected<identity> engine_in_backup(const fs::path& backup, const std::string& engine) {
+  if (const auto id = identity::parse(engine)) return id;
+  std::vector<std::string> found;
+  if (const auto files = files_below(backup / "engines"))
+    for (const auto& name : *files) {
+      const auto record = name.extension() == ".json" ? read_stored_object(backup / "engines" / name) : json::object();
+      const auto place = text_member(record, "place");
+      if (text_member(record, "name") == engine && (place == "here" || place == "leaving"))
+        found.push_back(text_member(record, "id"));
+    }
+  if (found.size() == 1) return identity::parse(found.front());
+  return error{errc::not_found, (found.empty() ? "no engine is called " : "several engines are called ") + engine +
+                                    " in " + backup.string() + "; give its identity"};
+}
+
+/// Returns the key of a record among the rows of an engine, or none if the record is not the engine's.
+std::optional<std::string_view> row_of(const identity& engine, const record& r) {
+  if (r.table != "state" || !as_text(r.key).starts_with(as_text(engine.wire()))) return std::nullopt;
+  return as_text(r.key).substr(identity::size_bytes);
+}
+
 expected<unit> copy_durably(const fs::path& from, const fs::path& to) {
   std::error_code failed;
   fs::copy(from, to, fs::copy_options::recursive, failed);
@@ -307,9 +330,29 @@ std::string what_a_backup_lacks(const fs::path& backup) {
          "  - Objects that resharding has moved here since. Only backups of their earlier engines have them.\n"
          "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`. "
          "Repeat them.\n"
-         "If keys were resharded to an engine that is newer than the backup, start its node before this one.\n"
-         "After the start, `hanse node doctor` names what still waits for you. The old machine is fenced if it "
-         "returns.\n";
+         "Its start fences the old machine, even if that still runs. To look into the backup instead, run `hanse "
+         "engine "
+         "states NAME --from " +
+         shell_word(backup.string()) + "`.\nAfter the start, `hanse node doctor` names what still waits for you.\n";
+}
+
+expected<unit> read_states_in_backup(const fs::path& backup, const std::string& engine,
+                                     const std::function<expected<unit>(std::string_view key, byte_view state)>& take) {
+  HANSE_CHECK(check_backup(backup));
+  HANSE_TRY(const auto id, engine_in_backup(backup, engine));
+  bool has_data = false;
+  HANSE_CHECK(database::inspect(backup / "node.db", [&](const std::vector<record>& batch) -> expected<unit> {
+    for (const auto& r : batch) {
+      const auto row = row_of(id, r);
+      has_data |= row.has_value();
+      const auto of_object = row ? internal::parse_object_row(*row) : std::nullopt;
+      if (!of_object || of_object->part != internal::object_part::head) continue;
+      HANSE_TRY(const auto head, internal::decode_object_head(r.value));
+      if (!head.state.empty()) HANSE_CHECK(take(of_object->key, head.state));
+    }
+    return ok();
+  }));
+  return has_data ? ok() : error{errc::not_found, backup.string() + " has no data of " + engine};
 }
 
 control_result restore_engine_from(const node_asker& node, const std::string& engine, const fs::path& backup) {
@@ -330,8 +373,8 @@ control_result restore_engine_from(const node_asker& node, const std::string& en
   HANSE_CHECK(database::inspect(backup / "node.db", [&](const std::vector<record>& batch) -> expected<unit> {
     auto rows = json::array();
     for (const auto& r : batch)
-      if (r.table == "state" && as_text(r.key).starts_with(as_text(id.wire())))
-        rows.push_back({{"key", to_hex(byte_view{r.key}.subspan(identity::size_bytes))}, {"value", to_hex(r.value)}});
+      if (const auto row = row_of(id, r))
+        rows.push_back({{"key", to_hex(as_byte_view(*row))}, {"value", to_hex(r.value)}});
     if (!rows.empty()) HANSE_CHECK(send(std::move(rows), false));
     return ok();
   }));

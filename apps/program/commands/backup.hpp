@@ -42,6 +42,11 @@ expected<unit> restore_backup(const std::filesystem::path& backup, const std::fi
 /// Returns lines that tell an operator what a restore of this backup has not brought back, and what to do next.
 std::string what_a_backup_lacks(const std::filesystem::path& backup);
 
+/// Gives `take` the state of each object of an engine in a backup, without starting a node. `engine` is a name or an
+/// identity. Errors: `not_found`, `bad_value` (the backup is damaged), and those of `take`.
+expected<unit> read_states_in_backup(const std::filesystem::path& backup, const std::string& engine,
+                                     const std::function<expected<unit>(std::string_view key, byte_view state)>& take);
+
 /// Lets one engine of a running node go on from its data in a backup, after checking that. `engine` is a name or an
 /// identity. Returns the node's answer. Errors: `not_found`, `bad_value` (the backup is damaged), those of the node.
 control_result restore_engine_from(const node_asker& node, const std::string& engine,

@@ -211,6 +211,7 @@ void bound_by_control_group(node_config& config) {
   if (written && written->contains(json::json_pointer{"/limits/memory_bytes"})) return;
   auto& limits = config.limits;
   limits.memory_bytes = std::max(memory, memory_bytes_min);
+  limits.is_memory_inferred = true;
   limits.queue_bytes = std::min(limits.queue_bytes, limits.memory_bytes / 32); // a node refuses to start with more
 }
 

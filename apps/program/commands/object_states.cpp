@@ -4,7 +4,9 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/wall_clock.hpp"
 #include "hanse/common/control/control_client.hpp"
+#include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/program/commands/backup.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 #include <map>
@@ -29,7 +31,7 @@ struct state_line {
 };
 
 struct states_options {
-  std::string engine, prefix;
+  std::string engine, prefix, backup;
   bool with_digests = false;
 };
 
@@ -111,16 +113,31 @@ bool node_takes(command_context& c, json request, const std::string& argument, c
   return answer || answer.error().detail.find(argument + ": unknown key") == std::string::npos;
 }
 
+void print_states(command_context& c, const json& answer) {
+  c.print(answer, [&] {
+    for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
+  });
+}
+
+void list_states_of_backup(command_context& c, const states_options& o) {
+  json answer{{"states", json::array()}};
+  const auto add = [&](std::string_view key, byte_view stored) -> expected<unit> {
+    if (!key.starts_with(o.prefix)) return ok();
+    HANSE_TRY(auto state, body_to_json(stored));
+    answer["states"].push_back({{"key", key}, {"state", std::move(state)}});
+    return ok();
+  };
+  const auto read = read_states_in_backup(o.backup, o.engine, add);
+  read ? print_states(c, answer) : c.fail("read the states", read.error());
+}
+
 /// Lines on a terminal get digests. So the node does not take a look at the states for the source of a repaired file.
 void list_states(command_context& c, const states_options& o) {
+  if (!o.backup.empty()) return list_states_of_backup(c, o);
   json request{{"command", "engine_states"}, {"engine", o.engine}, {"prefix", o.prefix}};
   if (o.with_digests || (::isatty(STDOUT_FILENO) == 1 && node_takes(c, request, "digests", true)))
     request["digests"] = true;
-  const auto answer = c.ask("list the states", request, state_page_timeout);
-  if (!answer) return;
-  c.print(*answer, [&] {
-    for (const auto& line : answer->at("states")) c.out << line.dump() << '\n';
-  });
+  if (const auto answer = c.ask("list the states", request, state_page_timeout)) print_states(c, *answer);
 }
 
 /// Returns how long a file has certainly not been written to, or 0 for a pipe. File systems round the time down.
@@ -135,6 +152,15 @@ time_ms age_of_input(const std::string& file) {
   return now - std::min(now, written_ms);
 }
 
+void warn_after_import(command_context& c, const json& result, bool has_digests) {
+  if (result.contains("misfit")) c.err << "hanse: it was written, but " << printable(field(result, "misfit")) << '\n';
+  if (!has_digests)
+    c.err << "hanse: the lines have no digests, so they may have overwritten newer states. To repair states, export "
+             "them with `hanse engine states --digests`\n";
+  if (result.contains("replaced"))
+    c.err << "hanse: the node has saved the replaced states in " << field(result, "replaced") << '\n';
+}
+
 /// The node writes nothing before it has the last part, so that a wrong line changes nothing.
 void set_states(command_context& c, const set_states_options& o) {
   const auto states = read_states(o.file);
@@ -146,6 +172,7 @@ void set_states(command_context& c, const set_states_options& o) {
   const bool tells_age = node_takes(c, request, "age_ms", 0);
   if (o.is_forced) request["force"] = true; // a node of 0.6 refuses this argument
   std::size_t written = 0;
+  auto result = json::object();
   for (auto& part : parts) {
     if (is_collected) request["more"] = &part != &parts.back();
     if (tells_age) request["age_ms"] = age_of_input(o.file);
@@ -156,8 +183,12 @@ void set_states(command_context& c, const set_states_options& o) {
     if (!answer) return;
     if (answer->contains("import")) request["import"] = answer->at("import");
     written += answer->value("written", std::size_t{0});
+    result = *answer;
   }
-  c.print(json{{"written", written}}, [&] { c.out << "states written: " << written << '\n'; });
+  result["written"] = written;
+  const auto has_digest = [](const state_line& line) { return !line.digest.empty(); };
+  warn_after_import(c, result, states->empty() || std::ranges::any_of(*states, has_digest));
+  c.print(result, [&] { c.out << "states written: " << written << '\n'; });
 }
 
 } // namespace
@@ -169,14 +200,17 @@ void add_object_state_commands(CLI::App& engine, command_context& context) {
                   "Example:\n  hanse engine states orders --digests > orders.jsonl");
   states.add_option("ENGINE", wanted.engine, engine_help)->required();
   states.add_option("--prefix", wanted.prefix, "Only keys that begin with this text");
-  states.add_flag("--digests", wanted.with_digests,
-                  "Add a digest to each line, with which set-states notices every change; the default on a terminal");
+  auto* digests = states.add_flag(
+      "--digests", wanted.with_digests,
+      "Add a digest to each line, with which set-states notices every change; the default on a terminal");
+  states.add_option("--from", wanted.backup, "Read this backup instead of asking a node")->excludes(digests);
 
   auto [set, o] = add_command(engine, context, "set-states", "Replace the states of objects, or make new objects",
                               set_states, "Example:\n  hanse engine set-states orders orders.jsonl");
   set.add_option("ENGINE", o.engine, engine_help)->required();
-  set.add_option("FILE", o.file, "Lines as `hanse engine states` prints them; - reads them from stdin")->required();
-  set.add_flag("--force", o.is_forced, "Even if objects have changed since their export");
+  set.add_option("FILE", o.file, "Lines as `hanse engine states --digests` prints them; - reads them from stdin")
+      ->required();
+  set.add_flag("--force", o.is_forced, "Even if objects have changed since their export, or a state has another type");
 }
 
 } // namespace hanse::app

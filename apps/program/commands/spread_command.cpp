@@ -32,6 +32,9 @@ void print_spread(command_context& c, const json& answer) {
   for (const auto& e : answer.at("engines")) print_spread_of(c, e);
   for (const auto& other : answer.at("elsewhere"))
     c.out << other.get<std::string>() << " does not run here; give the same command to its node\n";
+  if (std::ranges::any_of(answer.at("engines"), [](const json& e) { return e.at("stage") != "none"; }))
+    c.err << "hanse: back up the nodes of all these engines once the resharding has finished. Restoring an earlier "
+             "backup would bring back objects that have moved\n";
 }
 
 } // namespace

@@ -22,8 +22,10 @@ expected<unit> engine_host::open(hanse::node& n) {
 }
 
 expected<unit> engine_host::run(const engine_record& e) {
-  HANSE_TRY(auto key, keys_.key_of(e));
-  return run(e, std::move(key));
+  auto key = keys_.key_of(e);
+  if (key) return run(e, *std::move(key));
+  note_start(e.id, key.error());
+  return key.error();
 }
 
 expected<unit> engine_host::run(const engine_record& e, key_pair key) {
@@ -37,8 +39,21 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   node_->core()->handles->earlier_rules.keep(e.id, {}); // the record has all rules that still hold
-  HANSE_CHECK(types_.spawn(*node_, e.type, std::move(options), e.parameters));
-  return ok();
+  const auto spawned = types_.spawn(*node_, e.type, std::move(options), e.parameters);
+  const auto started = spawned ? ok() : spawned.error();
+  note_start(e.id, started);
+  return started;
+}
+
+void engine_host::note_start(const identity& engine, const expected<unit>& started) {
+  std::erase_if(failed_starts_,
+                [&](const auto& entry) { return entry.first == engine || !records_.find(entry.first); });
+  if (!started) failed_starts_.emplace(engine, started.error());
+}
+
+error engine_host::failed_start_of(const identity& engine) const {
+  const auto found = failed_starts_.find(engine);
+  return found == failed_starts_.end() ? error{} : found->second;
 }
 
 access_rules engine_host::keep_rules(const identity& engine, const engine_config& config) const {

@@ -34,6 +34,10 @@ public:
 
   bool is_running(const identity& engine) const;
 
+  /// Remembers how an engine's start has ended. `run` does that by itself.
+  void note_start(const identity& engine, const expected<unit>& started);
+  error failed_start_of(const identity& engine) const; ///< none if its last start has not failed
+
   /// The answer of a command that has started an engine.
   nlohmann::json describe_running(const engine_record& engine) const;
 
@@ -56,6 +60,7 @@ private:
   engine_transfers<engine_data_writer> imports_;
   unfinished_imports state_imports_;
   std::set<identity> deleted_siblings_;
+  std::map<identity, error> failed_starts_;
 };
 
 /// An engine_host with its lock. Thread-safe.

@@ -1,31 +1,19 @@
 #include "hanse/program/runtime/engine_rekeying.hpp"
 
-#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
-#include "hanse/actors/object_data.hpp"
-#include "hanse/actors/objects.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/remembered_exports.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
-#include "hanse/transport/router/directory.hpp"
-
-#include <cmath>
-#include <map>
-#include <set>
 
 namespace hanse::app {
 
 namespace {
 
 constexpr std::size_t copied_bytes_at_once = std::size_t{4} << 20;
-
-/// How often the keys of an engine that shares none may look like a share. Larger: more such engines need `--force`.
-/// Smaller: an engine that does share its keys needs more objects before that is noticed.
-constexpr double false_alarm_chance = 1e-4;
 
 /// Says why a row cannot pass to another identity, or nothing if it can.
 std::string_view obstacle_in(std::string_view row) {
@@ -78,71 +66,21 @@ expected<unit> copy_idempotency_keys(node& host, const identity& from, const ide
   return write_idempotency_keys(host, to, std::move(rows));
 }
 
-/// Returns the chance that keys which have nothing to do with these engines are placed as well as they are. `peers`
-/// gets the engines that could be in one list with this one: none has a key of this one, nor this one a key of theirs.
-expected<double> chance_of_placement(node& host, const identity& engine, const std::vector<engine_info>& alike,
-                                     std::vector<identity>& peers) {
-  HANSE_TRY(const auto own_keys, object_keys(host, engine));
-  if (own_keys.empty()) return 1.0;
-  std::size_t other_count = 0;
-  for (const auto& other : alike) {
-    const std::vector both{engine, other.id};
-    const auto is_own = [&](const std::string& key) { return engine_for(key, both) == engine; };
-    if (!std::ranges::all_of(own_keys, is_own)) continue;
-    HANSE_TRY(const auto keys, other.local ? object_keys(host, other.id) : std::vector<std::string>{});
-    if (std::ranges::any_of(keys, is_own)) continue;
-    peers.push_back(other.id);
-    other_count += keys.size();
-  }
-  if (peers.empty()) return 1.0;
-  const auto all = static_cast<double>(alike.size()), some = static_cast<double>(peers.size());
-  const auto choices_of_peers = std::pow(all, std::min(some, all - some));
-  return choices_of_peers * std::pow(some + 1, -static_cast<double>(own_keys.size())) *
-         std::pow(all / (all + 1), static_cast<double>(other_count));
-}
-
-struct likeness {
-  double chance = 1.0; ///< of such a placement if the engine shares no keys
-  identity peer = {};  ///< none: no list of known engines places its keys at it
-};
-
-/// Only the callers know their list of engines. But `engine_for` leaves a pattern in the keys of the engines that speak
-/// one protocol, or that hide theirs. A stopped engine may have spoken any.
-expected<likeness> likeness_to_share(node& host, const identity& engine) {
-  const auto& core = *host.core();
-  HANSE_TRY(const auto known, internal::ask<std::vector<engine_info>>(core, core.router, list_engines_atom_v, engine));
-  std::set<std::string> own;
-  for (const auto& e : known)
-    if (e.id == engine && !e.protocols.empty()) own.insert(e.protocols[0].name);
-  const bool may_speak_any = own.size() == own.count(hidden_protocol().name);
-  std::map<std::string, std::vector<engine_info>> by_protocol;
-  for (const auto& other : known)
-    if (other.id != engine && !other.protocols.empty() && (may_speak_any || own.contains(other.protocols[0].name)))
-      by_protocol[other.protocols[0].name].push_back(other);
-  likeness best;
-  for (const auto& [name, alike] : by_protocol) {
-    std::vector<identity> peers;
-    HANSE_TRY(auto chance, chance_of_placement(host, engine, alike, peers));
-    chance *= static_cast<double>(by_protocol.size());
-    if (!peers.empty() && (!best.peer || chance < best.chance)) best = {chance, peers.front()};
-  }
-  return best;
-}
-
-/// `copy_data` refuses an engine that has stored a change itself. But it may have been stopped when the others got it.
-expected<unit> check_shares_no_keys(engine_host& h, const engine_record& engine) {
-  const auto refuse = [&engine](const char* how, const identity& peer) {
+/// `copy_data` refuses an engine that has stored a change itself. But it may have been stopped when the others got it,
+/// or restored from an earlier backup.
+expected<unit> check_shares_no_keys(engine_host& h, const engine_record& engine, const key_pair& key) {
+  const auto refuse = [&engine](const std::string& others) {
     return error{errc::permission_denied,
-                 engine.name + how + " its keys with " + to_short_string(peer) +
+                 engine.name + " shares its keys with " + others +
                      ", and callers would miss its objects under a new identity; replace it by a new engine with "
                      "`hanse engine spread`, or use `hanse engine rekey --force` if no caller uses engine_for"};
   };
   if (spread_of(h.node(), engine.id)) return ok();
   for (const auto& [id, other] : h.records().all())
     if (const auto spread = spread_of(h.node(), id); spread && std::ranges::count(spread->others(id), engine.id) != 0)
-      return refuse(" shares", id);
-  HANSE_TRY(const auto found, likeness_to_share(h.node(), engine.id));
-  return found.chance < false_alarm_chance ? expected<unit>{refuse(" seems to share", found.peer)} : ok();
+      return refuse(to_short_string(id));
+  HANSE_TRY(const auto was_resharded, internal::has_resharding_record(*h.node().core(), key));
+  return was_resharded ? expected<unit>{refuse("other engines since its backup")} : ok();
 }
 
 /// Erases the data and the record of an identity, but neither its children nor the key file that has its name.
@@ -156,11 +94,6 @@ expected<unit> discard(engine_host& h, engine_record e) {
 
 } // namespace
 
-bool may_share_keys(node& host, const identity& engine) {
-  const auto found = likeness_to_share(host, engine);
-  return found && found->peer;
-}
-
 expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine, bool is_forced) {
   if (engine.place != engine_place::here) return cannot_run(engine);
   if (!h.records().contains(engine.key_file))
@@ -170,8 +103,8 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
   const bool was_running = h.is_running(engine.id);
   if (was_running && engine.type.empty())
     return error{errc::permission_denied, "a program runs " + engine.name + "; stop that program first"};
-  if (!is_forced) HANSE_CHECK(check_shares_no_keys(h, engine));
   HANSE_TRY(const auto old_key, h.keys().key_of(engine));
+  if (!is_forced) HANSE_CHECK(check_shares_no_keys(h, engine, old_key));
   HANSE_TRY(const auto copy, copy_of(h.node(), engine.id));
   if (copy.stopped != errc::none) return copy.stopped;
 

@@ -9,10 +9,7 @@ namespace hanse::app {
 /// of both identities, of which only one has the key and can run.
 /// Errors: `permission_denied` (the engine has work under way that belongs to its identity, or the node does not own
 /// its key file), those of the disk. The engine then runs as before. Unless it `is_forced`, it also refuses an engine
-/// that seems to get its objects by `engine_for`.
+/// that a recorded resharding names.
 expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine, bool is_forced = false);
-
-/// Whether the engine has objects, and `engine_for` would place them all at it, if only by chance.
-bool may_share_keys(node& host, const identity& engine);
 
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/common/json/body_text.hpp"
@@ -156,17 +157,15 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     troubles.used_bytes = e.bytes;
     const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
-      troubles.awaited_siblings = machine.moves().awaited_siblings();
       troubles.resharding = machine.moves().check_siblings();
       troubles.owners = machine.doubts().owners();
       std::erase(troubles.owners, e.id);
-      const auto& silent = machine.doubts().silent_engines();
-      if (machine.doubts().has_keys()) troubles.silent_engines.assign(silent.begin(), silent.end());
       HANSE_TRY(const auto askers, machine.doubts().awaited_askers());
       troubles.awaited_askers.assign(askers.begin(), askers.end());
       return ok();
     };
     if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, read_machine));
+    HANSE_TRY(troubles.retired_receivers, internal::retired_receivers_of(*n.core(), e.id));
     HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
     HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, conversations_examined));
   }

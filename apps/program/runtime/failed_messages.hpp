@@ -32,12 +32,12 @@ std::optional<internal::key_spread> spread_of(node& n, const identity& engine);
 struct engine_troubles {
   std::string name; ///< its identity if it does not run
   bool has_given_up = false;
-  std::uint64_t used_bytes = 0, quota_bytes = 0;                ///< the quota is 0 if it does not run
-  std::vector<failed_object> failed;                            ///< the oldest one, if any
-  std::vector<waiting_conversation> waiting;                    ///< the oldest few
-  std::vector<identity> awaited_askers, silent_engines, owners; ///< see restore_doubts.hpp
-  std::vector<identity> awaited_siblings;                       ///< see key_moves.hpp
-  expected<unit> resharding = ok();                             ///< the error that keeps it from beginning
+  std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
+  std::vector<failed_object> failed;             ///< the oldest one, if any
+  std::vector<waiting_conversation> waiting;     ///< the oldest few
+  std::vector<identity> awaited_askers, owners;  ///< see restore_doubts.hpp
+  std::vector<identity> retired_receivers;       ///< of its undelivered messages
+  expected<unit> resharding = ok();              ///< the error that keeps it from beginning
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

@@ -26,10 +26,6 @@ constexpr std::uintmax_t export_file_bytes_min = 16384;      ///< what a small f
 constexpr std::size_t export_row_bytes = 512 * 1024;
 constexpr std::size_t line_digest_size = 8;
 
-/// How long an export counts for a file that hardly resembles it. Longer: a script that writes its own lines is refused
-/// for longer after somebody has looked at the states. Shorter: an operator has less time to repair a single line.
-constexpr time_ms unlike_export_ms = 24 * 3'600'000;
-
 std::string line_digest(std::string_view text) {
   return std::string{as_text(blake2b_256(as_byte_view(text)).view()).substr(0, line_digest_size)};
 }
@@ -62,21 +58,16 @@ void append_digests(node& n, const fs::path& file, const line_digests& lines) {
   fs::resize_file(file, 0, ignored);
 }
 
-/// The newest export that finds no space stays as an empty file.
+/// Forgets the oldest exports.
 void make_space(const fs::path& folder) {
   std::uintmax_t size = 0;
   std::size_t count = 0;
-  bool has_forgotten = false;
   std::error_code ignored;
   const auto exports = exports_in(folder);
   for (auto past = exports.rbegin(); past != exports.rend(); ++past) {
     size += std::max(past->second, export_file_bytes_min);
-    if (++count < remembered_exports_min || size < remembered_export_bytes) continue;
-    const auto file = folder / std::to_string(past->first);
-    if (std::exchange(has_forgotten, true))
-      fs::remove(file, ignored);
-    else
-      fs::resize_file(file, 0, ignored);
+    if (++count >= remembered_exports_min && size >= remembered_export_bytes)
+      fs::remove(folder / std::to_string(past->first), ignored);
   }
 }
 
@@ -86,7 +77,6 @@ past_export read_export(const fs::path& file, const line_digests& lines) {
   for (std::array<char, 2 * line_digest_size> both{}; in.read(both.data(), both.size());) {
     const std::string key{both.data(), line_digest_size}, state{both.data() + line_digest_size, line_digest_size};
     const auto line = lines.find(key);
-    past.has_other_keys |= line == lines.end();
     if (line == lines.end()) continue;
     if (past.exported.try_emplace(key, state).second && state == line->second) ++past.unedited;
     past.latest[key] = state;
@@ -146,7 +136,6 @@ void note_imported(node& n, const fs::path& file, const line_digests& changes) {
   append_digests(n, file, changes);
 }
 
-/// A migration changes every line of an export, and keeps all its keys.
 std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines,
                                       time_ms age_ms) {
   const auto now = n.services().now_ms();
@@ -160,18 +149,10 @@ std::vector<past_export> exports_like(node& n, const std::vector<identity>& engi
   std::vector<past_export> exports;
   for (const auto& [at_ms, file] : files) {
     auto past = read_export(file, lines);
-    const bool is_migrated = past.exported.size() > 1 && !past.has_other_keys;
-    if (2 * past.unedited >= lines.size() || is_migrated || now < at_ms + unlike_export_ms)
-      exports.push_back(std::move(past));
+    if (2 * past.unedited >= lines.size()) exports.push_back(std::move(past));
   }
   std::ranges::stable_sort(exports, std::greater{}, &past_export::unedited);
   return exports;
-}
-
-bool has_forgotten_export(node& n, const identity& engine) {
-  return std::ranges::any_of(exports_in(folder_of_exports(n, engine)), [now = n.services().now_ms()](const auto& past) {
-    return past.second == 0 && now < past.first + unlike_export_ms;
-  });
 }
 
 void forget_exports(node& n, const identity& engine) {

@@ -26,7 +26,6 @@ struct past_export {
   line_digests exported = {};
   line_digests latest = {}; ///< as exported, or as imported since
   std::size_t unedited = 0;
-  bool has_other_keys = false;
 };
 
 void note_exported(node& n, const identity& engine, const std::vector<object_state>& page, bool is_first_page);
@@ -35,13 +34,10 @@ void note_exported(node& n, const identity& engine, const std::vector<object_sta
 /// one.
 void note_imported(node& n, const std::filesystem::path& file, const line_digests& changes);
 
-/// Returns the exports of these engines from which the lines may come. Those with more unedited lines come first,
-/// then those from before the lines were written, and then newer ones.
+/// Returns the exports of these engines that have at least half of the lines unedited. Any other lines are a script's
+/// own. Exports with more unedited lines come first, then those from before the lines were written, then newer ones.
 std::vector<past_export> exports_like(node& n, const std::vector<identity>& engines, const line_digests& lines,
                                       time_ms age_ms);
-
-/// Whether the node lacks the digests of an export of the last day.
-bool has_forgotten_export(node& n, const identity& engine);
 
 void forget_exports(node& n, const identity& engine);
 

@@ -381,8 +381,10 @@ control_result program_engines::host(control_request& r) {
   // A durable engine checks its rules in its first turn. If that fails, the rules from before stay.
   engine_config named;
   named.name = e.name;
-  const auto restore_rules = [this, id = e.id, before = records->records().earlier_rules(e.id, named)] {
+  const auto on_failed_start = [this, id = e.id,
+                                before = records->records().earlier_rules(e.id, named)](const error& why) {
     const auto h = engines_.lock();
+    h->note_start(id, why);
     auto record = h->records().find(id);
     if (!record || record->access == before) return;
     record->access = before;
@@ -398,7 +400,7 @@ control_result program_engines::host(control_request& r) {
   if (is_durable) {
     const auto version = e.advert_version;
     auto ended = host_durable_engine(parts_, life_, std::move(records), r, std::move(e), quota_bytes,
-                                     std::move(one_at_a_time), restore_rules);
+                                     std::move(one_at_a_time), on_failed_start);
     if (ended.code() != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return ended;
     return error{errc::link_closed, "the engine's move was refused; run it here again"};
   }

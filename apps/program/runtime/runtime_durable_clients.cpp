@@ -536,13 +536,15 @@ private:
 control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
                                    control_request& program, engine_entry entry, std::uint64_t quota_bytes,
                                    std::unique_lock<task_mutex> name_lock,
-                                   const std::function<void()>& on_failed_start) {
+                                   const std::function<void(const error&)>& on_failed_start) {
   auto& host = *n.node;
   const auto& core = *host.core();
   const auto id = entry.id;
   engine_options options{.name = entry.name, .key = entry.key};
   if (quota_bytes != 0) options.store_quota_bytes = quota_bytes;
-  HANSE_TRY(const auto engine, durable_engine::open(host.core(), options));
+  const auto opened = durable_engine::open(host.core(), options);
+  records->note_start(id, opened ? ok() : opened.error());
+  HANSE_TRY(const auto engine, opened);
   program_turns turns{n, options, entry.access, engine, program};
   const auto actor = turns.spawn();
   entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
@@ -558,7 +560,7 @@ control_result host_durable_engine(const node_parts& n, const node_life& life, g
   // As in a move, other nodes keep their messages until the engine is back.
   if (turns.end(!life.is_ending()) && added) (void)host.release(id, true);
   engine->close();
-  if (!turns.has_started()) on_failed_start();
+  if (!turns.has_started()) on_failed_start(why);
   stop_and_await(core, actor);
   return why;
 }

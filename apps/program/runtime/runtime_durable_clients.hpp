@@ -13,6 +13,6 @@ namespace hanse::app {
 control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
                                    control_request& program, engine_entry entry, std::uint64_t quota_bytes,
                                    std::unique_lock<task_mutex> name_lock,
-                                   const std::function<void()>& on_failed_start);
+                                   const std::function<void(const error&)>& on_failed_start);
 
 } // namespace hanse::app

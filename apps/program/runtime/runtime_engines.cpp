@@ -57,6 +57,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
       HANSE_CHECK(delete_for_good(h, record, internal::key_of_child(h.node(), e.id, child)));
   }
   HANSE_CHECK(complete_move(h, e.id));
+  forget_replaced_states(h.node(), e.id);
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
   const auto first_key = h.keys().of_name(e.name); // release 0.3 has left it when the engine moved away
   if (const auto key = h.keys().load(first_key); key && key->identity() == e.id) HANSE_CHECK(remove_file(first_key));
@@ -156,11 +157,12 @@ control_result rekey(guarded_engines& engines, control_request& r) {
   const auto h = engines.lock();
   HANSE_TRY(const auto before, h->records().find(name));
   const bool was_running = h->is_running(before.id);
-  const bool may_share = !is_forced && may_share_keys(h->node(), before.id);
+  // Callers may place objects with `engine_for` without any resharding, and only they know that.
+  HANSE_TRY(const auto objects, object_keys(h->node(), before.id, {}, {}, 1));
   HANSE_TRY(const auto e, rekey_engine(*h, before, is_forced));
   if (was_running) HANSE_CHECK(h->run(e));
   json answer{{"name", e.name}, {"identity", e.id}};
-  if (may_share) answer["may_share_keys"] = true;
+  if (!is_forced && !objects.empty()) answer["may_share_keys"] = true;
   return answer;
 }
 
@@ -294,8 +296,11 @@ control_result engine_set_states(guarded_engines& engines, control_request& r) {
   if (has_more) return json{{"import", h->state_imports().keep(e.id, std::move(states), now)}};
   h.reset(); // a change waits for the end of the engine's open turn
   const auto count = states.size();
-  HANSE_CHECK(import_states(host, e.id, std::move(states), age_ms, is_forced));
-  return json{{"written", count}};
+  HANSE_TRY(const auto done, import_states(host, e.id, std::move(states), age_ms, is_forced));
+  json answer{{"written", count}};
+  if (!done.replaced.empty()) answer["replaced"] = done.replaced.string();
+  if (!done.misfit.empty()) answer["misfit"] = done.misfit;
+  return answer;
 }
 
 control_result engine_waiting(guarded_engines& engines, control_request& r) {

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
@@ -307,7 +308,9 @@ control_result resume_engine(guarded_engines& engines, control_request& r) {
   if (ends_waiting) {
     if (is_forced || is_asked_to_take_over)
       return error{errc::bad_value, "--end-waiting is for an engine that runs, so resume it first"};
-    HANSE_CHECK(internal::run_chore(*h->node().core(), e.id, &internal::turn_machine::end_doubts));
+    const auto& core = *h->node().core();
+    HANSE_TRY(const auto retired, internal::retired_receivers_of(core, e.id));
+    HANSE_CHECK(internal::run_chore(core, e.id, [retired](auto& machine) { return machine.end_waiting(retired); }));
     return json{{"identity", to_string(e.id)}, {"name", e.name}};
   }
   const bool is_leaving = e.place == engine_place::leaving;

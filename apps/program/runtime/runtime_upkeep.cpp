@@ -187,15 +187,12 @@ void examine_doubts(const engine_troubles& e, json& findings) {
   report("restore",
          " was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
          "Start these engines. If they are gone, make the calls dead letters with");
-  report("restore",
-         " was restored, and its objects wait for engines that may have taken over their keys:", e.silent_engines,
-         "Start these engines, or upgrade them from 0.6. If they have had no part in a resharding of its keys, run");
   report("restore", " was restored, and some of its keys wait, because it has missed a resharding with", e.owners,
          "Repeat the last `hanse engine spread` at this node, if it names this engine. Compare the objects that the "
          "log names in key_has_two_objects, and erase them here. Objects that had moved here begin again, unless you "
          "import them from older backups. If the other engines are gone, run");
-  report("objects", " was upgraded, and refuses requests whose idempotency keys may be at", e.awaited_siblings,
-         "Start these engines, or wait for an hour. If they are gone, run");
+  report("messages", " has undelivered messages for keys that were retired:", e.retired_receivers,
+         "Give it the new identities of these engines. Then make the messages dead letters with");
 }
 
 void examine_durable_engines(const node_parts& n, json& findings) {
@@ -292,12 +289,21 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
                                      "Upgrade them; they work together with this node, but don't tell it the time.")));
 }
 
-void examine_copies(engine_host& h, json& findings) {
-  for (const auto& [id, e] : h.records().all())
-    if (e.place == engine_place::here && !h.is_running(id))
-      if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
-        findings.push_back(
-            finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md.", to_short_string(id)));
+/// Names the engines that should run, and do not.
+void examine_stopped_engines(engine_host& h, json& findings) {
+  for (const auto& [id, e] : h.records().all()) {
+    const auto report = [&findings, subject = to_short_string(id)](std::string says, const std::string& advice) {
+      findings.push_back(finding("engine", false, std::move(says), advice, subject));
+    };
+    if (e.place == engine_place::leaving)
+      report(cannot_run(e).detail, "It runs nowhere meanwhile, unless that move is still going on.");
+    if (e.place != engine_place::here || h.is_running(id)) continue;
+    if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
+      report(copy->stopped.detail, "See docs/guide/copies.md.");
+    else if (const auto why = h.failed_start_of(id); why != errc::none)
+      report(e.name + " could not start: " + to_string(why),
+             "Mend that, and " + (e.type.empty() ? "start its program." : "run `hanse engine resume " + e.name + "`."));
+  }
 }
 
 /// Names the engines that anybody may call without having said so, if the node is in a private domain.
@@ -469,7 +475,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_replicas(n, findings));
   for (const auto& t : n.node->services().troubles())
     findings.push_back(finding(t.event.c_str(), false, t.why.detail, "", t.subject));
-  examine_copies(*engines.lock(), findings);
+  examine_stopped_engines(*engines.lock(), findings);
   examine_durable_engines(n, findings);
   return json{{"findings", findings}};
 }

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/object_data.hpp"
 
+#include <filesystem>
 #include <map>
 
 namespace hanse::app {
@@ -12,11 +13,19 @@ struct imported_state {
   std::string digest; ///< of the state as it was exported; empty unless the export has added it to the line
 };
 
-/// Writes all states in one turn, or none. Errors: those of `write_object_states`, `schema_mismatch` if the engine
-/// cannot read a state with its own types, and unless it `is_forced`, `stale` if an object has changed since its
-/// export, or may have. `age_ms` says how long ago their file was written; 0: unknown.
-expected<unit> import_states(node& n, const identity& engine, std::vector<imported_state> states, time_ms age_ms,
-                             bool is_forced);
+/// What the operator must know about an import that has succeeded.
+struct import_warnings {
+  std::filesystem::path replaced; ///< has the states that it has replaced without a digest's check, if there are any
+  std::string misfit;             ///< says which state the engine's types do not fit, if there is one
+};
+
+/// Writes all states in one turn, or none. `age_ms` says how long ago their file was written; 0: unknown.
+/// Errors: those of `write_object_states`, and `io_error`. Unless it `is_forced`, also `stale` if an object has changed
+/// since its export, and `schema_mismatch` if a state that fits the engine's types would give way to one that does not.
+expected<import_warnings> import_states(node& n, const identity& engine, std::vector<imported_state> states,
+                                        time_ms age_ms, bool is_forced);
+
+void forget_replaced_states(node& n, const identity& engine);
 
 /// The imports whose last parts have yet to come. Not thread-safe.
 class unfinished_imports {

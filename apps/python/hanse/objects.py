@@ -184,7 +184,7 @@ class ObjectHandlers(Handlers):
     def check_state(self, key: str, stored: bytes) -> None:
         declared = [signature.arguments[0] for signature in self.of_objects().values()]
         kinds = [first.state for first in declared if isinstance(first, ObjectKey)]
-        if kinds and all(misfit_of(kind, stored) for kind in kinds):
+        if kinds and all(misfit_of(kind, stored, is_strict=False) for kind in kinds):
             raise Unhandled("schema_mismatch", f'the state of "{key}" does not fit the engine\'s type: '
                                                f"{misfit_of(kinds[0], stored)}; correct its line")
 

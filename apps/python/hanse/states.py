@@ -80,14 +80,14 @@ class StoredState:
         return False
 
 
-def misfit_of(kind: Kind, stored: bytes) -> str | None:
-    """Says why a state does not have this type."""
+def misfit_of(kind: Kind, stored: bytes, is_strict: bool = True) -> str | None:
+    """Says why a state does not have this type. Only a strict check minds None or a number, which a handler may leave anywhere."""
     memo = StateMemo(may_upgrade=True)
     try:
         _refuse_renamed_fields(read_as(kind, unpack(stored), memo), memo)
     except (TypeError, ValueError) as e:
         return str(e)
-    return "it has None or a number in place of another type" if memo.has_misfit else None
+    return "it has None or a number in place of another type" if is_strict and memo.has_misfit else None
 
 
 def _parts_of(value: Any, path: Path) -> Iterator[tuple[Path | None, Any]]:

@@ -34,6 +34,22 @@ std::vector<std::string> notes_of_runs(const json& record, const compared_runs& 
   return notes;
 }
 
+/// Lets the runs pass whose load has tolerated that no call was answered, if other runs have answers. The scenario
+/// works then, and the silence is a result, as at the end of a sweep over loss.
+compared_runs with_silence_as_result(compared_runs runs) {
+  const auto has_answers = [](const auto& entry) {
+    const auto& figures = entry.second.figures;
+    return figures.contains("calls") && figures.at("calls") > 0;
+  };
+  if (std::ranges::none_of(runs, has_answers)) return runs;
+  for (auto& [key, run] : runs)
+    if (run.problem.starts_with(no_evidence(no_call_answered).detail) && !run.figures.contains(left_out_figure)) {
+      run.kind = verdict_kind::passed;
+      run.problem.clear();
+    }
+  return runs;
+}
+
 } // namespace
 
 json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
@@ -71,7 +87,8 @@ void add_stored_run(compared_runs& runs, const json& stored) {
   runs[key] = std::move(run);
 }
 
-json judge_runs(const std::string& scenario, const json& record, const compared_runs& runs) {
+json judge_runs(const std::string& scenario, const json& record, const compared_runs& measured) {
+  const auto runs = with_silence_as_result(measured);
   json summary{{"scenario", scenario}, {"runs", runs.size()}, {"notes", notes_of_runs(record, runs)}};
   const auto failed = std::ranges::max_element(runs, {}, [](const auto& entry) { return entry.second.kind; });
   if (failed == runs.end() || failed->second.kind == verdict_kind::passed)
@@ -85,6 +102,7 @@ json judge_runs(const std::string& scenario, const json& record, const compared_
 
 expected<json> write_comparison(const std::string& scenario, const json& record, compared_runs runs,
                                 const std::string& out, const std::string& lacks) {
+  runs = with_silence_as_result(std::move(runs));
   auto summary = judge_runs(scenario, record, runs);
   const auto origin = field(record, "runner") + "; Hanse " + field(record, "version");
   comparison all{scenario, lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
