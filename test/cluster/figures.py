@@ -10,6 +10,19 @@ from xml.etree import ElementTree
 
 from scenario_kit import ECHO, HANSE, Case, main, snippets
 
+COLUMNS = {
+    "plain/compare-runs.csv": "variant,seed,ok,adverts_learned,bytes,clock_jumps,commits,confirmed,crashes,delivered,dials,disk_errors,"
+                              "domain_calls,events,events_refused,failed,gaps,in_doubt,links,links_lost,message_p50_ms,message_p99_ms,"
+                              "misdeeds,operations_refused,pauses,payloads,payloads_late,payloads_lost,payloads_repeated,promotions,"
+                              "proofs,records,refused,removals,role_changes,sent,settled_ms,starts,topic_joins,writes",
+    "plain/compare.csv": "variant,seed,figure,value",
+    "steps/compare-faults.csv": "variant,seed,fault,place,from_s,to_s,n",
+    "steps/compare-runs.csv": "variant,seed,ok,advert_bytes,bytes,calls,calls_per_second,failures,faults:crash,messages,p50_ms,p99_ms,n",
+    "steps/compare-series.csv": "variant,seed,time_s,advert_bytes_per_second,bytes_per_second,calls_per_second,failures_per_second,"
+                                "messages_per_second,p50_ms,p99_ms,n",
+    "steps/compare.csv": "variant,seed,figure,value,n",
+}
+
 
 def rows(name):
     with open(name, newline="", encoding="utf-8") as file:
@@ -83,6 +96,24 @@ class Figures(Case):
         for line in lines:
             places = [float(point.split(",")[0]) for point in line.get("points").split()]
             self.assertEqual((len(set(places)), places), (3, sorted(places)))
+
+    def test_the_columns_keep_their_places(self):
+        """Scripts read columns by their places. So a new column goes to the end of its line here."""
+        Path("s.json").write_text(snippets("experiments", "json")[0])
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "n=2,3", "--repeat", "1", "--out", "steps")
+        Path("s.json").write_text(json.dumps({"nodes": [{"name": "n", "count": 2}], "duration_ms": 1000, "workload": [{"per_minute": 300}]}))
+        self.call(HANSE, "sim", "compare", "s.json", "--repeat", "1", "--out", "plain")
+        headings = {str(file): ",".join(next(csv.reader(file.read_text().splitlines()))) for file in Path().glob("*/*.csv")}
+        self.assertEqual(headings, COLUMNS)
+
+    def test_a_sweep_may_include_the_loss_of_all_calls(self):
+        scenario = json.loads(small(failed_max=100, call_timeout_ms=300)) | {"set": {"rate": 5, "loss": 0}}
+        scenario["steps"].insert(1, {"do": "shape_link", "loss_permille": "${loss}"})
+        Path("s.json").write_text(json.dumps(scenario))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "loss=0,1000", "--repeat", "1", "--out", "sweep")
+        self.assertEqual([(run["ok"], run["calls"]) for run in rows("sweep/compare-runs.csv")], [("1", "5"), ("1", "0")])
+        said = self.call(HANSE, "sim", "compare", "s.json", "--set", "loss=1000", "--vary", "rate=5,6", "--repeat", "1", status=1)
+        self.assertIn("no call was answered", said)
 
     def test_no_cell_is_a_formula_and_no_heading_comes_twice(self):
         Path("s.json").write_text(json.dumps({**json.loads(small()), "set": {"rate": 1, "calls": "", "@x": ""}}))

@@ -5,6 +5,7 @@ A seed draws the work, the order of the nodes, kills, backups and rollbacks. The
 must have that after each step.
 """
 import copy
+import itertools
 import json
 import os
 import re
@@ -22,7 +23,10 @@ import asyncio, sys, hanse
 
 class Counter:
     def __init__(self, context):
-        pass
+        self.context = context
+
+    def pay(self, caller, o: hanse.Object[int], payee: str) -> None:
+        self.context.send(payee, "counter/1.0", "add", "paid", 1)
 
     def add(self, caller, o: hanse.Object[int], amount: int) -> int:
         o.state += amount
@@ -31,7 +35,7 @@ class Counter:
 async def main():
     async with hanse.connect(sys.argv[1]) as node:
         engine = await node.durable_engine("counter/1.0", name="counter")(Counter)
-        print("ready", flush=True)
+        print(engine.identity, flush=True)
         await engine.serve()
 
 asyncio.run(main())
@@ -55,7 +59,8 @@ class Upgrade(Case):
         """Starts a node, and a durable engine that has the Python package of the previous release."""
         node.start()
         node.counter = self.start("env", "PYTHONPATH=apps/python", sys.executable, "-c", COUNTER, node.data / "client.sock", stdout=subprocess.PIPE)
-        self.assertEqual(node.counter.stdout.readline(), "ready\n")
+        node.engine = node.counter.stdout.readline().strip()
+        self.assertTrue(node.engine)
 
     def found_domain(self):
         release = re.search(r"0\.\d+", self.call(PREVIOUS, "--version"))[0]
@@ -65,7 +70,7 @@ class Upgrade(Case):
         for node in self.nodes:
             self.addCleanup(node.kill)
             self.begin(node)
-            node.own = {"count": 0, "contents": {}}  # what only this node stores
+            node.own = {"count": 0, "paid": 0, "contents": {}}  # what only this node stores
         self.call(PREVIOUS, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(PREVIOUS, "domain", "create", "--owner", "lab.key", "--name", "lab", "--introducer", self.nodes[0].ticket, "--out", "lab.json")
         for node in self.nodes:
@@ -78,9 +83,12 @@ class Upgrade(Case):
         for node in self.keepers:
             self.until(lambda: '"joined": true' in self.at(node, "--json", "topic", "show", "news"))
 
-    def count(self, caller, node, amount):
-        said = self.at(caller, "--json", "send", f"{node.name}/counter", "--protocol", "counter/1.0", "--body", f'["add", "k", {amount}]',
+    def ask(self, caller, node, *body):
+        return self.at(caller, "--json", "send", f"{node.name}/counter", "--protocol", "counter/1.0", "--body", json.dumps(body),
                        "--reliable", "--expect-reply", status=None)
+
+    def count(self, caller, node, amount, key="k"):
+        said = self.ask(caller, node, "add", key, amount)
         return json.loads(said)["reply"][0] if '"reply"' in said else said
 
     def history_at(self, node):
@@ -97,6 +105,9 @@ class Upgrade(Case):
         node.own["contents"][self.at(node, "put", "-", "--replicas", "0", input=text).split()[0]] = text
         node.own["count"] += 1
         self.assertEqual(self.count(self.draw.choice(running), node, 1), node.own["count"])
+        for payer, payee in itertools.permutations(running, 2):  # so engines of both releases pay each other
+            self.assertIn('"reply"', self.ask(payer, payer, "pay", "k", payee.engine))
+            payee.own["paid"] += 1
         key = self.draw.choice("xyz")
         self.at(node, "domain", "set", "lab", key, text)
         self.values[key] = text
@@ -113,6 +124,7 @@ class Upgrade(Case):
                 self.assertIn(text, self.at(node, "get", content, "-o", "-"))
             for caller in running:
                 self.settles(f"the counter of {node.name}", lambda: self.count(caller, node, 0), node.own["count"])
+            self.settles(f"the payments to {node.name}", lambda: self.count(node, node, 0, "paid"), node.own["paid"])
 
     def end(self, node):
         is_killed = self.draw.random() < 0.6
@@ -161,6 +173,7 @@ class Upgrade(Case):
         if mishap == "rollback":
             self.restore(node, "before-upgrade", own)
             self.run_as(PREVIOUS, node)
+            self.do_work()
             self.end(node)
         else:
             self.check_that_the_previous_release_refuses(node)

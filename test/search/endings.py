@@ -30,7 +30,7 @@ def skips(run): raise unittest.SkipTest("not today")
 def lacks_a_module(run): import no_such_module
 def fails(run): assert not run.calls()
 def signs(run): assert run.calls(); pathlib.Path(os.environ.get("SIGNATURE", "judged")).touch()
-def hangs_up(run): assert run.calls(); os.killpg(0, signal.SIGHUP); os.killpg(0, signal.SIGINT)
+def hangs_up(run): assert run.calls(); os.killpg(0, signal.SIGHUP)
 def demand(holds, text): assert holds, text
 def grave(run): demand(run.calls() and len(run.faults()) < 2, "grave")
 def slight(run): demand(run.calls() and len(run.faults()) < 1, "slight")
@@ -194,6 +194,27 @@ class Endings(Case):
         for words in ["sim", "run"], ["sim", "search", "--seeds=2", "--listed-faults"], ["sim", "compare", "--repeat=2"], ["cluster", "run"]:
             with self.subTest(words):
                 self.call(HANSE, *words, "s.json", preexec_fn=ignore_signals, start_new_session=True)
+
+    def test_a_script_ends_a_run_in_the_background_with_sigint_but_ctrl_c_does_not(self) -> None:
+        def start_in_background() -> None:
+            signal.signal(signal.SIGINT, signal.SIG_IGN)
+            os.login_tty(terminal)
+
+        for runner, seconds in ("cluster", 3000), ("sim", 3000), ("cluster", 3):
+            load = CALL | {"do": "load", "from": ["c"], "per_second": 300, "seconds": seconds, "timeout_s": 3000}
+            Path("s.json").write_text(json.dumps(scenario(judge("signs"), load, timeout_s=3000)))
+            Path("judged").unlink(missing_ok=True)
+            keyboard, terminal = pty.openpty()
+            run = self.start(HANSE, runner, "run", "s.json", "--report", "report.json", preexec_fn=start_in_background)
+            self.until(Path("judged").exists)
+            if seconds == 3:
+                os.write(keyboard, b"\x03")
+            else:
+                run.send_signal(signal.SIGINT)
+            run.wait(60)
+            self.assertEqual(json.loads(Path("report.json").read_text())["verdict"], "passed" if seconds == 3 else "interrupted")
+            for end in keyboard, terminal:
+                os.close(end)
 
     def test_an_interrupted_run_writes_its_report(self) -> None:
         endless = CALL | {"do": "load", "from": ["c"], "per_second": 300, "seconds": 3000, "timeout_s": 3000}

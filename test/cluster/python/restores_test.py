@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 import json
+import shutil
 import subprocess
 import unittest
 
@@ -23,6 +24,12 @@ class Bank:
 
     def read(self, caller, account: hanse.Object[str]) -> str:
         return account.state
+
+    def pay(self, caller, account: hanse.Object[str], bank: str, key: str, text: str) -> None:
+        self.context.send(bank, "bank/1.0", "book", key, text)
+
+    def hold(self, caller, account: hanse.Object[str]):
+        return account.postpone()
 
     def close(self, caller, account: hanse.Object[str]) -> None:
         account.done()
@@ -193,45 +200,55 @@ class RestoreTest(NodeTest):
         self.assertEqual((await self.error_of(self.at(self.bank).book(key, " twice"))).code, "table_full")
         self.assertIn(self.other, (await self.findings("restore"))[0])
 
-    async def restore_while_the_other_engine_is_away(self, at="b", **options):
-        moved, stayed = await self.back_up_before_a_spread(at, **options)
-        await getattr(self, at).stop()
+    async def start_witness(self):
+        """The node c has no engine. It hears of all that a advertises."""
+        self.c = await self.start("c")
+        await self.shell("add", (await self.c.status())["ticket"])
+
+    async def restore_while_the_other_engine_is_away(self, **options):
+        await self.start_witness()
+        moved, stayed = await self.back_up_before_a_spread(**options)
+        await self.b.stop()
         await self.restore()
+        await self.shell("add", (await self.c.status())["ticket"])
         await self.check_that_it_waits(moved)
+        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
         return moved, stayed
 
-    async def test_objects_wait_for_an_absent_engine_whose_node_was_never_added(self):
-        self.c = await self.start("c")
-        await self.shell("add", (await self.a.status())["ticket"], at="c")
-        await self.restore_while_the_other_engine_is_away("c")
-
-    async def test_objects_wait_for_an_absent_engine_if_the_rules_of_both_hide_them(self):
+    async def test_any_peer_tells_of_the_resharding_also_if_rules_hide_the_engines(self):
         self.rules = {"callers": {"identities": [await self.open(self.b, "shop", Shop)]}}
         await self.shell("engine", "stop", "bank")
         await self.open(self.a, "bank", **self.rules)
         await self.restore_while_the_other_engine_is_away(**self.rules)
 
-    async def test_objects_of_an_open_engine_go_on_while_a_hidden_engine_of_another_kind_is_away(self):
-        await self.open(self.b, "shop", Shop, callers={"identities": [self.bank]})
+    async def check_that_it_acts(self):
+        self.assertEqual(await self.at(self.bank).book("ann", " tuesday"), "monday tuesday")
+        self.assertEqual(await self.findings("restore"), [])
+
+    async def test_an_engine_that_was_never_resharded_acts_while_an_engine_with_its_protocol_is_away(self):
+        await self.until_listed(await self.open(self.b, "other"), at="a")
         await self.at(self.bank).book("ann", "monday")
-        await self.until_listed("shop", at="a")
         await self.back_up()
         await self.b.stop()
         await self.restore()
-        self.assertEqual(await self.at(self.bank).read("ann"), "monday")
+        await self.check_that_it_acts()
+
+    async def test_an_engine_acts_at_once_after_a_restore_from_after_its_resharding(self):
+        await self.back_up_before_a_spread()
+        await self.until(lambda: self.has_finished("bank", "a"))
+        shutil.rmtree(self.folder / "monday")
+        await self.back_up()
+        await self.shell("engine", "stop", "other", at="b")
+        await self.restore()
+        stayed = next(key for key in map(str, itertools.count(100)) if hanse.engine_for(key, [self.bank, self.other]) == self.bank)
+        self.assertEqual(await self.at(self.bank).book(stayed, "open"), "open")
         self.assertEqual(await self.findings("restore"), [])
 
-    async def test_an_engine_whose_rules_hide_it_is_asked_for_the_keys(self):
-        moved, stayed = await self.back_up_before_a_spread(callers={"identities": [await self.open(self.b, "shop", Shop)]})
-        await self.restore()
-        await self.until(lambda: self.findings("restore"))
-        await self.check_that_it_waits(moved)
-        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
-
-    async def test_a_restored_engine_waits_for_a_stopped_sibling_on_its_own_node(self):
+    async def test_a_restored_engine_knows_of_a_resharding_with_a_stopped_sibling_on_its_own_node(self):
         moved, _ = await self.back_up_before_a_spread("a")
         await self.shell("engine", "stop", "other")
         await self.shell("engine", "restore", "bank", "--from", self.folder / "monday")
+        await self.shell("engine", "rekey", "bank", fails=True)
         await self.open(self.a, "bank")
         await self.check_that_it_waits(moved)
 
@@ -241,12 +258,29 @@ class RestoreTest(NodeTest):
         self.b = await self.start("b")
         await self.open(self.b, "other")
         await self.shell("add", (await self.b.status())["ticket"])
-
-        async def has_answer():
-            return not any("may have taken" in says for says in await self.findings("restore"))
-
-        await self.until(has_answer)
         await self.check_that_only_the_new_copy_acts(moved, stayed)
+
+    async def test_a_payment_to_a_stale_copy_is_not_confirmed_and_reaches_the_moved_object(self):
+        self.other, payer = await self.open(self.b, "other"), await self.open(self.b, "payer")
+        moved = next(key for key in map(str, itertools.count()) if hanse.engine_for(key, [self.bank, self.other]) == self.other)
+        await self.at(self.bank).book(moved, "monday")
+        await self.shell("send", "bank", "--protocol", "bank/1.0", "--body", json.dumps(["hold", moved]), "--reliable")
+        await self.at(self.bank).book(moved, "!")  # so the object has yet to try its postponed message again
+        await self.back_up()
+        for node in "ab":
+            await self.spread(node)
+        await self.until(lambda: self.has_finished("other", "b"))
+        await self.restore()
+        await self.until(lambda: self.findings("restore"))
+        await self.at(payer, self.b).pay("x", self.bank, moved, " salary")
+        await self.until(lambda: asyncio.sleep(0, "this engine was restored" in (self.folder / "a/log").read_text()))
+        await self.spread("a")
+        await self.shell("engine", "object", "bank", moved, "--erase")
+
+        async def is_paid():
+            return await self.at(self.other).read(moved) == "monday! salary"
+
+        await self.until(is_paid)
 
     async def test_an_engine_that_was_empty_at_the_backup_takes_no_key_before_the_spread_is_repeated(self):
         self.other = await self.open(self.b, "other")
@@ -321,47 +355,19 @@ class RestoreTest(NodeTest):
         await self.restore_while_the_other_engine_is_away()
         self.assertEqual(await self.at(await self.open(self.a, "new")).book("ann", "open"), "open")
 
-    async def test_objects_wait_for_an_absent_engine_that_may_have_their_keys(self):
-        keys = await self.restore_while_the_other_engine_is_away()
-        self.b = await self.start("b")
-        await self.shell("add", (await self.b.status())["ticket"])
-        self.assertEqual((await self.error_of(self.at(self.bank).book(keys[0], " twice"))).code, "table_full")
-        await self.open(self.b, "other")
-
-        async def knows_of_the_spread():
-            return any("resharding" in says for says in await self.findings("restore"))
-
-        await self.until(knows_of_the_spread)
-        await self.check_that_only_the_new_copy_acts(*keys)
-
-    async def test_objects_wait_while_only_the_program_of_that_engine_is_away(self):
-        moved, _ = await self.back_up_before_a_spread()
-        await self.b.stop()
-        self.b = await self.start("b")
-        await self.restore()
-        await self.shell("add", (await self.b.status())["ticket"])
-        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
-
-    async def test_an_engine_that_is_newer_than_the_backup_is_asked_as_soon_as_its_node_links(self):
-        keys = [str(i) for i in range(20)]
-        for key in keys:
-            await self.at(self.bank).book(key, "monday")
-        await self.back_up()
-        self.other = await self.open(self.b, "other")
-        for node in "ab":
-            await self.spread(node)
-        await self.until(lambda: self.has_finished("other", "b"))
-        moved = next(key for key in keys if hanse.engine_for(key, [self.bank, self.other]) == self.other)
+    async def test_a_copy_that_reaches_no_informed_peer_acts_until_one_links(self):
+        moved, stayed = await self.back_up_before_a_spread()
         await self.b.stop()
         await self.restore()
-        await self.at(self.bank).read(moved)
-        await asyncio.sleep(5)  # the engine searches less and less often
+        self.assertEqual(await self.at(self.bank).read(moved), "monday")
         self.b = await self.start("b")
+        await self.shell("add", (await self.b.status())["ticket"])
+        await self.until(lambda: self.findings("restore"))
+        await self.check_that_it_waits(moved)
         await self.open(self.b, "other")
-        await self.shell("add", (await self.a.status())["ticket"], at="b")
-        self.assertEqual((await self.error_of(self.at(self.bank, self.b).book(moved, " twice"))).code, "table_full")
+        await self.check_that_only_the_new_copy_acts(moved, stayed)
 
-    async def test_a_sibling_on_a_node_that_the_backup_does_not_know_is_asked_when_that_links(self):
+    async def test_a_node_that_the_backup_does_not_know_tells_of_the_resharding_when_it_links(self):
         keys = [str(i) for i in range(20)]
         for key in keys:
             await self.at(self.bank).book(key, "monday")
@@ -375,11 +381,12 @@ class RestoreTest(NodeTest):
         moved = next(key for key in keys if hanse.engine_for(key, [self.bank, self.other]) == self.other)
         await self.b.stop()
         await self.restore()
-        await asyncio.sleep(8)  # the engine searches less and less often
         await self.shell("add", (await self.a.status())["ticket"], at="c")
+        await self.until(lambda: self.findings("restore"))
         self.assertEqual((await self.error_of(self.at(self.bank, c).book(moved, " twice"))).code, "table_full")
 
-    async def test_siblings_from_one_backup_do_not_vouch_for_each_other(self):
+    async def test_siblings_from_one_backup_both_learn_of_a_later_resharding(self):
+        await self.start_witness()
         twin, self.other = await self.open(self.a, "twin"), await self.open(self.b, "other")
         before, after = [self.bank, twin], [self.bank, twin, self.other]
         moved = next(key for key in map(str, itertools.count())
@@ -396,23 +403,67 @@ class RestoreTest(NodeTest):
         await self.restore()
         await self.open(self.a, "twin")
         self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
-        await asyncio.sleep(3)  # for the next round of questions
-        self.assertEqual((await self.error_of(self.at(self.bank).book(moved, " twice"))).code, "table_full")
+        await self.until(lambda: self.findings("restore"))
+        self.assertEqual(len(await self.findings("restore")), 2)
 
-    async def test_objects_go_on_if_an_engine_with_the_same_protocol_shares_no_keys(self):
-        await self.open(self.b, "other")
-        await self.at(self.bank).book("ann", "monday")
-        await self.back_up()
-        await self.restore()
-        self.assertEqual(await self.at(self.bank).read("ann"), "monday")
-        self.assertEqual(await self.findings("restore"), [])
-
-    async def test_the_operator_ends_the_wait_for_an_absent_engine(self):
-        _, stayed = await self.restore_while_the_other_engine_is_away()
+    async def test_the_operator_ends_the_wait_for_good(self):
+        moved, _ = await self.restore_while_the_other_engine_is_away()
         self.assertIn("`hanse engine resume bank --end-waiting`", await self.shell("node", "doctor"))
         await self.shell("engine", "resume", "bank", "--end-waiting")
-        self.assertEqual(await self.at(self.bank).read(stayed), "monday")
+        await self.open(self.a, "bank")
+        self.assertEqual(await self.at(self.bank).read(moved), "monday")
         self.assertEqual(await self.findings("restore"), [])
+
+    async def test_the_states_of_a_backup_are_read_without_a_node(self):
+        for key in "ann", "bob":
+            await self.at(self.bank).book(key, "monday")
+        exported = await self.shell("engine", "states", "bank")
+        await self.back_up()
+        await self.at(self.bank).book("ann", " tuesday")
+        read = "engine", "states", "--from", self.folder / "monday"
+        self.assertEqual(await self.shell(*read, "bank", at="nowhere"), exported)
+        self.assertEqual(await self.shell(*read, self.bank, "--prefix", "b", at="nowhere"), exported.splitlines(True)[1])
+        self.assertIn("no engine is called till", await self.shell(*read, "till", at="nowhere", fails=True))
+
+    async def test_the_doctor_names_messages_for_a_retired_key_and_the_operator_makes_them_dead_letters(self):
+        other = await self.open(self.b, "other")
+        await self.at(other).book("ann", "open")
+        await self.shell("engine", "stop", "other", at="b")
+        await self.at(self.bank).pay("x", other, "ann", " salary")
+        self.assertEqual(await self.findings("messages"), [])
+        await self.shell("engine", "rekey", "other", at="b")
+        self.assertIn(other, (await self.until(lambda: self.findings("messages")))[0])
+        await self.shell("engine", "resume", "bank", "--end-waiting")
+        self.assertIn("key was retired", (await self.dead_letters())[0]["reason"])
+
+    async def test_the_doctor_names_an_engine_that_could_not_start_until_it_runs(self):
+        class Broken(Bank):
+            def __init__(self, context):
+                raise hanse.Error("bad_config", "the vault is locked")
+
+        with self.assertLogs("hanse"), self.assertRaises(hanse.Error):
+            await self.a.durable_engine("bank/1.0", name="bank")(Broken)
+        self.assertIn("the vault is locked", (await self.until(lambda: self.findings("engine")))[0])
+        await self.open(self.a, "bank")
+        await self.shell("engine", "stop", "bank")
+        self.assertEqual(await self.findings("engine"), [])
+
+    async def test_the_doctor_names_an_engine_of_the_node_whose_key_is_lost(self):
+        await self.shell("engine", "spawn", "sums", "--type", "calculator")
+        await self.a.stop()
+        (self.folder / "a/data/engines/sums.key").unlink()
+        self.a = await self.start("a")
+        self.assertIn("sums could not start", (await self.findings("engine"))[0])
+
+    async def test_the_doctor_names_an_engine_that_an_interrupted_move_has_left_nowhere(self):
+        await self.at(self.bank).book("ann", "monday")
+        reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/control.sock")
+        writer.write(json.dumps({"command": "export_engine", "engine": "bank", "to": self.b.identity}).encode() + b"\n")
+        self.assertTrue(json.loads(await reader.readline())["ok"])
+        writer.close()
+        self.assertIn("repeat that move", (await self.findings("engine"))[0])
+        await self.shell("engine", "move", "bank", "--to", self.folder / "b/data/control.sock")
+        self.assertEqual(await self.findings("engine"), [])
 
     async def test_the_doctor_names_a_retired_key_that_is_back_until_it_is_retired_again(self):
         await self.shell("engine", "spawn", "sums", "--type", "calculator")

@@ -4,6 +4,8 @@ import asyncio
 import itertools
 import json
 import os
+import pathlib
+import shutil
 import signal
 import socket
 import struct
@@ -13,7 +15,7 @@ import unittest
 
 import hanse
 from hanse.values import identity_bytes
-from kit import NodeTest
+from kit import PROGRAM, NodeTest
 
 PREVIOUS = sys.argv.pop(1)
 GUIDE = """
@@ -40,6 +42,17 @@ class Accounts:
         if not account.state:
             raise hanse.Error("constraint", "not enough money")
         account.state = account.state[1:]
+
+    def refill(self, caller, account: hanse.Object[str], code: str) -> str:
+        if not account.state:
+            raise hanse.Error(code, "the supplier does not answer")
+        return account.state
+
+    def pay(self, caller, account: hanse.Object[str], payee: str, text: str) -> None:
+        self.context.send(payee, "accounts/1.0", "append", account.key, text)
+
+    def spoil(self, caller, account: hanse.Object[str], value) -> None:
+        account.state = value
 
     def close(self, caller, account: hanse.Object[str]) -> str:
         account.done()
@@ -199,6 +212,12 @@ class SpreadTest(NodeTest):
             await self.remote(engine).append(key, "c")
         self.assertEqual(await self.remote(self.three).read(key), "ccc")
 
+    async def test_a_request_is_handled_again_after_an_error_that_may_pass(self):
+        for key, code in enumerate(("queue_full", "unreachable", "timed_out"), 1):
+            self.assertEqual((await self.error_of(self.remote(self.one, key=key).refill(code, code))).code, code)
+            await self.remote(self.one).append(code, "$")
+            self.assertEqual(await self.remote(self.one, key=key).refill(code, code), "$")
+
     async def test_requests_with_one_idempotency_key_at_all_engines_take_effect_once_while_keys_move(self):
         change = asyncio.ensure_future(self.shell(*GROW))
         await self.wait_for_progress("three", lambda progress: progress["stage"] in ("moving", "finished"))
@@ -265,26 +284,6 @@ class SpreadTest(NodeTest):
         await self.shell("engine", "rekey", "one")
         self.assertEqual(await self.remote(await self.open("one"), key=7).append("ann", "x"), 1)
 
-    async def test_an_engine_that_shares_keys_gets_a_new_key_only_by_force(self):
-        for key in map(str, range(90)):
-            await self.remote(hanse.engine_for(key, self.new)).append(key, "x")
-        await self.shell("engine", "stop", "one")
-        self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
-        await self.shell("engine", "rekey", "one", "--force")
-
-    async def test_an_engine_whose_rules_hide_its_sibling_gets_a_new_key_only_by_force(self):
-        other = await self.start("b")
-        rule = {"identities": [(await other.engine("client/1.0")(object())).identity]}
-        hidden = await other.durable_engine("accounts/1.0", name="hidden", callers=rule)(Accounts)
-        await self.open("one", callers=rule)
-        await self.shell("add", (await other.status())["ticket"])
-        self.assertEqual((await self.error_of(self.remote(hidden.identity).read("ann"))).code, "permission_denied")
-        for key in map(str, range(200)):
-            if hanse.engine_for(key, [self.one, hidden.identity]) == self.one:
-                await self.remote(self.one).append(key, "x")
-        await self.shell("engine", "stop", "one")
-        self.assertIn("seems to share its keys", await self.shell("engine", "rekey", "one", fails=True))
-
     async def test_an_engine_in_cpp_that_has_moved_keeps_its_new_key_through_a_restart(self):
         other = await self.start("b")
         await self.shell("engine", "spawn", "sums", "--type", "calculator")
@@ -295,20 +294,14 @@ class SpreadTest(NodeTest):
         self.assertIn(new, await self.shell("--json", "engine", "stop", "sums", at="b"))
         self.assertEqual([file.stem for file in (self.folder / "b/data/engines").glob("hk1*.key")], [new])
 
-    async def test_an_engine_whose_few_keys_only_look_like_a_share_gets_a_new_key(self):
-        looks_shared = (key for key in map(str, itertools.count()) if hanse.engine_for(key, self.new) == self.one)
-        for key in itertools.islice(looks_shared, 7):
-            await self.remote(self.one).append(key, "x")
-        await self.shell("engine", "stop", "one")
-        await self.shell("engine", "rekey", "one")
-
-    async def test_an_engine_that_has_missed_the_change_of_its_siblings_keeps_its_key(self):
+    async def test_an_engine_that_has_missed_the_change_of_its_siblings_gets_a_new_key_only_by_force(self):
         await self.shell("engine", "stop", "one")
         await self.shell("engine", "spread", "--from", *self.new, "--to", *self.new)
         self.assertIn("one shares its keys", await self.shell("engine", "rekey", "one", fails=True))
+        await self.shell("engine", "rekey", "one", "--force")
 
     async def test_a_new_key_for_an_engine_that_may_share_keys_comes_with_the_command_that_finds_its_objects_again(self):
-        keys = [key for key in map(str, range(100)) if hanse.engine_for(key, self.new) == self.one][:6]
+        keys = [key for key in map(str, range(100)) if hanse.engine_for(key, self.new) == self.one][:20]
         for key in keys:
             await self.remote(self.one).append(key, "$")
         await self.shell("engine", "stop", "one")
@@ -317,7 +310,7 @@ class SpreadTest(NodeTest):
         engines = [await self.open("one"), self.two, self.three]
         await self.shell("engine", "spread", "--from", *engines, "--to", *engines)
         await self.finish()
-        self.assertEqual([await self.remote(hanse.engine_for(key, engines)).read(key) for key in keys], ["$"] * 6)
+        self.assertEqual([await self.remote(hanse.engine_for(key, engines)).read(key) for key in keys], ["$"] * 20)
 
     async def test_no_key_moves_to_an_engine_whose_rule_admits_more_callers(self):
         lab, other = (await self.node.create_domain("lab")).identity, (await self.node.create_domain("other")).identity
@@ -372,13 +365,31 @@ class SpreadTest(NodeTest):
         await self.shell("engine", "set-states", "one", "-", "--force", given=repaired)
         self.assertEqual(await self.shell("engine", "states", "one"), repaired)
 
-    async def test_a_line_can_be_repaired_again_until_a_handler_changes_its_object(self):
+    async def set_states(self, lines, *options, engine="one"):
+        """Returns the warnings."""
+        command = self.command("engine", "set-states", engine, "-", *options)
+        return (await asyncio.to_thread(subprocess.run, command, input=lines, capture_output=True, text=True, check=True)).stderr
+
+    async def test_an_import_without_digests_warns_and_saves_what_it_replaces(self):
         await self.remote(self.one).append("ann", "old")
-        exported = await self.shell("engine", "states", "one")
-        for state in "first", "second":
-            await self.shell("engine", "set-states", "one", "-", given=exported.replace("old", state))
+        await self.shell("engine", "states", "one")
         await self.remote(self.one).append("ann", "!")
-        self.assertIn('"ann" has changed', await self.shell("engine", "set-states", "one", "-", given=exported.replace("old", "third"), fails=True))
+        said = await self.set_states('{"key": "ann", "state": "reset"}\n{"key": "bob", "state": "new"}')
+        self.assertIn("--digests", said)
+        self.assertEqual(await self.remote(self.one).read("ann"), "reset")
+        saved = pathlib.Path(said.split()[-1])
+        self.assertEqual(await self.set_states(saved.read_text()), "")
+        self.assertEqual([await self.remote(self.one).read(key) for key in ("ann", "bob")], ["old!", "new"])
+        await self.shell("engine", "delete", "one")
+        self.assertFalse(saved.exists())
+
+    async def test_an_import_loads_whatever_an_export_has_printed(self):
+        for key, value in enumerate((None, 2.5, [5], "sound")):
+            await self.remote(self.one).spoil(str(key), value)
+        exported = await self.shell("engine", "states", "one")
+        self.assertIn('"1" does not fit', await self.set_states(exported, engine="two"))
+        self.assertEqual(await self.shell("engine", "states", "two"), exported)
+        await self.set_states(exported.replace("[5]", "[6]").replace('"sound"', "null"))
 
     async def repair_before_a_booking(self):
         for key in "ann", "bob":
@@ -389,9 +400,6 @@ class SpreadTest(NodeTest):
 
     async def refusal_of(self, lines, at="a"):
         return await self.shell("engine", "set-states", "one", "-", given=lines, at=at, fails=True)
-
-    def export_files(self):
-        return sorted((self.folder / "a/data/exports" / self.one).iterdir())
 
     async def test_an_import_notices_a_change_after_a_move_and_a_new_key(self):
         repaired = await self.repair_before_a_booking()
@@ -409,26 +417,10 @@ class SpreadTest(NodeTest):
             self.request(command="engine_states", engine="one")
         self.assertIn('"bob" has changed', await self.refusal_of(repaired))
 
-    async def test_a_migration_of_all_lines_notices_a_change_after_a_week_but_a_script_goes_on(self):
-        migrated = (await self.repair_before_a_booking()).replace("old bob", "migrated")
-        (file,) = self.export_files()
-        file.rename(file.with_name(str(int(file.name) - 7 * 86_400_000)))
-        self.assertIn('"bob" has changed', await self.refusal_of(migrated))
-        await self.shell("engine", "set-states", "one", "-", given='{"key": "bob", "state": "reset"}')
-
-    async def test_an_import_needs_force_if_the_node_had_no_space_for_an_export_of_the_last_day(self):
-        repaired = await self.repair_before_a_booking()
-        os.truncate(self.export_files()[0], 100 << 20)
-        for _ in range(20):
-            self.request(command="engine_states", engine="one")
-        self.assertIn("may have changed", await self.refusal_of(repaired))
-        self.assertLess(sum(file.stat().st_size for file in self.export_files()), 1 << 20)
-        await self.shell("engine", "set-states", "one", "-", "--force", given=repaired)
-
     async def test_an_import_notices_a_change_after_its_object_has_gone_to_a_sibling(self):
         key = self.key_that_moves()
         await self.remote(self.one).append(key, "old")
-        repaired = (await self.shell("engine", "states", "one")).replace("old", "mended")
+        repaired = (await self.shell("engine", "states", "one", "--digests")).replace("old", "mended")
         await self.shell(*GROW)
         await self.finish()
         await self.remote(self.three).append(key, "!")
@@ -436,6 +428,7 @@ class SpreadTest(NodeTest):
 
     async def test_an_export_after_the_repair_does_not_hide_a_booking_on_the_repaired_object(self):
         await self.remote(self.one).append("ann", "old")
+        await self.remote(self.one).append("bob", "idle")
         file = self.folder / "repaired.jsonl"
         file.write_text((await self.shell("engine", "states", "one")).replace("old", "mended"))
         await self.remote(self.one).append("ann", "!")
@@ -447,6 +440,7 @@ class SpreadTest(NodeTest):
         self.assertEqual(await self.remote(self.one).read("ann"), "mended!")
 
     async def test_a_look_at_the_states_on_a_terminal_does_not_hide_a_booking(self):
+        await self.remote(self.one).append("bob", "idle")
         await self.remote(self.one).append("ann", "old")
         exported = await self.shell("engine", "states", "one")
         await self.remote(self.one).append("ann", "!")
@@ -492,9 +486,10 @@ class SpreadTest(NodeTest):
         self.assertEqual(self.request(command="engine_states", engine="one")[-1]["result"]["states"][0], {"key": "ann", "state": "old"})
 
     async def test_a_wrong_type_in_a_late_line_leaves_all_states_as_they_are(self):
+        await self.remote(self.one).append("3", "sound")
         lines = [json.dumps({"key": str(i), "state": state}) for i, state in enumerate(["x" * 200_000] * 3 + [[5]])]
         self.assertIn("does not fit", await self.shell("engine", "set-states", "one", "-", given="\n".join(lines), fails=True))
-        self.assertEqual((await self.report("objects", "one"))["objects"], [])
+        self.assertEqual((await self.report("objects", "one"))["objects"], ["3"])
 
     async def test_a_program_sets_its_quota_and_the_doctor_names_a_full_one(self):
         small = self.remote(await self.open("small", store_quota_bytes=10_000))
@@ -644,51 +639,32 @@ class UpgradeTest(NodeTest):
         self.assertEqual(await self.remote(other).read("ann"), "$")
         return other_node, other
 
-    async def test_the_idempotency_keys_of_a_change_on_0_6_follow_when_the_new_engine_is_upgraded_last(self):
-        other_node, other = await self.move_ann_on_0_6()
-        await self.upgrade()
-        self.assertEqual(await self.remote(self.b, key=8).append("ann", "$"), 2)
-        await other_node.stop()
-        await self.begin("c")
-        self.assertEqual([await self.remote(other, key=key).append("ann", "$") for key in (7, 8, 9)], [1, 2, 3])
-
-    async def test_the_idempotency_keys_of_a_change_on_0_6_follow_when_the_old_engine_is_upgraded_last(self):
-        other_node, other = await self.move_ann_on_0_6()
-        await other_node.stop()
-        await self.begin("c")
-        self.assertEqual(await self.remote(other, key=8).append("ann", "$"), 2)
-        await self.upgrade()
-        self.assertEqual([await self.remote(engine, key=key).append("ann", "$") for engine in (self.b, other) for key in (8, 7)], [2, 1, 2, 1])
-
-    async def upgrade_the_new_engine_while_the_old_one_is_away(self):
+    async def test_no_request_waits_for_an_engine_of_0_6_that_is_gone(self):
         other_node, other = await self.move_ann_on_0_6()
         await self.old_node.stop()
         await other_node.stop()
-        other_node, _ = await self.begin("c")
-        refusal = await self.error_of(self.remote(other, key=7).append("ann", "$"))
-        self.assertEqual(refusal.code, "table_full")
-        self.assertIn("--end-waiting", str(refusal))
-        self.assertEqual(await self.remote(other).read("ann"), "$")
-        doctor = await asyncio.to_thread(subprocess.run, self.command("node", "doctor", at="c"), capture_output=True, text=True)
-        self.assertIn(self.b, doctor.stdout)
-        return other_node, other
-
-    async def test_an_idempotency_key_of_0_6_is_not_booked_again_while_the_old_engine_is_away(self):
-        other_node, other = await self.upgrade_the_new_engine_while_the_old_one_is_away()
-        old_node, _ = await self.begin("b")
-        async with asyncio.timeout(60):
-            while isinstance(answer := (await asyncio.gather(self.remote(other, key=7).append("ann", "$"), return_exceptions=True))[0], hanse.Error):
-                await asyncio.sleep(0.1)
-        self.assertEqual(answer, 1)
-        await old_node.stop()
-        await other_node.stop()
         await self.begin("c")
-        self.assertEqual([await self.remote(other, key=key).append("ann", "$") for key in (7, 8)], [1, 2])
+        self.assertEqual([await self.remote(other, key=8).append("ann", "$") for _ in range(2)], [2, 2])
 
-    async def test_the_operator_ends_the_wait_for_the_idempotency_keys_of_0_6(self):
-        _, other = await self.upgrade_the_new_engine_while_the_old_one_is_away()
-        await self.shell("engine", "resume", "c", "--end-waiting", at="c")
-        self.assertEqual(await self.remote(other, key=8).append("ann", "$"), 2)
+    async def test_payments_arrive_after_a_restored_engine_has_gone_back_to_0_6(self):
+        payer_node, payer = await self.begin("c", program=PREVIOUS)
+
+        async def pay(text):
+            await self.shell("add", (await self.old_node.status())["ticket"], at="c")
+            await payer_node.remote(payer, "accounts/1.0", reliable=True, timeout=60).pay("ann", self.b, text)
+            async with asyncio.timeout(60):
+                while not (await self.remote(self.b).read("ann")).endswith(text):
+                    await asyncio.sleep(0.1)
+            await payer_node.stop()
+
+        await pay("old")
+        subprocess.run([PROGRAM, "node", "backup", self.folder / "before", "--stopped", self.folder / "c"], check=True, capture_output=True)
+        for text, program in (" new", PROGRAM), (" back", PREVIOUS):
+            shutil.rmtree(self.folder / "c")
+            subprocess.run([PROGRAM, "node", "restore", self.folder / "before", self.folder / "c"], check=True, capture_output=True)
+            payer_node, _ = await self.begin("c", program=program)
+            await pay(text)
+        self.assertEqual(await self.remote(self.b).read("ann"), "old new back")
 
     async def test_a_request_that_0_6_has_passed_on_and_postponed_takes_effect_once_after_the_upgrade(self):
         other_node, other = await self.move_ann_on_0_6()
