@@ -1,4 +1,4 @@
-// Listens, dials, and starts links. The router decides which ones (transport/router/router_links.cpp), and sends to a
+// Listens, dials, and starts links. The router decides which ones (transport/router/linking.cpp), and sends to a
 // link directly once it is up. Transports (transport.hpp) open the streams.
 #pragma once
 

@@ -73,7 +73,7 @@ std::strong_ordering compare_copies(const engine_advert& a, const engine_advert&
 namespace internal {
 
 /// The time of a node from one restore to the next. A node that was restored names it among the protocols of its advert
-/// and its hellos. Of two incarnations, the one with the higher id replaces the other; see router_copies.cpp.
+/// and its hellos. Of two incarnations, the one with the higher id replaces the other; see fencing.hpp.
 struct incarnation {
   static constexpr int random_bits = 20;
 

@@ -200,7 +200,7 @@ struct handled {
   errc result = errc::none;
 };
 
-/// Which copy of a durable engine's data this node has. Only one copy may run; see router_copies.cpp.
+/// Which copy of a durable engine's data this node has. Only one copy may run; see fencing.hpp.
 struct engine_copy {
   std::uint32_t generation = 0; ///< grows whenever the data moves or is restored; 0: the node has no disk
   error stopped = {};           ///< why this copy may not run; no error if it may

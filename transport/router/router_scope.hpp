@@ -133,7 +133,7 @@ struct router_scope {
   internal::capacity limits = {};
   router_effects out = {};
   std::vector<identity> readdressed = {};      ///< nodes whose addresses have changed, for the pool
-  std::vector<engine_advert> rivals = {};      ///< of other copies of engines here; see router_copies.cpp
+  std::vector<engine_advert> rivals = {};      ///< of other copies of engines here; see internal/fencing.hpp
   std::vector<answer> own_answers = {};        ///< for `own_receiver`
   internal::identity_lookup* lookup = nullptr; ///< null unless a router owns the parts
   std::vector<node_advert> namesakes = {};     ///< other adverts with this node's key

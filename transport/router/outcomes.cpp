@@ -1,0 +1,219 @@
+// How a message of this node ends. Its stream, its node's links and its destination each know a part of whether it was
+// handled. This file combines that, and tells the sender once.
+#include "hanse/transport/router/internal/steps.hpp"
+
+namespace hanse::internal::outcomes {
+
+// --- the sender is told ---
+
+void settle(router_parts& r, message_id id, answer&& a) {
+  const auto request = r.requests.take(id);
+  if (!request) return;
+  a.token = request->token;
+  a.id = id;
+  // A fault of this node says nothing about a copy that has left. The stream of a reliable message knows better.
+  if (a.fault && !a.from && !request->reliable && (request->may_be_handled || request->copies > 0))
+    a.fault->outcome = request_outcome::in_doubt;
+  if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
+  r.groups.ended(request->group, request->member, std::move(a), request->may_be_handled);
+  sending::send_copies(r); // the group may try its next member
+}
+
+/// Ends a message that got no answer. A reliable one may have been handled if it has left this node.
+void settle_unheard(router_parts& r, message_id id, error why) {
+  const auto* request = r.requests.find(id);
+  const bool is_reliable = request && request->reliable;
+  if (is_reliable && request->may_be_handled) why = {errc::in_doubt, why.detail + "; it may have been handled"};
+  auto fault = fault_of(why);
+  if (is_reliable && request->copies > 0) fault.outcome = request_outcome::in_doubt;
+  if (is_reliable && request->copies == 0 && !request->may_be_handled) fault.outcome = request_outcome::unhandled;
+  settle(r, id, failed(0, std::move(fault)));
+}
+
+/// Ends a reliable message through its stream, so that the stream does not send it again.
+void give_up(router_parts& r, message_id id, const error& why) {
+  const auto* request = r.requests.find(id);
+  with_streams(r, [&](auto& fx) { r.streams.give_up(request->source, request->destination, id, why, r.now(), fx); });
+}
+
+// --- it does not leave this node ---
+
+void fail_post(router_parts& r, const post& p, const error& why) {
+  if (!p.group) return r.scope.answer_to(p.reply_to, failed(p.token, fault_of(why)));
+  r.groups.ended(p.group, p.member, failed(0, fault_of(why)));
+  sending::send_copies(r);
+}
+
+void drop_post(router_parts& r, post p, const error& why) {
+  for (const auto& one : singles_of(std::move(p))) {
+    r.scope.observer.dropped(&one.message, why);
+    fail_post(r, one, why);
+  }
+}
+
+/// An unreliable request to a durable engine waits while the engine's node is away, unless a copy may have arrived.
+static bool waits_for_return(router_parts& r, const envelope& e, const error& why) {
+  if (e.stream || (why.code != errc::unreachable && why.code != errc::no_address)) return false;
+  const auto* request = r.requests.find(e.id);
+  return request && request->retry && !request->ends_with_link && !request->may_be_handled && request->copies == 0 &&
+         is_durable(r.known.adverts(), e.destination) && r.now() + 2 * resolve_again_ms < request->expires_ms;
+}
+
+/// Handles a message that cannot be sent. A reliable one is sent again by its stream if its node may come back, or if
+/// earlier copies may still arrive.
+void refuse(router_parts& r, const envelope& e, const error& why) {
+  if (waits_for_return(r, e, why)) return r.requests.retry_later(e.id, r.now());
+  r.scope.observer.dropped(&e, why);
+  if (!e.stream) return settle(r, e.id, failed(0, fault_of(why)));
+  const bool is_temporary =
+      why.code == errc::no_address || why.code == errc::unreachable || why.code == errc::queue_full;
+  const auto* request = r.requests.find(e.id);
+  if (request && request->copies == 0 && !request->may_be_handled && !is_temporary) give_up(r, e.id, why);
+}
+
+/// Messages that a closing link did not send go another way, or wait for the next link. So does, once, a message that
+/// preferred datagrams. Messages that were dropped by a policy fail.
+void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
+  const auto now = r.now();
+  for (auto& out : messages) {
+    if (out.count > 1) {
+      unsent(r, singles_of(std::move(out)), why);
+      continue;
+    }
+    auto& e = out.message;
+    e.transport.patient = out.is_patient;
+    if (!out.dials) { // a better link may take over, and then its receiver is not told of any loss
+      why.code == errc::link_closed ? sending::hand_to_link(r, out.node, std::move(e), false) : refuse(r, e, why);
+      continue;
+    }
+    const bool wished = std::exchange(e.transport.datagrams, false);
+    auto* request = r.requests.find(e.id);
+    if (request && request->copies > 0 && --request->copies == 0) request->may_be_handled = false;
+    if (!request && e.kind == message_kind::ask && !e.stream)
+      r.scope.drop(errc::cancelled);              // nobody waits for its answer any more
+    else if (wished && request && request->group) // the group has chosen this member
+      sending::hand_to_link(r, identity{request->handed_to}, std::move(e));
+    else if (request && request->group && !e.stream) // the group chooses another one
+      settle(r, e.id, failed(0, fault_of(why)));
+    else if ((wished || why.code == errc::link_closed) && now < e.expires_ms())
+      sending::resolve(r, std::move(e), now);
+    else if (!e.stream) // streams retransmit by themselves
+      refuse(r, e, why);
+  }
+}
+
+// --- the destination answers ---
+
+/// The destination's node reports that no engine there got a reliable message. That ends the message if there was only
+/// one copy. Otherwise, the engine may have handled an earlier copy before it ended.
+static void refused_there(router_parts& r, message_id id, const fault_body& fault) {
+  const auto* request = r.requests.find(id);
+  if (request->is_confirmed && fault.code == errc::in_doubt) return settle(r, id, failed(0, fault));
+  const bool no_engine = fault.code == errc::engine_down || fault.code == errc::wrong_recipient;
+  if (no_engine && is_durable(r.known.adverts(), request->destination))
+    return; // it is moving or starting, with its marks
+  if (request->copies <= 1)
+    give_up(r, id, no_engine ? error{errc::engine_down, "the engine is not running"} : error{fault.code, fault.detail});
+  else if (no_engine) // the stream reports other refusals
+    give_up(r, id, {errc::in_doubt, "the engine has ended, and may have handled this before"});
+}
+
+void take_answer(router_parts& r, const inbound& in) {
+  const auto& m = in.message;
+  auto* request = r.requests.find(m.in_reply_to);
+  if (!request || request->source != m.destination) return r.scope.drop(errc::not_found); // it has ended, or never was
+  const bool from_asked =
+      request->destination == m.source || (request->any_at_node && in.peer && in.peer == request->handed_to);
+  const bool fault = m.kind == message_kind::fault;
+  if (from_asked && is_working_notice(m)) {
+    if (request->is_patient) request->expires_ms = r.now() + m.ttl_ms;
+    return;
+  }
+  answer a;
+  if (fault) {
+    auto body = decode_fault(m.body.view());
+    a.fault = body ? *body : fault_body{errc::schema_mismatch, "the fault cannot be read", 0, {}};
+    // The node itself has answered in place of the engine, so the error is not that of a handler.
+    if (body && !body->outcome && m.source == in.peer && m.source != request->destination)
+      a.fault->outcome = fault_of({body->code}).outcome;
+  }
+  if (!from_asked) {
+    // Only the node that was thought to host the engine may say that it does not. The node that hosts it now does not
+    // matter, because the advert of a move may have arrived before this fault.
+    if (!fault || request->handed_to != m.source) return r.scope.drop(errc::wrong_signer);
+    const bool elsewhere = a.fault->code == errc::wrong_recipient;
+    if (elsewhere || a.fault->code == errc::engine_down)
+      r.lookup.doubt({request->destination, request->source, request->expires_ms});
+    if (request->reliable && request->handed_to != r.self()) return refused_there(r, m.in_reply_to, *a.fault);
+    if (elsewhere && request->retry && r.now() + resolve_again_ms < request->expires_ms)
+      return r.requests.retry_later(m.in_reply_to, r.now());
+    if (elsewhere && !request->group) a.fault = fault_of({errc::engine_down, "the engine is not running"});
+  }
+  a.body = m.body;
+  a.trace = m.trace;
+  a.from = m.source;
+  a.node = in.peer;
+  r.scope.trace(m, fault ? "fault" : "reply");
+  settle(r, m.in_reply_to, std::move(a));
+}
+
+// --- no answer comes ---
+
+/// Sends the requests again whose engines were moving or away. Each gets a new id, because the old one may be known
+/// there, and what is left of its time.
+void retry(router_parts& r) {
+  const auto now = r.now();
+  for (auto& request : r.requests.take_retries(now)) {
+    post p;
+    p.token = request.token;
+    p.reply_to = std::move(request.reply_to);
+    p.is_patient = request.is_patient;
+    p.ends_with_link = request.ends_with_link;
+    p.message = std::move(*request.retry);
+    p.message.id = 0;
+    const auto expires = p.message.expires_ms();
+    p.message.ttl_ms = expires > now ? static_cast<std::uint32_t>(expires - now) : 1;
+    sending::send(r, std::move(p));
+  }
+}
+
+/// Gives an overdue request more time if it is patient, and its link is slowly carrying it or its answer.
+static bool waits_for_link(router_parts& r, message_id id) {
+  auto* request = r.requests.find(id);
+  if (!request || request->patience_ms == 0 || r.now() >= id / 1000 + ttl_max_ms) return false;
+  const auto until_ms = path_to(r, request->handed_to).progress_ms + request->patience_ms;
+  if (until_ms <= r.now()) return false;
+  request->expires_ms = until_ms;
+  return true;
+}
+
+void end_overdue(router_parts& r) {
+  for (const auto id : r.requests.overdue(r.now()))
+    if (!waits_for_link(r, id)) settle_unheard(r, id, {errc::timed_out, "no answer before the message expired"});
+}
+
+/// As with CAF's middleman, messages to an actor that is down never reach its successor.
+void give_up_calls_to(router_parts& r, const identity& engine, const char* why) {
+  const auto& adverts = r.known.adverts();
+  if (!r.replaces_middleman() || is_durable(adverts, engine)) return;
+  const bool is_node = adverts.node(engine) != nullptr; // its services get messages, too
+  const error doubt{errc::in_doubt, std::string{why} + "; the message may have been handled"};
+  // The last call goes first, or else it would leave in place of an earlier one. A request that has its answer is no
+  // longer among the requests, but stays in its stream until the acknowledgement comes.
+  const auto is_call = [&](const identity& from, const identity& to) {
+    return !is_node && to == engine && !is_durable(adverts, from);
+  };
+  for (auto left = r.streams.last_under_way(is_call); !left.empty(); left = r.streams.last_under_way(is_call))
+    for (const auto& m : left)
+      with_streams(r, [&](auto& fx) { r.streams.give_up(m->source, engine, m->id, doubt, r.now(), fx); });
+  for (const auto id : r.requests.all()) {
+    const auto* request = r.requests.find(id);
+    if (!request || !request->reliable || request->destination != engine || is_durable(adverts, request->source) ||
+        (is_node && !request->delays_stop))
+      continue;
+    give_up(r, id, doubt);
+    settle(r, id, failed(0, fault_of(doubt))); // it may have left its stream
+  }
+}
+
+} // namespace hanse::internal::outcomes
