@@ -29,7 +29,7 @@ bool has_taken_input(const open_turn& ended, const message_exits& exits) {
   if (is_object_message(input.in.message)) return !exits.is_kept;
   if (input.carrier) return true;
   if (input.in.was_kept) return false;
-  return !input.timer.empty() || (input.in.delivery && ended.result == errc::none);
+  return input.source == input_source::due_row || (input.in.delivery && ended.result == errc::none);
 }
 
 } // namespace

@@ -30,6 +30,21 @@ std::string cursor_row_of(const identity& topic, const chain_key& chain) {
   return row_key(row_kind::cursor, as_text(topic.wire()), as_text(chain.publisher.wire()), sortable(chain.epoch));
 }
 
+input_kind kind_on_arrival(const turn_input& input) {
+  if (!input.in.delivery) return input_kind::unreliable;
+  if (input.position.number == 0) return input_kind::reliable;
+  return input.question ? input_kind::question : input_kind::numbered;
+}
+
+/// Stands for a timer. Its kind is `timer` until the row turns out to hold a postponed request or event.
+turn_input due_input(const std::string& row) {
+  return {.in = {},
+          .kind = input_kind::timer,
+          .source = input_source::due_row,
+          .name = row,
+          .made_ms = from_sortable(row.substr(1))};
+}
+
 } // namespace
 
 void turn_input::read_header() {
@@ -43,16 +58,31 @@ void turn_input::read_header() {
   lacks_pieces = call->header.transfer && position.number != 0;
 }
 
-input_kind turn_input::kind(const identity& engine) const {
+void turn_input::take_stored(inbound stored, const identity& engine) {
+  in = std::move(stored);
   const bool is_one_way = in.message.kind == message_kind::tell;
-  if (name.empty()) return input_kind::unreliable;
-  if (is_event(engine)) return timer.empty() ? input_kind::event : input_kind::postponed_event;
-  if (!timer.empty()) return is_one_way ? input_kind::timer : input_kind::postponed_request;
-  if (in.was_kept && is_one_way) return carrier ? input_kind::forwarded : input_kind::skipped;
-  // The position is that of the sibling's message. If the request waited there, so would those of all other callers.
-  if (carrier && !is_one_way) return input_kind::postponed_request;
-  if (position.number == 0) return input_kind::reliable;
-  return question ? input_kind::question : input_kind::numbered;
+  if (source == input_source::due_row)
+    kind = is_event(engine) ? input_kind::postponed_event
+           : is_one_way     ? input_kind::timer
+                            : input_kind::postponed_request;
+  else
+    kind = is_event(engine) ? input_kind::event : is_one_way ? input_kind::skipped : input_kind::reliable;
+  if (in.was_kept) read_header();
+}
+
+void turn_input::take_carried(inbound carried, const identity& engine) {
+  carrier = std::make_shared<const inbound>(std::exchange(in, std::move(carried)));
+  read_header();
+  if (kind == input_kind::unreliable) return; // it comes again only with its carrier
+  // A request must not wait at the position of the sibling's message, or so would those of all other callers.
+  const bool is_one_way = in.message.kind == message_kind::tell;
+  kind = is_event(engine) ? input_kind::event : is_one_way ? input_kind::forwarded : input_kind::postponed_request;
+}
+
+void turn_input::restore_carrier() {
+  in = *std::exchange(carrier, nullptr);
+  is_from_sibling = true;
+  kind = kind_on_arrival(*this);
 }
 
 expected<unit> turn_inputs::load() {
@@ -72,8 +102,9 @@ expected<unit> turn_inputs::load() {
 }
 
 void turn_inputs::add(inbound&& in, time_ms now) {
-  turn_input input{std::move(in), next_arrival()};
+  turn_input input{.in = std::move(in), .arrival = next_arrival()};
   input.read_header();
+  input.kind = kind_on_arrival(input);
   if (const auto& m = input.in.message; input.in.delivery) {
     const auto number = input.position.number;
     input.name = row_key(row_kind::mark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
@@ -132,27 +163,32 @@ expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) 
       next_due_ms_ = due_ms;
       break;
     }
-    queue_.push_back(
-        {.in = pattern, .arrival = next_arrival(), .name = key, .made_ms = due_ms, .timer = key, .is_scanned = true});
+    auto& input = queue_.emplace_back(due_input(key));
+    input.in = pattern;
+    input.arrival = next_arrival();
+    input.is_scanned = true;
     ++queued_timers_;
   }
   return ok();
 }
 
-void turn_inputs::add_first(std::string due_row) {
-  turn_input input{.in = {}, .name = due_row, .made_ms = from_sortable(due_row.substr(1))};
-  input.timer = std::move(due_row);
-  queue_.push_front(std::move(input));
+void turn_inputs::add_first(const std::string& due_row) {
+  queue_.push_front(due_input(due_row));
 }
 
 expected<unit> turn_inputs::add_skipped() {
-  if (!has_skipped_ || !skipped_cursor_ || (!queue_.empty() && !queue_.front().skipped.empty())) return ok();
+  if (!has_skipped_ || !skipped_cursor_ || (!queue_.empty() && queue_.front().source == input_source::skipped_row))
+    return ok();
   while (true) {
     HANSE_TRY(auto kept, next_kept_message(rows_, row_key(row_kind::skipped), *skipped_cursor_));
     if (!kept) break;
     skipped_cursor_ = kept->number;
     if (is_waiting(kept->in.message.destination)) continue;
-    queue_.push_front({.in = {}, .name = kept->row, .made_ms = kept->number / 1000, .skipped = kept->row});
+    queue_.push_front({.in = {},
+                       .kind = input_kind::skipped,
+                       .source = input_source::skipped_row,
+                       .name = kept->row,
+                       .made_ms = kept->number / 1000});
     return ok();
   }
   has_skipped_ = *skipped_cursor_ != 0;
@@ -179,6 +215,7 @@ expected<unit> turn_inputs::add_notice(inbound pattern, const shared_bytes& body
   const auto& first = news.front().first;
   pattern.message.body = body;
   queue_.push_back({.in = std::move(pattern),
+                    .kind = input_kind::reliable,
                     .arrival = next_arrival(),
                     .name = first,
                     .made_ms = from_sortable(first.substr(1)) / 1000,
@@ -260,7 +297,7 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
 expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound& pattern) {
   const auto known = subscriptions_.find(event.topic);
   if (known == subscriptions_.end()) return std::uint64_t{0};
-  turn_input input{pattern, next_arrival()};
+  turn_input input{.in = pattern, .arrival = next_arrival()};
   input.in.message.source = event.publisher;
   input.in.message.destination = event.topic;
   input.in.message.body = event.body;
@@ -277,6 +314,7 @@ expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound&
     }
     if (event.seq <= last->second) return std::uint64_t{0};
     last->second = input.seq = event.seq;
+    input.kind = input_kind::event; // only a causal topic can bring it again
     input.name = input.cursor + sortable(event.seq);
     input.made_ms = event.published_ms;
   }
@@ -296,7 +334,7 @@ void turn_inputs::put_off(turn_input event, time_ms retry_ms) {
   auto& waiting = waiting_topics_[topic];
   waiting.retry_ms = retry_ms;
   event_bytes_ += event.event_bytes;
-  if (event.skipped.empty()) waiting.events.push_back(std::move(event));
+  if (event.source == input_source::queue) waiting.events.push_back(std::move(event));
   for (auto& input : std::exchange(queue_, {})) {
     const bool is_of_topic = input.event_bytes != 0 && input.in.message.destination == topic;
     (is_of_topic ? waiting.events : queue_).push_back(std::move(input));
@@ -343,7 +381,7 @@ void turn_inputs::put_back(turn_input input) {
 }
 
 bool turn_inputs::is_suspect(const turn_input& input) const {
-  if (input.name.empty() || input.is_counted) return false;
+  if (input.kind == input_kind::unreliable || input.is_counted) return false;
   return tries(input) > 0 || (input.made_ms < started_ms_ && counted_ < suspects_max);
 }
 

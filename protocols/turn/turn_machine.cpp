@@ -15,8 +15,8 @@ constexpr std::size_t words_in_chores_max = 256; ///< their senders repeat the o
 
 /// Whether the input stands for a message that the engine has skipped or postponed.
 bool is_stored_message(const turn_input& input) {
-  if (input.timer.empty()) return !input.skipped.empty();
-  const auto name = engine_state::timer_name(input.timer);
+  if (input.source != input_source::due_row) return input.source == input_source::skipped_row;
+  const auto name = engine_state::timer_name(input.name);
   const auto of_object = parse_object_timer(name);
   return of_object && of_object->part == object_part::retry;
 }
@@ -115,7 +115,7 @@ void turn_machine::finish(turn_action done) {
 /// Timers stay stored, and are due again if the engine is revived.
 void turn_machine::refuse_at_end(turn_input input) {
   const auto& in = input.in;
-  if (!input.timer.empty()) inputs_.timer_was_set(input.made_ms);
+  if (input.source == input_source::due_row) inputs_.timer_was_set(input.made_ms);
   if (!in.delivery) return refuse(in, {errc::engine_down, "the engine has ended"});
   if (input.is_answer || input.is_from_sibling || !is_settled_without_turn(input))
     sender_.after_commit(handled{*in.delivery, errc::engine_down});
@@ -445,7 +445,7 @@ bool turn_machine::is_doubted() {
     reject(turn_result::failed, why);
     return true;
   }
-  turn_->is_skipped = !input.skipped.empty();
+  turn_->is_skipped = input.source == input_source::skipped_row;
   if (!turn_->is_skipped) objects_.leave_postponed();
   if (survives(finish_handling())) end_turn();
   return true;
@@ -516,29 +516,29 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
 /// message any more.
 expected<bool> turn_machine::consume_source(turn_input& input) {
   if (!input.cursor.empty()) rows_.turn[input.cursor] = encode_array(input.seq);
-  if (!input.skipped.empty()) {
-    HANSE_TRY(const auto stored, rows_.get(input.skipped));
+  if (input.source == input_source::queue) return true;
+  if (input.source == input_source::skipped_row) {
+    HANSE_TRY(const auto stored, rows_.get(input.name));
     if (stored.empty()) return false;
-    HANSE_TRY(auto kept, read_kept_message(rows_, input.skipped, stored));
+    HANSE_TRY(auto kept, read_kept_message(rows_, input.name, stored));
     if (is_object_message(kept.in.message) && moves_.check_alive(kept.in.message.body.view()).code() == errc::stale) {
       HANSE_CHECK(erase_kept_message(state_, kept));
       return false;
     }
-    input.in = std::move(kept.in);
+    input.take_stored(std::move(kept.in), config_.engine);
+    return true;
   }
-  if (input.timer.empty()) return true;
-  const auto name = engine_state::timer_name(input.timer);
+  const auto name = engine_state::timer_name(input.name);
   HANSE_TRY(const auto timer, state_.read_timer(name));
   if (timer.due_ms != input.made_ms) return false; // it was cancelled or replaced
   HANSE_CHECK(state_.cancel_timer(name));
-  input.in = own_message_;
-  input.in.message.body = timer.body;
-  const auto of_object = parse_object_timer(name);
-  if (!of_object) return true;
-  HANSE_TRY(auto in, objects_.fire(*of_object, timer.body.view(), own_message_));
-  if (!in) return false;
-  input.in = *std::move(in);
-  return true;
+  std::optional in{own_message_};
+  in->message.body = timer.body;
+  if (const auto of_object = parse_object_timer(name)) {
+    HANSE_TRY(in, objects_.fire(*of_object, timer.body.view(), own_message_));
+  }
+  if (in) input.take_stored(*std::move(in), config_.engine);
+  return in.has_value();
 }
 
 /// A stranger leaves no mark. The repetition of a sibling's message is confirmed, whatever has happened since.
@@ -568,8 +568,7 @@ bool turn_machine::open_with_carried(turn_input&& input) {
     end_turn();
     return false;
   }
-  opened.carrier = std::make_shared<const inbound>(std::exchange(opened.in, **std::move(carried)));
-  opened.read_header();
+  opened.take_carried(**std::move(carried), config_.engine);
   objects_.begin_turn(&opened.in);
   return true;
 }
@@ -583,7 +582,6 @@ bool turn_machine::open_with(turn_input&& input) {
   if (!has_message) halt(has_message.error());
   if (!has_message) return false;
   if (*has_message) {
-    if (input.in.was_kept) input.read_header();
     turn_->input = std::move(input);
     objects_.begin_turn(&turn_->input->in);
     return true;
@@ -701,8 +699,8 @@ expected<bool> turn_machine::skip() {
   HANSE_CHECK(check_turn());
   turn_->is_skipped = true;
   const auto& input = turn_->input;
-  if (!input || input->name.empty()) return false;
-  if (!input->skipped.empty()) return true;
+  if (!input || input->kind == input_kind::unreliable) return false;
+  if (input->source == input_source::skipped_row) return true;
   const auto number = header_.next_number(now_us_);
   HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), number, input->in));
   if (state_.has_outgrown_quota()) return state_.beyond_quota("a skipped message");
@@ -805,8 +803,8 @@ expected<unit> turn_machine::finish_handling() {
   HANSE_CHECK(objects_.finish_turn());
   HANSE_CHECK(moves_.finish_turn());
   const auto& input = turn_->input;
-  if (!input || input->skipped.empty() || turn_->is_skipped) return ok();
-  return erase_kept_message(state_, {input->skipped, from_sortable(input->skipped.substr(1)), input->in});
+  if (!input || input->source != input_source::skipped_row || turn_->is_skipped) return ok();
+  return erase_kept_message(state_, {input->name, from_sortable(input->name.substr(1)), input->in});
 }
 
 void turn_machine::end_turn() {
@@ -816,8 +814,9 @@ void turn_machine::end_turn() {
   if (!caused_by.key) caused_by.key = turn_->key;
   auto ended = std::move(*turn_);
   turn_.reset();
-  const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
-  const bool is_only_copy = ended.input && fates_of(ended.input->kind(config_.engine)).declined == fate::dead_letter;
+  const bool is_kept =
+      objects_.keeps_message() || (ended.is_skipped && ended.input && ended.input->kind != input_kind::unreliable);
+  const bool is_only_copy = ended.input && fates_of(ended.input->kind).declined == fate::dead_letter;
   assert_that(!is_only_copy || ended.result == errc::none || ended.given_up,
               "an only copy that fails is a dead letter");
   for (const auto& request : objects_.answered_with_keys()) keys_.reopen(request); // only the object may know of it
@@ -879,7 +878,7 @@ expected<unit> turn_machine::check_room_for_dead_letter() const {
 turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const {
   const auto& input = *turn_->input;
   const auto kind = kind_of_turn();
-  const auto since_ms = input.skipped.empty() ? input.put_off_ms : input.made_ms;
+  const auto since_ms = input.source == input_source::skipped_row ? input.made_ms : input.put_off_ms;
   const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
                                                   : kind != input_kind::postponed_request || !turn_->is_asker_full;
   if (may_wait && (turn_->lacks_room || moves_.is_too_early())) return turn_result::outbox_full;
@@ -894,9 +893,8 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
 void turn_machine::abort(const error& why, bool may_retry) {
   if (!turn_) return;
   const auto result = turn_->input ? result_of_turn(why, may_retry) : turn_result::failed;
-  const auto next = turn_->input ? fate_of(kind_of_turn(), result) : fate::done;
-  const bool is_unreliable = turn_->input && kind_of_turn() == input_kind::unreliable;
-  const auto held = next == fate::wait || is_unreliable ? std::nullopt : objects_.key_to_hold(why, may_retry);
+  const auto holder = objects_.key_to_hold(why, may_retry);
+  const auto next = turn_->input ? fate_of(kind_of_turn(), result, holder.has_value()) : fate::done;
   const auto object = objects_.key_of_turn();
   const bool restarts = !objects_.has_turn();
   has_lacked_room_ =
@@ -911,8 +909,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
   sender_.discard(std::move(undone.outputs));
   if (!survives(ok())) return;
   // Callers in Python routinely ask a program's engine for a description in C++, and take this error for an answer.
-  const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && is_unreliable &&
-                          input->in.message.kind == message_kind::ask;
+  const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && input &&
+                          input->kind == input_kind::unreliable && input->in.message.kind == message_kind::ask;
   if (!is_routine) ready_.effects.emplace_back(turn_report{"turn_undone", why});
   if (restarts) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
@@ -922,22 +920,16 @@ void turn_machine::abort(const error& why, bool may_retry) {
   }
   // A program declines a request by undoing its turn. That is its answer, as an error is that a C++ handler returns.
   // But an error that may pass asks the caller to try again, and the undone turn makes that safe.
-  const bool is_answer = result == turn_result::declined && input->outcome == request_outcome::failed && !held &&
-                         !may_pass(why.code) && why.code != errc::rate_limited;
+  const bool is_answer = result == turn_result::declined && input->outcome == request_outcome::failed &&
+                         next != fate::hold && !may_pass(why.code) && why.code != errc::rate_limited;
   if (is_answer && undone.holds_key && !survives(keys_.note_run(input->in, object, now()))) return;
-  if (input && input->carrier) {
-    input->in = *std::exchange(input->carrier, nullptr);
-    input->is_from_sibling = true;
-  }
-  if (held)
-    hold(*std::move(input), *held, why);
-  else if (input)
-    meet(next, *std::move(input), result, why);
+  if (input && input->carrier) input->restore_carrier();
+  if (input) meet(next, *std::move(input), result, holder.value_or(""), why);
   flush();
   ready_.wakes = true;
 }
 
-void turn_machine::meet(fate next, turn_input input, turn_result result, const error& why) {
+void turn_machine::meet(fate next, turn_input input, turn_result result, const std::string& object, const error& why) {
   switch (next) {
   case fate::done:
     return;
@@ -947,9 +939,11 @@ void turn_machine::meet(fate next, turn_input input, turn_result result, const e
     if (!input.is_counted) inputs_.count_try(input, now());
     input.is_counted = false;
     return inputs_.put_back(std::move(input));
+  case fate::hold:
+    return hold(std::move(input), object, why);
   case fate::reject:
   case fate::dead_letter:
-    if (input.name.empty()) return refuse(input.in, why, input.outcome);
+    if (input.kind == input_kind::unreliable) return refuse(input.in, why, input.outcome);
     if (open_with(std::move(input))) reject(result, why);
   }
 }
@@ -960,12 +954,12 @@ void turn_machine::wait_for_room(turn_input input) {
   inputs_.forget_tries(input.name);
   if (const auto& delivery = input.delivered().delivery)
     return sender_.after_commit(handled{*delivery, errc::table_full});
-  if (input.timer.empty()) {
+  if (input.source != input_source::due_row) {
     input.is_counted = false;
     if (input.put_off_ms == 0) input.put_off_ms = now();
     return inputs_.put_off(std::move(input), now() + outbox_retry_max_ms);
   }
-  const auto name = engine_state::timer_name(input.timer);
+  const auto name = engine_state::timer_name(input.name);
   turn_ = open_turn{};
   const auto stored = state_.read_timer(name);
   if (survives(stored ? timers_.set(name, outbox_retry_max_ms, stored->body.view()) : stored.error())) end_turn();

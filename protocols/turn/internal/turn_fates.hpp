@@ -1,4 +1,4 @@
-// What becomes of the input of a turn. This table is the whole policy, for engines in all languages.
+// What becomes of the input of a turn. These tables are the whole policy, for engines in all languages.
 #pragma once
 
 #include <cstdint>
@@ -35,6 +35,7 @@ enum class fate : std::uint8_t {
   try_again,   ///< at once
   reject,      ///< whoever has the other copy gets the error
   dead_letter, ///< the engine keeps it as a given-up message
+  hold,        ///< its object keeps it, and tries it again before any other
 };
 
 /// The fates of one kind of input. The constructor makes the compiler ask for each result.
@@ -78,5 +79,13 @@ constexpr fate fate_of(input_kind kind, turn_result result) {
 }
 // clang-format on
 #pragma GCC diagnostic pop
+
+/// `object_holds`: the turn is for an object that holds its key after such a failure. It takes over each input that can
+/// come again and is not going to wait anyway.
+constexpr fate fate_of(input_kind kind, turn_result result, bool object_holds) {
+  const auto usual = fate_of(kind, result);
+  const bool can_be_held = kind != input_kind::unreliable && usual != fate::done && usual != fate::wait;
+  return object_holds && can_be_held ? fate::hold : usual;
+}
 
 } // namespace hanse::internal

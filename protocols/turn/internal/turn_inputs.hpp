@@ -30,15 +30,22 @@ struct topic_place {
   time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
 };
 
+/// Where the message of an input is until its turn.
+enum class input_source : std::uint8_t {
+  queue,       ///< in `in`
+  due_row,     ///< in the timer that the row `name` announces
+  skipped_row, ///< in the row `name`
+};
+
 struct turn_input {
   inbound in;
+  input_kind kind = input_kind::unreliable;
+  input_source source = input_source::queue;
   std::uint64_t arrival = 0;
   outbox_position position = {};
-  std::string name = {};    ///< the same each time that it comes; empty if it never comes again
-  time_ms made_ms = 0;      ///< when it was sent, published or due
-  std::string timer = {};   ///< its row of row_kind::due
-  std::string skipped = {}; ///< its row of row_kind::skipped
-  std::string cursor = {};  ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
+  std::string name = {};   ///< the same each time that it comes; empty if it never comes again
+  time_ms made_ms = 0;     ///< when it was sent, published or due
+  std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
   std::size_t event_bytes = 0; ///< that it counts for queued_event_bytes_max
   time_ms put_off_ms = 0;      ///< when this event has first lacked room
@@ -57,12 +64,16 @@ struct turn_input {
   /// The message that the router has delivered.
   const inbound& delivered() const noexcept { return carrier ? *carrier : in; }
 
-  /// Precondition of these two: its turn is open, so that `in` is the message for the handlers of `engine`.
-  input_kind kind(const identity& engine) const;
+  /// Precondition: its turn is open, so that `in` is the message for the handlers of `engine`.
   bool is_event(const identity& engine) const { return !in.peer && in.message.destination != engine; }
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();
+
+  // A row or a sibling's message may hold a message of any kind. These functions exchange `in` and `kind` together.
+  void take_stored(inbound stored, const identity& engine);
+  void take_carried(inbound carried, const identity& engine);
+  void restore_carrier();
 };
 
 /// Not thread-safe.
@@ -92,7 +103,7 @@ public:
   expected<unit> add_due_timers(const inbound& pattern, time_ms now);
 
   /// Adds a timer that is due, before all other inputs.
-  void add_first(std::string due_row);
+  void add_first(const std::string& due_row);
 
   /// Adds the next message that was skipped and has not come again since `unskip`, before all other inputs. It leaves
   /// out the events of topics that wait.

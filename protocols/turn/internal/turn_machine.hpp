@@ -172,10 +172,10 @@ private:
   expected<unit> finish_handling();
   void end_turn();
   void undo_writes();
-  input_kind kind_of_turn() const { return turn_->input->kind(config_.engine); }
+  input_kind kind_of_turn() const { return turn_->input->kind; }
   turn_result result_of_turn(const error& why, bool may_retry) const;
   expected<unit> check_room_for_dead_letter() const;
-  void meet(fate next, turn_input input, turn_result result, const error& why);
+  void meet(fate next, turn_input input, turn_result result, const std::string& object, const error& why);
   void wait_for_room(turn_input input);
   turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
