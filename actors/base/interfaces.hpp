@@ -129,6 +129,17 @@ CAF_ADD_ATOM(hanse, hanse, verify_atom)
 CAF_ADD_ATOM(hanse, hanse, set_roster_atom)
 CAF_ADD_ATOM(hanse, hanse, set_tree_atom)
 
+// More of the router. They come last, so that the released atoms keep their ids.
+CAF_ADD_ATOM(hanse, hanse, wind_down_atom)
+CAF_ADD_ATOM(hanse, hanse, keep_program_link_atom)
+CAF_ADD_ATOM(hanse, hanse, heard_nearby_atom)
+CAF_ADD_ATOM(hanse, hanse, address_lost_atom)
+CAF_ADD_ATOM(hanse, hanse, take_over_atom)
+CAF_ADD_ATOM(hanse, hanse, drop_idempotency_keys_atom)
+CAF_ADD_ATOM(hanse, hanse, get_idempotency_keys_atom)
+CAF_ADD_ATOM(hanse, hanse, adopt_idempotency_keys_atom)
+CAF_ADD_ATOM(hanse, hanse, domains_loaded_atom)
+
 CAF_END_TYPE_ID_BLOCK(hanse)
 
 #define HANSE_ALLOW_UNSAFE(type) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(type)
@@ -153,70 +164,85 @@ using store_actor = caf::typed_actor<caf::result<void>(write_atom, std::vector<r
 
 /// Routes messages between engines and links, and knows other nodes. Signs nothing. See transport/router/router.hpp.
 using router_actor = caf::typed_actor<
-    caf::result<void>(flush_atom),                                    // messages from engines wait: see post_queue.hpp
-    caf::result<void>(std::vector<post>),                             // from services
-    caf::result<void>(std::vector<handled>),                          // engines have handled these reliable messages
-    caf::result<void>(received_atom, identity, std::vector<inbound>), // from the link to that node, verified
-    caf::result<void>(unsent_atom, std::vector<outbound>, error),     // dropped before it was sent
-    caf::result<void>(stop_atom),
-    caf::result<void>(drained_atom), // router::wind_down, ahead of a stop
+    // --- from engines and their handles ---
+    caf::result<void>(flush_atom),           // messages from engines wait: see post_queue.hpp
+    caf::result<void>(std::vector<handled>), // engines have handled these reliable messages
+    // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach.
+    // The handle_table hears when it is gone.
+    caf::result<void>(watch_engine_atom, identity),
+    caf::result<void>(unwatch_engine_atom, identity), // no handle needs that watch any more
+    caf::result<void>(handle_sent_atom, identity),    // a handle to that engine of this node was sent
 
-    // connections; the router assigns the ids of links
-    caf::result<uint64_t>(accept_link_atom, std::string), // a peer connected from that address: returns the link's id
-    caf::result<void>(link_up_atom, uint64_t, link_peer, caf::strong_actor_ptr), // its link_actor
-    caf::result<void>(raise_ids_atom, uint64_t),              // the peer of a datagram session refuses ids up to here
-    caf::result<void>(link_down_atom, uint64_t, error),       // a link has ended, or could not be opened
-    caf::result<void>(keep_link_atom, identity, std::string), // keep a link to that node; its address, or empty
-    caf::result<void>(dial_atom, identity, std::string),      // the same for a program: router::keep_link_for_program
-    caf::result<void>(learn_atom, identity, std::string),     // router::hear_nearby
-    caf::result<void>(link_down_atom, std::string),           // this machine has lost that IP address
-    caf::result<caf::strong_actor_ptr>(get_link_atom, identity), // the link_actor for that node or engine
+    // --- from whoever starts, moves or ends an engine ---
+    caf::result<void>(add_engine_atom, engine_entry),                          // answers when it is advertised
+    caf::result<engine_entry>(remove_engine_atom, identity, error),            // engine_down, or none: it moves away
+    caf::result<void>(engine_ended_atom, identity, error, std::vector<bytes>), // with its actor's encoded reason
+    caf::result<void>(advertise_atom, std::vector<bytes>),                 // signed adverts of this node or its engines
+    caf::result<std::vector<record>>(get_idempotency_keys_atom, identity), // of an engine that leaves
+    caf::result<void>(adopt_idempotency_keys_atom, identity, std::vector<record>), // of one that arrives
 
-    // engines and services of this node
-    caf::result<void>(add_engine_atom, engine_entry),               // answers when it is advertised
-    caf::result<engine_entry>(remove_engine_atom, identity, error), // engine_down, or none: it moves away
-    caf::result<void>(engine_ended_atom, identity, error,
-                      std::vector<bytes>), // its actor has ended, with that encoded reason
-    caf::result<void>(retire_atom),        // advertises that all engines here end
+    // --- from services and carriers ---
+    caf::result<void>(std::vector<post>), //
     // messages to this node with that protocol name go to this service_actor; null: ends that
     caf::result<void>(add_service_atom, std::string, caf::strong_actor_ptr),
     // messages to that identity with that protocol name ("": any) go to this service_actor; null: ends that
     caf::result<void>(claim_atom, identity, std::string, caf::strong_actor_ptr),
     // messages that travel by that scheme go to this carrier_actor; null: ends that
     caf::result<void>(add_carrier_atom, std::string, caf::strong_actor_ptr),
-    caf::result<void>(service_ended_atom, caf::actor_addr), // or a carrier
-    // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach.
-    // The handle_table hears when it is gone.
-    caf::result<void>(watch_engine_atom, identity),
-    caf::result<void>(unwatch_engine_atom, identity),            // no handle needs that watch any more
-    caf::result<void>(handle_sent_atom, identity),               // a handle to that engine of this node was sent
-    caf::result<void>(watch_routes_atom, caf::strong_actor_ptr), // gets routes_changed_atom from then on
-    caf::result<engine_entry>(get_engine_atom, identity),        // a local engine
-    caf::result<std::vector<engine_entry>>(list_hosted_atom),
+    caf::result<void>(service_ended_atom, caf::actor_addr),      // or a carrier
+    caf::result<void>(keep_link_atom, identity, std::string),    // keep a link to that node; its address, or empty
+    caf::result<void>(datagram_session_atom, std::string, bool), // true: it is up; false: it ended or failed
+    caf::result<void>(raise_ids_atom, uint64_t),         // the peer of a datagram session refuses ids up to here
+    caf::result<void>(set_members_atom, domain_members), // of a domain; none and no introducers: forget it
+    caf::result<void>(domains_loaded_atom),              // all that the node had before this start are set
+    caf::result<void>(heard_nearby_atom, identity, std::string), // that node has announced that address on the LAN
+    caf::result<void>(address_lost_atom, std::string),           // this machine has lost that IP address
 
-    // adverts from `identity` (none: pasted by the operator); answers how many were new
-    caf::result<uint64_t>(learn_atom, identity, std::vector<bytes>),
-    caf::result<void>(advertise_atom, std::vector<bytes>),      // of this node
-    caf::result<void>(advertise_atom),                          // see router::take_over
+    // --- from the transport and its links; the router assigns the ids of links ---
+    caf::result<uint64_t>(accept_link_atom, std::string), // a peer connected from that address: returns the link's id
+    caf::result<void>(link_up_atom, uint64_t, link_peer, caf::strong_actor_ptr), // its link_actor
+    caf::result<void>(received_atom, identity, std::vector<inbound>),            // from that node, verified
+    caf::result<uint64_t>(learn_atom, identity,
+                          std::vector<bytes>), // its adverts (none: the operator's): how many are new
+    caf::result<void>(unsent_atom, std::vector<outbound>, error),            // dropped before they were sent
+    caf::result<void>(link_measured_atom, link_id, link_metrics, link_load), //
+    caf::result<void>(misbehaved_atom, identity),                            //
+    caf::result<void>(link_down_atom, uint64_t, error),                      // it has ended, or could not be opened
+
+    // --- from the node and its operator ---
+    caf::result<void>(keep_program_link_atom, identity, std::string), // see router::keep_link_for_program
+    caf::result<void>(set_trust_atom, identity, uint8_t),             //
+    caf::result<void>(drop_idempotency_keys_atom, identity),          // of that node's requests
+    caf::result<void>(take_over_atom),                                // from the incarnation that has fenced this one
+    caf::result<void>(retire_atom),                                   // advertises that all engines here end
+    caf::result<void>(wind_down_atom),                                // ahead of a stop
+    caf::result<void>(stop_atom),
+
+    // --- questions, from anybody ---
+    caf::result<engine_entry>(get_engine_atom, identity),               // of this node
+    caf::result<std::vector<engine_entry>>(list_hosted_atom),           //
+    caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
+    caf::result<std::vector<peer_info>>(list_peers_atom),               //
+    caf::result<std::vector<weighted_address>, bool>(get_addresses_atom, identity), // true: by the operator
     caf::result<std::vector<bytes>>(get_advert_atom, identity), // a node's signed advert; none if it is unknown
     // the adverts that a node needs to answer us if it has never heard of us: bundle_adverts_bytes_max at most
     caf::result<std::vector<bytes>>(get_introduction_atom),
+    caf::result<caf::strong_actor_ptr>(get_link_atom, identity), // the link_actor for that node or engine
+    caf::result<route>(resolve_atom, route_request),             //
+    caf::result<route_explanation>(explain_atom, route_request), //
+    caf::result<void>(watch_routes_atom, caf::strong_actor_ptr), // gets routes_changed_atom from then on
 
-    // queries and reports about other nodes
-    caf::result<route>(resolve_atom, route_request), caf::result<route_explanation>(explain_atom, route_request),
-    caf::result<std::vector<peer_info>>(list_peers_atom),
-    caf::result<void>(remove_atom, identity),                           // the idempotency keys of that node
-    caf::result<std::vector<record>>(load_atom, identity),              // those of that engine
-    caf::result<void>(write_atom, identity, std::vector<record>),       // the same, from the engine's last node
-    caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
-    caf::result<std::vector<weighted_address>, bool>(get_addresses_atom,
-                                                     identity), // a node's addresses; true: by the operator
-    caf::result<void>(link_measured_atom, link_id, link_metrics, link_load),
-    caf::result<void>(link_measured_atom, identity, link_metrics, link_load), // whichever link that node has
-    caf::result<void>(misbehaved_atom, identity), caf::result<void>(set_trust_atom, identity, uint8_t),
-    caf::result<void>(datagram_session_atom, std::string, bool), // true: it is up; false: it ended or failed
-    caf::result<void>(set_members_atom, domain_members),         // its members; none and no introducers: forget it
-    caf::result<void>(set_members_atom)>; // all domains that the node had before this start are set
+    // --- from programs of earlier releases, which spell these messages so ---
+    caf::result<std::vector<record>>(load_atom, identity),                     // get_idempotency_keys_atom
+    caf::result<void>(write_atom, identity, std::vector<record>),              // adopt_idempotency_keys_atom
+    caf::result<void>(remove_atom, identity),                                  // drop_idempotency_keys_atom
+    caf::result<void>(set_members_atom),                                       // domains_loaded_atom
+    caf::result<void>(learn_atom, identity, std::string),                      // heard_nearby_atom
+    caf::result<void>(link_down_atom, std::string),                            // address_lost_atom
+    caf::result<void>(dial_atom, identity, std::string),                       // keep_program_link_atom
+    caf::result<void>(advertise_atom),                                         // take_over_atom
+    caf::result<void>(drained_atom),                                           // wind_down_atom
+    caf::result<void>(link_measured_atom, identity, link_metrics, link_load)>; // for whichever link that node has
 
 /// Gets the changes in the domains of a node.
 using domain_listener_actor =

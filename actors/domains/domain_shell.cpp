@@ -241,7 +241,7 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         if (is_first) node().start(now(), out);
         node().tick(now(), out);
         perform(std::move(out));
-        if (is_first) compat::anon_send(core_->router, set_members_atom_v);
+        if (is_first) compat::anon_send(core_->router, domains_loaded_atom_v);
       },
   };
 }

@@ -150,7 +150,7 @@ expected<std::vector<identity>> stored_children(node& n, const identity& engine)
 /// The rows have the form of a durable engine's keys, which is what earlier releases accept.
 expected<std::vector<key_value_write>> read_idempotency_keys(node& n, const identity& engine) {
   const auto& core = *n.core();
-  HANSE_TRY(auto records, internal::ask<std::vector<record>>(core, core.router, load_atom_v, engine));
+  HANSE_TRY(auto records, internal::ask<std::vector<record>>(core, core.router, get_idempotency_keys_atom_v, engine));
   std::vector<key_value_write> rows;
   for (auto& r : records)
     rows.push_back({to_bytes(internal::row_key(row_kind::idempotency, as_text(r.key))), std::move(r.value)});
@@ -165,7 +165,7 @@ expected<unit> write_idempotency_keys(node& n, const identity& engine, std::vect
     records.push_back({std::string{idempotency_records}, to_bytes(as_text(key).substr(1)), *std::move(value)});
   }
   const auto& core = *n.core();
-  HANSE_CHECK(internal::ask<unit>(core, core.router, write_atom_v, engine, std::move(records)));
+  HANSE_CHECK(internal::ask<unit>(core, core.router, adopt_idempotency_keys_atom_v, engine, std::move(records)));
   return internal::ask<unit>(core, core.store, write_atom_v, std::vector<record>{}); // after the router's records
 }
 

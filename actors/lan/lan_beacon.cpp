@@ -141,7 +141,7 @@ private:
     for (const auto& a : *all) hosts[a.host].insert(a.interface);
     if (hosts != hosts_) joins_at_ = pause_ms_ = announces_at_ = 0;
     for (const auto& [host, interfaces] : std::exchange(hosts_, hosts))
-      if (!hosts.contains(host)) compat::anon_send(core_->router, link_down_atom_v, host);
+      if (!hosts.contains(host)) compat::anon_send(core_->router, address_lost_atom_v, host);
     std::erase_if(
         *all, [this](const auto& a) { return !a.has_multicast || (!place_.host.empty() && a.host != place_.host); });
     own_ = *std::move(all);
@@ -254,7 +254,7 @@ private:
     if (!said || said->port == 0 || said->node.kind() != identity_kind::individual) return;
     const auto address =
         "tls://" + (source.ss_family == AF_INET ? host : '[' + host + ']') + ':' + std::to_string(said->port);
-    compat::anon_send(core_->router, learn_atom_v, said->node, address);
+    compat::anon_send(core_->router, heard_nearby_atom_v, said->node, address);
   }
 
   std::shared_ptr<node_core> core_;

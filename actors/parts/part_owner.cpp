@@ -115,7 +115,7 @@ expected<unit> part_owner::start(node& n) {
   const bool runs_now = will_run_;
   lock.unlock();
   if (runs_now) HANSE_CHECK(run());
-  if (!has_domains_) compat::anon_send(core_->router, set_members_atom_v); // there are none to load
+  if (!has_domains_) compat::anon_send(core_->router, domains_loaded_atom_v); // there are none to load
   HANSE_CHECK(transports_.start(n, true));
   for (const auto& ticket : options_.peers)
     if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};

@@ -85,62 +85,48 @@ void router_shell::tell_handles(Ts&&... xs) {
 router_actor::behavior_type router_shell::make_behavior() {
   finish();
   auto& known = router_.known();
+  // These handlers have names because each serves two messages.
+  auto get_keys = [this](get_idempotency_keys_atom, const identity& engine) {
+    return router_.idempotency_keys_of(engine);
+  };
+  auto adopt_keys = [this](adopt_idempotency_keys_atom, const identity& engine, std::vector<record>& keys) {
+    return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
+  };
+  auto drop_keys = [this](drop_idempotency_keys_atom, const identity& node) {
+    run([&] { router_.drop_idempotency_keys(node); });
+  };
+  auto domains_loaded = [this](domains_loaded_atom) {
+    services_->are_domains_loading = false;
+    run([&] { router_.set_domains_loading(false); });
+  };
+  auto heard_nearby = [this](heard_nearby_atom, const identity& peer, const std::string& address) {
+    run([&] { router_.hear_nearby(peer, address); });
+  };
+  auto address_lost = [this, &known](address_lost_atom, const std::string& lost) {
+    run([&] {
+      for (const auto& peer : known.peers())
+        if (const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(router_.gauge_of(peer.id));
+            gauge && gauge->ends().local.host == lost)
+          router_.break_link(peer.id, {errc::link_closed, "this machine has lost the address " + lost});
+    });
+  };
+  auto keep_program_link = [this](keep_program_link_atom, const identity& peer, const std::string& address) {
+    return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
+  };
+  auto take_over = [this](take_over_atom) { run([this] { router_.take_over(); }); };
+  auto wind_down = [this](wind_down_atom) { run([this] { router_.wind_down(); }); };
   return {
+      // from engines and their handles
       [this](flush_atom) { run([&] { take_queue(); }); },
-      [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](const std::vector<handled>& done) { run([&] { router_.handled(done); }); },
-      [this](received_atom, const identity& peer, std::vector<inbound>& messages) {
-        if (is_from_refused_link()) return;
-        for (auto* observer : services_->observers()) observer->received(peer, messages);
-        run([&] { router_.received(peer, std::move(messages)); });
+      [this](watch_engine_atom, const identity& destination) {
+        run([&] { (void)router_.watch(destination); });
+        if (router_.is_within_reach(destination)) tell_handles(engine_reached_atom_v, destination);
       },
-      [this](unsent_atom, std::vector<outbound>& messages, const error& why) {
-        run([&] { router_.unsent(std::move(messages), why); });
-      },
-      [this](stop_atom) {
-        is_stopping_ = true;
-        run([this] { router_.wind_down(); });
-      },
-      [this](drained_atom) { run([this] { router_.wind_down(); }); },
+      [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
+      [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
 
-      [this](accept_link_atom, const std::string& source) {
-        return answer_of(run([&] { return router_.accept(source); }));
-      },
-      [this](link_up_atom, link_id id, const link_peer& far, const caf::strong_actor_ptr& link) {
-        run([&] { router_.link_up(id, link, far); });
-        if (router_.is_refused(id)) return static_cast<void>(refused_links_.emplace(id, link->id()));
-        services_->set_gauge(far.node, router_.gauge_of(far.node));
-        if (router_.known().account_of(far.node).established)
-          compat::send(self_, caf::actor_cast<link_actor>(link), established_atom_v);
-      },
-      [this](raise_ids_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
-      [this](link_down_atom, link_id id, const error& why) {
-        refused_links_.erase(id);
-        run([&] { router_.link_closed(id, why); });
-      },
-      [this](keep_link_atom, const identity& peer, const std::string& address) {
-        run([&] { router_.keep_link(peer, address); });
-      },
-      [this](dial_atom, const identity& peer, const std::string& address) {
-        return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
-      },
-      [this](learn_atom, const identity& peer, const std::string& address) {
-        run([&] { router_.hear_nearby(peer, address); });
-      },
-      [this, &known](link_down_atom, const std::string& lost) {
-        run([&] {
-          for (const auto& peer : known.peers())
-            if (const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(router_.gauge_of(peer.id));
-                gauge && gauge->ends().local.host == lost)
-              router_.break_link(peer.id, {errc::link_closed, "this machine has lost the address " + lost});
-        });
-      },
-      [this](get_link_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
-        const auto host = router_.known().host_of(target);
-        if (const auto link = router_.link_to(host ? host : target)) return link.as<caf::strong_actor_ptr>();
-        return to_caf(error{errc::unreachable, "there is no link to its node"});
-      },
-
+      // from whoever starts, moves or ends an engine
       [this](add_engine_atom, engine_entry& e) -> caf::result<void> {
         if (const auto core = e.is_durable ? core_.lock() : nullptr) internal::describe_copy(*core, e);
         if (const auto allowed = router_.check_copy(e); !allowed) {
@@ -163,7 +149,22 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](engine_ended_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
         remove_ended(id, why, std::move(reason.front()));
       },
-      [this](retire_atom) { run([&] { router_.retire(); }); },
+      [this](advertise_atom, const std::vector<bytes>& wires) {
+        run([&] {
+          for (const auto& wire : wires) {
+            const auto advert = decode_any_advert(wire);
+            if (!advert) continue;
+            router_.known().add_own(*advert);
+            const auto* engine = std::get_if<signed_engine_advert>(&*advert);
+            if (engine && engine->value.protocols.empty()) router_.known().remove_own(engine->value.engine);
+          }
+        });
+      },
+      get_keys,
+      adopt_keys,
+
+      // from services and carriers
+      [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](add_service_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
         return add_service(service, [&] { return router_.serve(protocol, service); });
       },
@@ -178,17 +179,70 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](service_ended_atom, const caf::actor_addr& service) {
         run([&] { router_.services().ended(caf::actor_cast<caf::actor_control_block*>(service)); });
       },
-      [this](watch_engine_atom, const identity& destination) {
-        run([&] { (void)router_.watch(destination); });
-        if (router_.is_within_reach(destination)) tell_handles(engine_reached_atom_v, destination);
+      [this](keep_link_atom, const identity& peer, const std::string& address) {
+        run([&] { router_.keep_link(peer, address); });
       },
-      [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
-      [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
-      [this](watch_routes_atom, const caf::strong_actor_ptr& follower) {
-        followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
-        compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(routes_changed_atom_v),
-                        self_->context());
+      [this](datagram_session_atom, const std::string& scheme, bool there) {
+        run([&] { router_.known().set_carrier(scheme, there); });
       },
+      [this](raise_ids_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
+      [this](set_members_atom, domain_members& d) {
+        return answer_of(run([&] { return router_.set_domain(std::move(d)); }));
+      },
+      domains_loaded,
+      heard_nearby,
+      address_lost,
+
+      // from the transport and its links
+      [this](accept_link_atom, const std::string& source) {
+        return answer_of(run([&] { return router_.accept(source); }));
+      },
+      [this](link_up_atom, link_id id, const link_peer& far, const caf::strong_actor_ptr& link) {
+        run([&] { router_.link_up(id, link, far); });
+        if (router_.is_refused(id)) return static_cast<void>(refused_links_.emplace(id, link->id()));
+        services_->set_gauge(far.node, router_.gauge_of(far.node));
+        if (router_.known().account_of(far.node).established)
+          compat::send(self_, caf::actor_cast<link_actor>(link), established_atom_v);
+      },
+      [this](received_atom, const identity& peer, std::vector<inbound>& messages) {
+        if (is_from_refused_link()) return;
+        for (auto* observer : services_->observers()) observer->received(peer, messages);
+        run([&] { router_.received(peer, std::move(messages)); });
+      },
+      [this](learn_atom, const identity& from, const std::vector<bytes>& wires) -> std::uint64_t {
+        return is_from_refused_link() ? 0 : run([&] { return router_.known().learn(wires, from); });
+      },
+      [this](unsent_atom, std::vector<outbound>& messages, const error& why) {
+        run([&] { router_.unsent(std::move(messages), why); });
+      },
+      [this](link_measured_atom, link_id link, const link_metrics& measured, const link_load& load) {
+        run([&] { router_.link_measured(link, measured, load); });
+      },
+      [this](misbehaved_atom, const identity& node) {
+        run([&] { router_.known().note(node, reputation_event::misbehaved); });
+      },
+      [this](link_down_atom, link_id id, const error& why) {
+        refused_links_.erase(id);
+        run([&] { router_.link_closed(id, why); });
+      },
+
+      // from the node and its operator
+      keep_program_link,
+      [this](set_trust_atom, const identity& id, std::uint8_t trust) {
+        if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
+          compat::tell(self_, blocks->as<caf::strong_actor_ptr>(), check_domains_atom_v);
+        return answer_of(run([&] { return router_.set_trust(id, trust); }));
+      },
+      drop_keys,
+      take_over,
+      [this](retire_atom) { run([&] { router_.retire(); }); },
+      wind_down,
+      [this](stop_atom) {
+        is_stopping_ = true;
+        run([this] { router_.wind_down(); });
+      },
+
+      // questions
       [this](get_engine_atom, const identity& id) -> caf::result<engine_entry> {
         if (const auto* engine = router_.engines().find(id)) return *engine;
         return to_caf(error{errc::not_found, "no such engine on this node"});
@@ -197,21 +251,14 @@ router_actor::behavior_type router_shell::make_behavior() {
         router_.set_time(services_->now_us());
         return router_.engines_with_backlogs();
       },
-
-      [this](learn_atom, const identity& from, const std::vector<bytes>& wires) -> std::uint64_t {
-        return is_from_refused_link() ? 0 : run([&] { return router_.known().learn(wires, from); });
+      [&known](list_engines_atom, const identity& scope) {
+        auto engines = known.engines();
+        if (const auto* d = known.domain(scope)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
+        return engines;
       },
-      [this](advertise_atom) { run([this] { router_.take_over(); }); },
-      [this](advertise_atom, const std::vector<bytes>& wires) {
-        run([&] {
-          for (const auto& wire : wires) {
-            const auto advert = decode_any_advert(wire);
-            if (!advert) continue;
-            router_.known().add_own(*advert);
-            const auto* engine = std::get_if<signed_engine_advert>(&*advert);
-            if (engine && engine->value.protocols.empty()) router_.known().remove_own(engine->value.engine);
-          }
-        });
+      [this](list_peers_atom) { return router_.peers_with_backlogs(); },
+      [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
+        return {known.addresses_of(node), known.origin_of(node) == address_origin::configured};
       },
       [&known](get_advert_atom, const identity& node) {
         std::vector<bytes> found;
@@ -219,50 +266,39 @@ router_actor::behavior_type router_shell::make_behavior() {
         return found;
       },
       [&known](get_introduction_atom) { return known.introduction(); },
-
+      [this](get_link_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
+        const auto host = router_.known().host_of(target);
+        if (const auto link = router_.link_to(host ? host : target)) return link.as<caf::strong_actor_ptr>();
+        return to_caf(error{errc::unreachable, "there is no link to its node"});
+      },
       [this](resolve_atom, const route_request& request) {
         return answer_of(run([&] { return router_.known().decide(request); }));
       },
       [this](explain_atom, const route_request& request) {
         return run([&] { return router_.known().explain(request); });
       },
-      [this](list_peers_atom) { return router_.peers_with_backlogs(); },
-      [this](remove_atom, const identity& node) { run([&] { router_.drop_idempotency_keys(node); }); },
-      [this](load_atom, const identity& engine) { return router_.idempotency_keys_of(engine); },
-      [this](write_atom, const identity& engine, std::vector<record>& keys) {
-        return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
+      [this](watch_routes_atom, const caf::strong_actor_ptr& follower) {
+        followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
+        compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(routes_changed_atom_v),
+                        self_->context());
       },
-      [&known](list_engines_atom, const identity& scope) {
-        auto engines = known.engines();
-        if (const auto* d = known.domain(scope)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
-        return engines;
+
+      // from programs of earlier releases
+      [get_keys](load_atom, const identity& engine) { return get_keys({}, engine); },
+      [adopt_keys](write_atom, const identity& engine, std::vector<record>& keys) {
+        return adopt_keys({}, engine, keys);
       },
-      [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
-        return {known.addresses_of(node), known.origin_of(node) == address_origin::configured};
+      [drop_keys](remove_atom, const identity& node) { drop_keys({}, node); },
+      [domains_loaded](set_members_atom) { domains_loaded({}); },
+      [heard_nearby](learn_atom, const identity& peer, const std::string& address) { heard_nearby({}, peer, address); },
+      [address_lost](link_down_atom, const std::string& lost) { address_lost({}, lost); },
+      [keep_program_link](dial_atom, const identity& peer, const std::string& address) {
+        return keep_program_link({}, peer, address);
       },
-      [this](link_measured_atom, link_id link, const link_metrics& measured, const link_load& load) {
-        run([&] { router_.link_measured(link, measured, load); });
-      },
+      [take_over](advertise_atom) { take_over({}); },
+      [wind_down](drained_atom) { wind_down({}); },
       [this](link_measured_atom, const identity& node, const link_metrics& measured, const link_load& load) {
         run([&] { router_.known().measured(node, measured, load); });
-      },
-      [this](misbehaved_atom, const identity& node) {
-        run([&] { router_.known().note(node, reputation_event::misbehaved); });
-      },
-      [this](set_trust_atom, const identity& id, std::uint8_t trust) {
-        if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
-          compat::tell(self_, blocks->as<caf::strong_actor_ptr>(), check_domains_atom_v);
-        return answer_of(run([&] { return router_.set_trust(id, trust); }));
-      },
-      [this](datagram_session_atom, const std::string& scheme, bool there) {
-        run([&] { router_.known().set_carrier(scheme, there); });
-      },
-      [this](set_members_atom, domain_members& d) {
-        return answer_of(run([&] { return router_.set_domain(std::move(d)); }));
-      },
-      [this](set_members_atom) {
-        services_->are_domains_loading = false;
-        run([&] { router_.set_domains_loading(false); });
       },
   };
 }

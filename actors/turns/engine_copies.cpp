@@ -218,7 +218,7 @@ expected<std::uint32_t> take_over(node& n, const identity& engine) {
   HANSE_TRY(auto restore, last_restore(core));
   const copy_row row{after_move(highest), std::move(restore), {}};
   HANSE_CHECK(core.durable->write_and_wait(core, records_of_going_back(engine, row)));
-  HANSE_CHECK(internal::ask<unit>(core, core.router, advertise_atom_v));
+  HANSE_CHECK(internal::ask<unit>(core, core.router, take_over_atom_v));
   return row.generation;
 }
 

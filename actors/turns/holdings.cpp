@@ -43,7 +43,7 @@ expected<std::vector<holding>> holdings_of(node& n) {
 
 expected<unit> drop_holdings(node& n, const identity& holder) {
   const auto& core = *n.core();
-  HANSE_CHECK(ask<unit>(core, core.router, remove_atom_v, holder));
+  HANSE_CHECK(ask<unit>(core, core.router, drop_idempotency_keys_atom_v, holder));
   HANSE_TRY(const auto engines, n.local_engines());
   const auto& limits = n.services().capacity();
   const auto unsent = [&] {

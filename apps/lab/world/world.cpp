@@ -316,7 +316,7 @@ void world::announce(const std::string& name, std::uint32_t number, time_ms paus
   if (lives_[number].is_dead || !speaker) return;
   for (const auto& [other, h] : hosts_)
     if (const auto hearer = h.core.lock(); hearer && h.lan == from.lan && has_power(other) && !is_paused(name))
-      compat::anon_send(hearer->router, learn_atom_v, speaker->services->self, "mem://" + name);
+      compat::anon_send(hearer->router, heard_nearby_atom_v, speaker->services->self, "mem://" + name);
   const auto next_ms = std::min(2 * pause_ms, announcement_pause_max_ms);
   after(pause_ms, [this, name, number, next_ms] { announce(name, number, next_ms); });
 }
