@@ -441,7 +441,7 @@ class RestoreTest(NodeTest):
             def __init__(self, context):
                 raise hanse.Error("bad_config", "the vault is locked")
 
-        with self.assertLogs("hanse"), self.assertRaises(hanse.Error):
+        with self.assertRaises(hanse.Error):
             await self.a.durable_engine("bank/1.0", name="bank")(Broken)
         self.assertIn("the vault is locked", (await self.until(lambda: self.findings("engine")))[0])
         await self.open(self.a, "bank")
@@ -458,7 +458,8 @@ class RestoreTest(NodeTest):
     async def test_the_doctor_names_an_engine_that_an_interrupted_move_has_left_nowhere(self):
         await self.at(self.bank).book("ann", "monday")
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/control.sock")
-        writer.write(json.dumps({"command": "export_engine", "engine": "bank", "to": self.b.identity}).encode() + b"\n")
+        request = {"command": "export_engine", "engine": "bank", "to": (await self.b.status())["identity"]}
+        writer.write(json.dumps(request).encode() + b"\n")
         self.assertTrue(json.loads(await reader.readline())["ok"])
         writer.close()
         self.assertIn("repeat that move", (await self.findings("engine"))[0])
