@@ -1,5 +1,5 @@
 // Moves an engine between a running node and a file. The caller opens the file, so its own rights and its view of the
-// file system count. The file has one line of JSON, and then the engine's data (runtime/engine_data_stream.hpp).
+// file system count. The file has one line of JSON, and then the engine's data (runtime/moves/engine_data_stream.hpp).
 //
 // With a passphrase, the file has the text of an encrypted key file in place of the engine's seed. Only the file
 // differs, so the nodes may be of any release.

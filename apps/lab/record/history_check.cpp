@@ -16,7 +16,7 @@ namespace hanse::app {
 namespace {
 
 /// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
-/// and "0x…" as bytes (runtime/json_body.hpp).
+/// and "0x…" as bytes (runtime/commands/json_body.hpp).
 nlohmann::json as_returned(nlohmann::json value) {
   if (value.is_object() && !spelt_float(value)) {
     auto pairs = nlohmann::json::array();

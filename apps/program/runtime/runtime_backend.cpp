@@ -2,14 +2,14 @@
 
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
-#include "hanse/program/runtime/advert_meter.hpp"
 #include "hanse/program/runtime/agent/lab_agent.hpp"
-#include "hanse/program/runtime/configured_options.hpp"
-#include "hanse/program/runtime/engine_start.hpp"
+#include "hanse/program/runtime/commands/runtime_commands.hpp"
+#include "hanse/program/runtime/commands/runtime_remote.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
-#include "hanse/program/runtime/runtime_commands.hpp"
-#include "hanse/program/runtime/runtime_health.hpp"
-#include "hanse/program/runtime/runtime_remote.hpp"
+#include "hanse/program/runtime/hosting/engine_start.hpp"
+#include "hanse/program/runtime/node/configured_options.hpp"
+#include "hanse/program/runtime/node/runtime_health.hpp"
+#include "hanse/program/runtime/simulation/advert_meter.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <thread>
@@ -190,7 +190,7 @@ void runtime_backend::wind_down() {
   };
   if (!have_calls()) return;
   life_.set_ready(false);
-  compat::anon_send(node_->core()->router, drained_atom_v);
+  compat::anon_send(node_->core()->router, wind_down_atom_v);
   const auto end = steady_now() + std::chrono::milliseconds{stop_patience_ms};
   while (have_calls() && steady_now() < end)
     std::this_thread::sleep_for(std::chrono::milliseconds{internal::backlog_poll_ms});

@@ -3,12 +3,12 @@
 
 #include "hanse/actors/system_config.hpp"
 #include "hanse/common/control/control_server.hpp"
-#include "hanse/program/runtime/config_reloader.hpp"
-#include "hanse/program/runtime/log_file.hpp"
-#include "hanse/program/runtime/memory_guard.hpp"
-#include "hanse/program/runtime/program_subscriptions.hpp"
-#include "hanse/program/runtime/recent_findings.hpp"
-#include "hanse/program/runtime/runtime_clients.hpp"
+#include "hanse/program/runtime/clients/program_subscriptions.hpp"
+#include "hanse/program/runtime/clients/runtime_clients.hpp"
+#include "hanse/program/runtime/node/config_reloader.hpp"
+#include "hanse/program/runtime/node/log_file.hpp"
+#include "hanse/program/runtime/node/memory_guard.hpp"
+#include "hanse/program/runtime/node/recent_findings.hpp"
 
 namespace hanse::app {
 

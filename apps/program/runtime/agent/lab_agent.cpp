@@ -4,7 +4,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/program/runtime/agent/process_liar.hpp"
 #include "hanse/program/runtime/agent/process_replica.hpp"
-#include "hanse/program/runtime/message_faults.hpp"
+#include "hanse/program/runtime/faults/message_faults.hpp"
 
 namespace hanse::app {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/lab/workload/internal/liar.hpp"
-#include "hanse/program/runtime/message_faults.hpp"
+#include "hanse/program/runtime/faults/message_faults.hpp"
 #include "hanse/transport/pool/address.hpp"
 
 namespace hanse::app {

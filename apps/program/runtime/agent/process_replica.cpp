@@ -3,7 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
-#include "hanse/program/runtime/message_faults.hpp"
+#include "hanse/program/runtime/faults/message_faults.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 namespace hanse::app {

@@ -1,0 +1,21 @@
+// Messages that the program sends from outside of any actor, and the answers to them.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/program/runtime/node/node_life.hpp"
+
+namespace hanse::app {
+
+/// A message that a node answers at once.
+post ping_to(const identity& node, std::uint32_t ttl_ms);
+
+/// The lifetime of a message whose sender waits for `timeout`.
+std::uint32_t ttl_of(std::chrono::milliseconds timeout);
+
+/// Sends a message that lives as long as `timeout`, and waits for its answer. Errors: `timed_out`, and the fault.
+expected<answer> wait_for(node& n, const node_life& life, post p, std::chrono::milliseconds timeout);
+
+/// Converts a fault to the error that the caller sees. An engine's own error keeps the text that CAF gives it.
+error error_of(const fault_body& fault);
+
+} // namespace hanse::app

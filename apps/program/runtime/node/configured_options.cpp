@@ -1,0 +1,63 @@
+#include "hanse/program/runtime/node/configured_options.hpp"
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/common/base/wall_clock.hpp"
+#include "hanse/common/config/domain_file.hpp"
+#include "hanse/common/tasks/tasks.hpp"
+#include "hanse/program/runtime/faults/disk_faults.hpp"
+#include "hanse/program/runtime/faults/message_faults.hpp"
+
+namespace hanse::app {
+
+namespace {
+
+expected<std::vector<enrolment>> configured_domains(const node_config& config) {
+  std::vector<enrolment> all;
+  for (const auto& d : config.domains) {
+    const auto advert = read_domain_advert(d.advert);
+    if (!advert)
+      return error{errc::bad_config, "domains: " + d.advert.substr(0, 64) + ": " + to_string(advert.error())};
+    all.push_back({*advert, {}, d.psk_file.string(), d.instance});
+  }
+  return all;
+}
+
+expected<unit> add_named_quotas(const node_config& config, const std::vector<enrolment>& domains,
+                                content_settings& blocks) {
+  for (const auto& [name, size] : config.quotas_by_name) {
+    const auto is_named = [&wanted = name](const enrolment& e) { return e.advert.value.name == wanted; };
+    if (std::ranges::count_if(domains, is_named) != 1)
+      return error{errc::bad_config, "blocks.quotas: \"domains\" must have exactly one domain called " + name +
+                                         "; add it there, or give its identity"};
+    blocks.quotas[std::ranges::find_if(domains, is_named)->advert.value.domain] = size;
+  }
+  return ok();
+}
+
+} // namespace
+
+expected<node_options> configured_options(const node_config& config, const key_pair& key, bool allows_faults) {
+  node_options o = config;
+  o.key = key;
+  for (const auto& file : config.group_files) HANSE_CHECK(add_group_file(o.groups, file.string()));
+  auto with_parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
+  HANSE_TRY(with_parts->entered, configured_domains(config));
+  HANSE_CHECK(add_named_quotas(config, with_parts->entered, o.blocks));
+  with_parts->is_temporary = config.is_temporary;
+  o.parts = std::move(with_parts);
+  auto tuning = std::make_shared<node_tuning>();
+  if (config.control.clock_ahead_ms != 0) {
+    const auto begin_ms = wall_clock_ms() + static_cast<time_ms>(config.control.clock_ahead_ms);
+    tuning->environment.now_us = [begin_ms, begin = steady_now()] {
+      return 1000 * begin_ms + static_cast<std::uint64_t>((steady_now() - begin) / std::chrono::microseconds{1});
+    };
+  }
+  if (allows_faults) {
+    HANSE_CHECK(allow_message_faults(*tuning, key));
+    allow_disk_faults(*tuning);
+  }
+  o.tuning = std::move(tuning);
+  return o;
+}
+
+} // namespace hanse::app
