@@ -15,6 +15,17 @@ if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864)
 endif()
 
+# A build starts as many compilers as it is told to, and those for which there is no memory wait.
+find_program(HANSE_FLOCK flock)
+find_program(HANSE_BASH bash)
+if(HANSE_FLOCK AND HANSE_BASH AND EXISTS /proc/meminfo)
+  set(unit_mib 3400) # the largest unit, optimised by GCC
+  if(HANSE_QUICK_BUILD AND HANSE_QUICK_LIBRARIES STREQUAL ".*" OR NOT CMAKE_UNITY_BUILD)
+    set(unit_mib 1800)
+  endif()
+  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER ${HANSE_BASH} ${CMAKE_CURRENT_LIST_DIR}/fit_jobs.sh ${unit_mib} ${PROJECT_BINARY_DIR}/turns)
+endif()
+
 # GNU ld takes five times as long as lld, and twice as long as gold.
 foreach(linker lld gold)
   find_program(HANSE_LD_${linker} ld.${linker})
