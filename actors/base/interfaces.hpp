@@ -139,11 +139,15 @@ CAF_ADD_ATOM(hanse, hanse, drop_idempotency_keys_atom)
 CAF_ADD_ATOM(hanse, hanse, get_idempotency_keys_atom)
 CAF_ADD_ATOM(hanse, hanse, adopt_idempotency_keys_atom)
 CAF_ADD_ATOM(hanse, hanse, domains_loaded_atom)
+CAF_ADD_ATOM(hanse, hanse, list_missing_causes_atom)
+CAF_ADD_ATOM(hanse, hanse, end_waiting_atom)
+CAF_ADD_TYPE_ID(hanse, (std::vector<hanse::internal::missing_cause>))
 
 CAF_END_TYPE_ID_BLOCK(hanse)
 
 #define HANSE_ALLOW_UNSAFE(type) CAF_ALLOW_UNSAFE_MESSAGE_TYPE(type)
 HANSE_FOR_EACH_MESSAGE(HANSE_ALLOW_UNSAFE)
+HANSE_ALLOW_UNSAFE(std::vector<hanse::internal::missing_cause>)
 #undef HANSE_ALLOW_UNSAFE
 
 namespace hanse {
@@ -213,16 +217,18 @@ using router_actor = caf::typed_actor<
     caf::result<void>(keep_program_link_atom, identity, std::string), // see router::keep_link_for_program
     caf::result<void>(set_trust_atom, identity, uint8_t),             //
     caf::result<void>(drop_idempotency_keys_atom, identity),          // of that node's requests
+    caf::result<void>(end_waiting_atom, identity),                    // of that engine's messages, for their causes
     caf::result<void>(take_over_atom),                                // from the incarnation that has fenced this one
     caf::result<void>(retire_atom),                                   // advertises that all engines here end
     caf::result<void>(wind_down_atom),                                // ahead of a stop
     caf::result<void>(stop_atom),
 
     // --- questions, from anybody ---
-    caf::result<engine_entry>(get_engine_atom, identity),               // of this node
-    caf::result<std::vector<engine_entry>>(list_hosted_atom),           //
-    caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
-    caf::result<std::vector<peer_info>>(list_peers_atom),               //
+    caf::result<engine_entry>(get_engine_atom, identity),                        // of this node
+    caf::result<std::vector<engine_entry>>(list_hosted_atom),                    //
+    caf::result<std::vector<engine_info>>(list_engines_atom, identity),          // with a known domain: at its members
+    caf::result<std::vector<internal::missing_cause>>(list_missing_causes_atom), //
+    caf::result<std::vector<peer_info>>(list_peers_atom),                        //
     caf::result<std::vector<weighted_address>, bool>(get_addresses_atom, identity), // true: by the operator
     caf::result<std::vector<bytes>>(get_advert_atom, identity), // a node's signed advert; none if it is unknown
     // the adverts that a node needs to answer us if it has never heard of us: bundle_adverts_bytes_max at most

@@ -120,6 +120,24 @@ void node_services::set_incarnation(const internal::incarnation& own) {
   incarnation_ = own;
 }
 
+void node_services::note_order_given_up(internal::order_loss why, const identity& other) {
+  static const std::array<std::string, 3> reasons{"stranger", "crowd", "operator"};
+  const auto index = static_cast<std::size_t>(why);
+  const auto now = now_ms();
+  const std::lock_guard guard{state_mutex_};
+  given_up_orders_[why] = {other, now};
+  auto*& counter = order_counters_.at(index);
+  if (!counter)
+    counter = &counters.metrics().counter("orders-given-up", "Messages that may overtake a cause, by reason.",
+                                          {{"reason", reasons.at(index)}});
+  counter->inc();
+}
+
+std::map<internal::order_loss, node_services::given_up_order> node_services::given_up_orders() const {
+  const std::lock_guard guard{state_mutex_};
+  return given_up_orders_;
+}
+
 void node_services::note_trouble(std::string_view event, const std::string& subject, const error& why) {
   constexpr std::size_t troubles_max = 256;
   std::unique_lock guard{state_mutex_};

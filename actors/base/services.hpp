@@ -10,6 +10,7 @@
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/sha256.hpp"
 #include "hanse/protocols/routing/advert.hpp"
+#include "hanse/protocols/unicast/reliable_unicast.hpp"
 #include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/path.hpp"
 
@@ -151,6 +152,16 @@ public:
   void note_trouble(std::string_view event, const std::string& subject, const error& why);
   std::vector<trouble> troubles() const;
 
+  /// The last time that the node has given up the causal order of a message, for one reason.
+  struct given_up_order {
+    identity other;
+    time_ms at_ms = 0;
+  };
+
+  /// Counts that, and keeps it for `hanse node doctor`.
+  void note_order_given_up(internal::order_loss why, const identity& other);
+  std::map<internal::order_loss, given_up_order> given_up_orders() const;
+
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
@@ -178,6 +189,7 @@ public:
   std::atomic<bool> has_met_0_2{false};
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
+  std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself
   std::atomic<bool> knows_older_node{false};   ///< since its start, it has had an advert without `restores_protocol`
   const identity self;
   std::function<void(const error&)> on_fatal; ///< set before the actors start
@@ -203,9 +215,11 @@ private:
   std::deque<trace_event> traces_;
   mutable std::mutex gauge_mutex_;
   std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_;
-  mutable std::mutex state_mutex_; ///< guards the two members below
+  mutable std::mutex state_mutex_; ///< guards the members below
   internal::incarnation incarnation_;
   std::vector<trouble> troubles_;
+  std::map<internal::order_loss, given_up_order> given_up_orders_;
+  std::array<caf::telemetry::int_counter*, 3> order_counters_{}; ///< by order_loss; null until it has happened
 };
 
 using services_ptr = std::shared_ptr<node_services>;

@@ -71,7 +71,10 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
     if (is_plain && !address.ref) own = core->local(address.at);
     // What a durable engine sends or answers must wait for its commit, so it never takes the direct way.
     if (own && !core->durable->find(source) && !core->durable->find(address.at)) {
-      if (!use.second) return own;
+      if (!use.second) {
+        services_->has_direct_handles = true;
+        return own;
+      }
       same_as = own->id();
     }
   }

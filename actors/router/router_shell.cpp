@@ -234,6 +234,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         return answer_of(run([&] { return router_.set_trust(id, trust); }));
       },
       drop_keys,
+      [this](end_waiting_atom, const identity& engine) { run([&] { router_.end_waiting(engine); }); },
       take_over,
       [this](retire_atom) { run([&] { router_.retire(); }); },
       wind_down,
@@ -256,6 +257,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         if (const auto* d = known.domain(scope)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
         return engines;
       },
+      [this](list_missing_causes_atom) { return router_.missing_causes(); },
       [this](list_peers_atom) { return router_.peers_with_backlogs(); },
       [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
         return {known.addresses_of(node), known.origin_of(node) == address_origin::configured};
@@ -358,6 +360,7 @@ void router_shell::take_queue() {
 
 void router_shell::take_posts(std::vector<post> posts) {
   for (auto* observer : services_->observers()) observer->intercept(router_, posts);
+  if (services_->has_direct_handles) router_.share_pasts(); // it was set before any message through such a handle
   router_.posted(std::move(posts));
 }
 
@@ -589,6 +592,10 @@ void router_shell::dropped(const envelope* message, const error& why) {
 
 void router_shell::traced(const envelope& message, std::string_view event, const std::string& detail) {
   services_->trace(message, event, detail);
+}
+
+void router_shell::gave_up_order(internal::order_loss why, const identity& other) {
+  services_->note_order_given_up(why, other);
 }
 
 void router_shell::troubled(std::string_view event, const identity& subject, const error& why) {

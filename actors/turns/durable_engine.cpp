@@ -308,6 +308,8 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
       [&](handled& result) { results.push_back(result); },
       [&](turn_outcome& told) { tell_outcome(told.handle, std::move(told.outcome)); },
       [&](turn_report& report) {
+        if (report.event == "order_given_up")
+          return services_->note_order_given_up(internal::order_loss::by_operator, report.peer);
         log_fields fields{{"engine", name_}, {"reason", to_string(report.why)}};
         if (report.event == "event_refused") {
           services_->counters.drop(report.why.code);

@@ -93,6 +93,7 @@ struct post {
   bool is_repeated = false;      ///< its sender tries again after a refusal, so it leaves the reserve to other messages
   bool follows_reliable = false; ///< to a node: it waits for the earlier reliable messages to that node and its engines
   bool withdraws = false;        ///< no message: the handles of its destination are down, so their calls are given up
+  std::vector<internal::lasting_cause> causes = {}; ///< of a stored message of a durable engine
 };
 
 /// The outcome of a post, reported once: a reply, a fault, or the acknowledgement of a reliable tell.

@@ -119,6 +119,11 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   changed_.insert(in.message.source);
 }
 
+std::uint64_t sender_marks::number_of(const identity& sender) const {
+  const auto known = marks_.find(sender);
+  return known == marks_.end() ? 0 : known->second.number;
+}
+
 identity sender_marks::node_of(const identity& sender) const {
   if (sender == screened_.first) return screened_.second;
   const auto known = marks_.find(sender);

@@ -11,8 +11,8 @@ constexpr std::size_t sibling_part_bytes = body_size_max / 2;
 constexpr std::uint32_t sibling_parts_max = 4 * message_size_max / sibling_part_bytes;
 
 constexpr auto sibling_part_fields = [](auto& p, const auto& f) {
-  f(field(p.of.word, sibling_word::owners_of_backup), p.of.change, field(p.of.key, object_key_size_max), p.number,
-    p.index, field(p.count, sibling_parts_max), field(p.payload, sibling_part_bytes));
+  f(field(p.of.word, sibling_word::causes), p.of.change, field(p.of.key, object_key_size_max), p.number, p.index,
+    field(p.count, sibling_parts_max), field(p.payload, sibling_part_bytes));
 };
 
 } // namespace

@@ -165,7 +165,7 @@ void turn_machine::push(std::vector<inbound> messages) {
   for (auto& in : messages) {
     if (life_ == life::paused && !in.delivery)
       turn_away(in);
-    else if (!in.delivery && is_about_owners(in))
+    else if (!in.delivery && takes_word_at_once(in))
       continue;
     else if (in.count != 1)
       for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one), now());
@@ -209,6 +209,7 @@ void turn_machine::tick() {
     auto doubts = is_node_unheard_ ? std::vector<post>{} : doubts_.ask();
     if (!doubts) return halt(doubts.error());
     for (auto& doubt : *doubts) ready_.effects.emplace_back(std::move(doubt));
+    for (auto& question : sender_.causes().ask(now())) ready_.effects.emplace_back(std::move(question));
     if (moves_.begin_sweep()) chores_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
@@ -245,6 +246,7 @@ time_ms turn_machine::next_timer() const {
   if (life_ == life::open) {
     due = std::min(due, std::min(sender_.callers().next_timer(), inputs_.next_notices_ms()));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
+    due = std::min(due, sender_.causes().next_timer());
     if (!is_node_unheard_) due = std::min(due, doubts_.next_timer());
   }
   if (gate_.lacks_members() || is_node_unheard_) due = std::min(due, woken_ms_ + members_poll_ms);
@@ -310,6 +312,7 @@ bool turn_machine::is_cleared(turn_input& input) {
   if (input.is_from_sibling && !moves_.is_sibling(input.in.message.source)) return true;
   if (!inputs_.is_suspect(input) || inputs_.tries(input) >= turn_tries_max) return true;
   if (input.in.delivery && (input.is_answer || marks_.screen(input.in, input.position, now()))) return true;
+  if (sender_.causes().lacks_cause(input.in, now())) return true; // it gets no turn
   if (inputs_.tries(input) > 0 && suspect_ms_ == 0) suspect_ms_ = now() + random_.below(suspect_jitter_ms);
   if (now() < suspect_ms_) return false;
   inputs_.count_try(input, now());
@@ -332,7 +335,8 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
     const auto any_answer = acceptance_of(config_.engine, in.message);
     if (!sender_.outbox()->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
   }
-  if (!result && input.lacks_pieces) { // its sender repeats it
+  if (!result && sender_.causes().lacks_cause(in, now())) result = errc::cancelled; // its sender repeats it
+  if (!result && input.lacks_pieces) {                                              // its sender repeats it
     inputs_.forget_tries(input.name);
     result = errc::cancelled;
   }
@@ -342,6 +346,9 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
 
 /// The sender learns nothing of whether the answer was awaited, unless it asks with `doubt_about`.
 void turn_machine::take_stored_answer(const inbound& in) {
+  if (in.delivery && sender_.causes().lacks_cause(in, now()))
+    return sender_.after_commit(handled{*in.delivery, errc::cancelled});
+  sender_.causes().absorb(in, now());
   turn_ = open_turn{};
   if (const auto answer = read_stored_answer(in.message)) {
     const auto taken = waits_.take_outcome(answer->first, in.message.source, answer->second);
@@ -426,6 +433,10 @@ expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired) {
   HANSE_TRY(const auto questions, doubts_.end_waiting());
   for (const auto& question : questions) HANSE_CHECK(try_again(question));
   for (const auto& receiver : retired) sender_.give_up_on(receiver);
+  for (const auto& ended : sender_.causes().end_waiting(now())) {
+    commits_.require(now_us_);
+    ready_.effects.emplace_back(turn_report{"order_given_up", {}, false, ended.cause_from});
+  }
   return ok();
 }
 
@@ -451,13 +462,19 @@ bool turn_machine::is_doubted() {
   return true;
 }
 
-/// Answers a restored engine in a chore, because that may be no sibling, and may wait for the answer.
-bool turn_machine::is_about_owners(const inbound& in) {
+/// Takes the words that may come from an engine that is no sibling. They need no turn, and their senders may wait.
+bool turn_machine::takes_word_at_once(const inbound& in) {
   if (in.message.kind != message_kind::tell || in.message.protocol.name != actors_protocol().name) return false;
   const auto call = read_call(in.message.body.view());
   const auto part =
       call && is_sibling_message(in.message, call->header) ? read_sibling_part(in.message) : errc::bad_type;
-  if (!part || !internal::is_about_owners(part->of.word)) return false;
+  if (part && is_about_causes(part->of.word)) {
+    // The answer waits for the commit of the marks that it tells of.
+    if (auto answer = sender_.causes().hear(in.message.source, *part)) sender_.after_commit(*std::move(answer));
+    if (!rows_.next.empty()) commits_.suggest(now());
+    return true;
+  }
+  if (!part || !is_about_owners(part->of.word)) return false;
   if (part->of.word == sibling_word::owners_wanted && life_ == life::open && chores_.size() < words_in_chores_max)
     chores_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.answer_restored(from); });
   return true;
@@ -486,6 +503,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
   }
   if (input.is_from_sibling && is_refused_as_sibling(input)) return std::nullopt;
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
+  sender_.causes().absorb(input.in, now());
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
     input.outcome = request_outcome::failed;
     if (open_with(std::move(input)))

@@ -339,6 +339,36 @@ std::vector<identity> turn_outbox::destinations() const {
   return all;
 }
 
+std::uint64_t turn_outbox::first_call_to(const identity& destination) const {
+  const auto found = lanes_.find(destination);
+  return found == lanes_.end() || found->second.calls.empty() ? UINT64_MAX : *found->second.calls.begin();
+}
+
+bool turn_outbox::has_number_in(std::uint64_t after, std::uint64_t until) const {
+  // A restored engine has messages from before and after the restore, and the count of restores sorts them first.
+  for (auto u = unsent_.begin(); u != unsent_.end();) {
+    const auto restores = u->first >> rising_number::time_bits;
+    u = unsent_.upper_bound(rising_number::with_restores(after, restores));
+    if (u == unsent_.end()) break;
+    if (u->first >> rising_number::time_bits != restores) continue;
+    if (rising_number::time_of(u->first) <= until) return true;
+    u = unsent_.lower_bound(rising_number::with_restores(0, restores + 1));
+  }
+  return false;
+}
+
+std::vector<lasting_cause> turn_outbox::calls_before(std::uint64_t number, const identity& except,
+                                                     std::size_t most) const {
+  std::vector<lasting_cause> calls;
+  for (auto l = lanes_.begin(); l != lanes_.end() && most-- > 0; ++l) {
+    const auto next = l->second.calls.lower_bound(number);
+    if (l->first == except || next == l->second.calls.begin()) continue;
+    const auto& e = unsent_.at(*std::prev(next)).message.message;
+    if (!is_order(e)) calls.push_back({e.source, e.destination, e.id});
+  }
+  return calls;
+}
+
 bool turn_outbox::has_sibling_messages_to(const identity& sibling) const {
   const auto found = lanes_.find(sibling);
   return found != lanes_.end() && found->second.sibling_messages != 0;

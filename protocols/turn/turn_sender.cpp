@@ -26,6 +26,7 @@ bool is_promised_answer(const post& p, const open_turn& turn) {
 expected<unit> turn_sender::load() {
   HANSE_CHECK(callers_.load());
   HANSE_CHECK(given_.load(now()));
+  HANSE_CHECK(causes_.load(now()));
   return outbox_->load();
 }
 
@@ -257,9 +258,19 @@ void turn_sender::give_up_on(const identity& retired) {
   follow(std::move(effects));
 }
 
+/// A resharding and the notices about a question go on whatever is missing, because others may wait for them.
+void turn_sender::name_causes(post& p) const {
+  if (is_answer_kind(p.message)) return; // it goes to a caller that is not durable
+  auto causes = causes_.causes_of(p.token, p.message.destination);
+  if (causes.empty() || is_notice(p.message)) return;
+  if (const auto call = read_call(p.message.body.view()); call && !is_sibling_message(p.message, call->header))
+    p.causes = std::move(causes);
+}
+
 void turn_sender::follow(outbox_effects&& effects) {
   if (effects.failure.code != errc::none) return m_.halt(effects.failure);
   for (auto& p : effects.posts) {
+    name_causes(p);
     p.reply_to = m_.config.outcomes;
     m_.ready.effects.emplace_back(std::move(p));
   }

@@ -50,14 +50,43 @@ bool engine_pasts::make_room(const identity& engine, const std::vector<causal_de
 void engine_pasts::absorb(const identity& engine, const std::vector<causal_dep>& deps, time_ms now) {
   local_engine* e = nullptr;
   for (auto d : deps) {
-    if (d.destination == engine) continue;
+    if (d.destination == engine || lasting_cause::in(d)) continue;
     // No honest position expires later, and a forged one must not stay forever.
     d.expires_ms = std::min(d.expires_ms, now + clock_skew_max_ms + ttl_max_ms);
     if (d.expires_ms + clock_skew_max_ms < now) continue;
     if (!e) e = &get(engine);
     e->past.add(d);
   }
-  if (e) consider_probing(*e, now);
+  if (!e) return;
+  note_past(*e);
+  consider_probing(*e, now);
+}
+
+void engine_pasts::note_past(local_engine& e) {
+  if (!std::exchange(e.is_listed, true))
+    (mouthpieces_.contains(e.id) ? mouthpieces_with_past_ : with_past_).emplace(e.id, &e);
+}
+
+bool engine_pasts::add_shared(const identity& engine, time_ms now, std::vector<causal_dep>& deps) {
+  const auto add_from = [&](std::map<identity, local_engine*>& listed) {
+    for (auto next = listed.begin(); next != listed.end();) {
+      auto& other = *next->second;
+      // A durable engine shares nothing, because all that it hears and says passes the router in its own name.
+      if (other.id == engine || is_durable(other.id)) {
+        ++next;
+        continue;
+      }
+      other.past.expire(now);
+      if (deps.size() + other.past.live_size() > 2 * causal_deps_max) return false;
+      other.is_listed = other.past.live_size() != 0;
+      if (other.is_listed) std::ranges::copy(other.past.all(), std::back_inserter(deps));
+      next = other.is_listed ? std::next(next) : listed.erase(next);
+    }
+    return true;
+  };
+  if (!config_.orders_across_streams || is_durable(engine)) return true;
+  if (shares_all_) return add_from(with_past_) && add_from(mouthpieces_with_past_);
+  return add_from(mouthpieces_.contains(engine) ? with_past_ : mouthpieces_with_past_);
 }
 
 bool engine_pasts::settled(const identity& engine, const identity& destination,
@@ -116,14 +145,19 @@ void engine_pasts::forget_if_unused(const identity& engine) {
   const auto it = engines_.find(engine);
   if (it == engines_.end() || it->second.past.size() != 0 || !it->second.streams.empty()) return;
   timers_.cancel(it->second);
+  with_past_.erase(engine);
+  mouthpieces_with_past_.erase(engine);
   engines_.erase(it);
 }
 
 void engine_pasts::erase(const identity& engine) {
   durable_engines_.erase(engine);
+  mouthpieces_.erase(engine);
   const auto it = engines_.find(engine);
   if (it == engines_.end()) return;
   timers_.cancel(it->second);
+  with_past_.erase(engine);
+  mouthpieces_with_past_.erase(engine);
   engines_.erase(it);
 }
 

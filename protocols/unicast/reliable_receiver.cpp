@@ -13,6 +13,8 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms stream_search_pause_ms = 1000; ///< between two searches of the whole table for unused streams
+constexpr time_ms cause_patience_min_ms = 2000, cause_patience_max_ms = 30'000; ///< before each question about a cause
+constexpr std::size_t listed_causes_max = 16;
 
 /// A small message counts as much as an average one, so that the number of messages is bounded too.
 std::size_t held_cost(const reliable_config& config, std::size_t size) {
@@ -240,7 +242,7 @@ void reliable_receiver::unhold(const in_stream& s, std::size_t size) {
 /// Whether `dep` is released here before any message that is released next, or never will be. We stop waiting at
 /// dep.expires_ms, and by the same clock that message is not released afterwards.
 bool reliable_receiver::released_here(const causal_dep& dep, time_ms now) {
-  if (dep.expires_ms <= now) return true;
+  if (dep.expires_ms <= now || lasting_cause::in(dep)) return true;
   const auto* s = find({dep.source, dep.destination});
   if (!s) return false;
   return s->epoch > dep.epoch || (s->epoch == dep.epoch && s->next > dep.seq);
@@ -270,6 +272,10 @@ reliable_receiver::verdict reliable_receiver::judge(in_stream& s, const envelope
   for (const auto& d : m.stream->deps) {
     if (d.destination != m.destination || released_here(d, now)) continue;
     wait_on(s, {d.source, d.destination});
+    if (std::exchange(s.awaited, d) != d) {
+      s.awaited_since_ms = now;
+      s.ask_at = now + cause_patience_min_ms;
+    }
     const auto until = std::min(d.expires_ms, m.expires_ms());
     s.wake_at = s.wake_at == 0 ? until : std::min(s.wake_at, until);
     return verdict::wait;
@@ -289,6 +295,8 @@ reliable_receiver::verdict reliable_receiver::judge(in_stream& s, const envelope
 bool reliable_receiver::step(in_stream& s, envelope& m, time_ms now, unicast_effects& out) {
   switch (judge(s, m, now)) {
   case verdict::wait:
+    if (s.waiting_on) ask_for_cause(s, now, out);
+    return false;
   case verdict::stall:
     return false;
   case verdict::expired:
@@ -369,6 +377,52 @@ void reliable_receiver::stop_waiting(in_stream& s) {
     if (it->second.empty()) waiters_.erase(it);
   }
   s.waiting_on.reset();
+}
+
+/// Whether an awaited message has yet to arrive. If its stream has arrived and waits, the cause of that is missing.
+bool reliable_receiver::is_missing(const causal_dep& dep) const {
+  const auto s = streams_.find({dep.source, dep.destination});
+  return s == streams_.end() || !s->second.pending.contains(s->second.next);
+}
+
+/// The source may have lost the message in a crash. Then it answers with a skip. A stranger's dep causes no question,
+/// because it could make this node dial anybody.
+void reliable_receiver::ask_for_cause(in_stream& s, time_ms now, unicast_effects& out) {
+  const auto& d = s.awaited;
+  if (!s.from.established || d.source == d.destination) return;
+  if (now >= s.ask_at) {
+    s.ask_at = now + std::clamp(now - s.awaited_since_ms, cause_patience_min_ms, cause_patience_max_ms);
+    const unicast_probe question{{{d.source, d.epoch, d.seq, d.expires_ms}}};
+    if (is_missing(d)) out.push_back(unicast_transmit_control{d.destination, d.source, encode(question)});
+  }
+  s.wake_at = s.wake_at == 0 ? s.ask_at : std::min(s.wake_at, s.ask_at);
+}
+
+std::vector<missing_cause> reliable_receiver::missing_causes() const {
+  std::vector<missing_cause> all;
+  for (const auto& [cause, waiting] : waiters_)
+    for (const auto& key : waiting)
+      if (const auto& s = streams_.at(key); is_missing(s.awaited))
+        all.push_back({key.destination, key.source, cause.source, s.awaited_since_ms});
+  std::ranges::stable_sort(all, {}, &missing_cause::since_ms);
+  all.resize(std::min(all.size(), listed_causes_max));
+  return all;
+}
+
+void reliable_receiver::end_waiting(const identity& engine, time_ms now, unicast_effects& out) {
+  std::set<identity> absent;
+  for (const auto& [cause, waiting] : waiters_)
+    if (cause.destination == engine && is_missing(streams_.at(*waiting.begin()).awaited)) absent.insert(cause.source);
+  if (absent.empty()) return;
+  // A durable engine must not begin to wait for the same messages, so their lasting causes go too.
+  const auto is_absent = [&](const causal_dep& d) { return d.destination == engine && absent.contains(d.source); };
+  for (const auto& source : by_destination_.at(engine))
+    for (auto& [seq, m] : streams_.at({source, engine}).pending) std::erase_if(m.stream->deps, is_absent);
+  for (const auto& source : absent) {
+    pasts_.give_up_order(order_loss::by_operator, source);
+    notify({source, engine});
+  }
+  run_ready(now, out);
 }
 
 /// The stream `key` has advanced, so the streams that depend on it are checked again.

@@ -125,10 +125,13 @@ expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_ef
   m.size = static_cast<std::uint32_t>(message.body.size());
   const bool is_ordered = config_.orders_across_streams || pasts_.is_durable(key.source);
   if (is_ordered) capture(s, m, e);
-  message.stream = stream_position{s.epoch, seq, {}};
+  auto more_deps = message.stream ? std::move(message.stream->deps) : std::vector<causal_dep>{};
+  add_shared_deps(key, to, now, more_deps);
+  const auto dep_count = more_deps.size() + (m.past ? m.past->size() : 0);
+  message.stream = stream_position{s.epoch, seq, std::move(more_deps)};
   m.message = std::make_shared<envelope>(std::move(message));
   m.order = ++e.sends;
-  m.charge = m.size + static_cast<std::uint32_t>(m.past ? m.past->size() * sizeof(causal_dep) : 0);
+  m.charge = m.size + static_cast<std::uint32_t>(dep_count * sizeof(causal_dep));
   m.is_answer = is_answer;
   if (m.charge != 0) (is_answer ? answer_bytes_ : call_bytes_).restore(s.node, m.charge);
   s.bytes += m.charge;
@@ -138,8 +141,11 @@ expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_ef
   stats_.sent += 1;
   const auto deadline = deadline_of(s, m, now);
   s.expiry_at = s.expiry_at == 0 ? deadline : std::min(s.expiry_at, deadline);
-  if (is_ordered && !s.is_silent)
+  // A stranger that confirms no answers could fill the past, and so hold up the engine's messages to all others.
+  if (is_ordered && !s.is_silent && (!is_answer || to.established)) {
     s.own_changes += e.past.add({key.source, key.destination, s.epoch, seq, m.expires_ms}) ? 1 : 0;
+    pasts_.note_past(e);
+  }
   s.own_changes += e.past.prune(key.source, key.destination, s.epoch, s.acked) ? 1 : 0;
   s.messages.push_back(std::move(m));
   pump(s, now, out);
@@ -160,15 +166,51 @@ void reliable_sender::capture(out_stream& s, out_message& m, local_engine& e) {
   m.past = s.snapshot;
 }
 
+void reliable_sender::add_shared_deps(const stream_key& key, const account& to, time_ms now,
+                                      std::vector<causal_dep>& deps) {
+  std::vector<causal_dep> shared;
+  if (!pasts_.add_shared(key.source, now, shared)) pasts_.give_up_order(order_loss::crowd, key.source);
+  bool has_left_out = false;
+  for (const auto& d : shared) {
+    if (d.source == key.source && d.destination == key.destination) continue;
+    // A stranger must not learn whom the other engines of this node talk to.
+    if (to.established || d.destination == key.destination)
+      deps.push_back(d);
+    else
+      has_left_out = true;
+  }
+  if (has_left_out) pasts_.give_up_order(order_loss::stranger, to.node == config_.node ? key.destination : to.node);
+}
+
+/// Joins the source's own deps to those that the message has. The message never waits for room for the latter.
+void reliable_sender::fit_deps(envelope& message, std::vector<causal_dep> own) const {
+  auto& deps = message.stream->deps;
+  auto more = std::exchange(deps, std::move(own));
+  if (more.empty()) return;
+  std::stable_partition(more.begin(), more.end(),
+                        [&](const causal_dep& d) { return d.destination == message.destination; });
+  for (const auto& d : more) {
+    if (std::ranges::find(deps, d) != deps.end()) continue;
+    if (deps.size() == causal_deps_max) {
+      pasts_.give_up_order(order_loss::crowd, message.source);
+      break;
+    }
+    deps.push_back(d);
+  }
+  std::ranges::sort(deps);
+}
+
 /// Forgets the dependencies that may be waived, once the message has waited long enough for them.
 /// Returns whether any dependency was forgotten.
 bool reliable_sender::waive_deps(const out_message& m, local_engine& e, time_ms now) {
   const auto is_waivable = [&](const causal_dep& d) { return pasts_.may_waive(e, d) && e.past.live(d); };
   if (std::ranges::none_of(*m.past, is_waivable)) return false;
   const auto deadline = m.sent_ms + durable_causal_patience_ms;
-  if (now >= deadline)
+  if (now >= deadline) {
     for (const auto& d : *m.past)
       if (is_waivable(d)) e.past.waive(d);
+    pasts_.give_up_order(order_loss::crowd, e.id);
+  }
   pasts_.wake(e, std::max(deadline, now + 1)); // also for its other streams that are blocked
   return now >= deadline;
 }
@@ -176,7 +218,10 @@ bool reliable_sender::waive_deps(const out_message& m, local_engine& e, time_ms 
 /// Writes the unsettled part of the captured past into the message. Returns false while that is more than it may carry.
 bool reliable_sender::fill_deps(out_stream& s, std::uint64_t seq, time_ms now) {
   auto& m = s.at(seq);
-  if (!m.past) return true;
+  if (!m.past) {
+    if (!m.message->stream->deps.empty()) fit_deps(*m.message, {});
+    return true;
+  }
   auto& e = pasts_.get(s.key.source);
   e.past.expire(now);
   const auto& past = *m.past;
@@ -194,9 +239,10 @@ bool reliable_sender::fill_deps(out_stream& s, std::uint64_t seq, time_ms now) {
     pasts_.consider_probing(e, now);
     return false;
   }
-  auto& deps = m.message->stream->deps;
+  std::vector<causal_dep> deps;
   deps.reserve(m.unsettled.size());
   for (const auto i : m.unsettled) deps.push_back(past[i]);
+  fit_deps(*m.message, std::move(deps));
   m.unsettled = {};
   m.past = nullptr;
   return true;
@@ -244,6 +290,16 @@ void reliable_sender::send_skip(out_stream& s, time_ms now, unicast_effects& out
   s.skip_sent_ms = now;
   s.skip_floor = s.base;
   out.push_back(unicast_transmit_control{s.key.source, s.key.destination, encode(unicast_skip{s.epoch, s.base})});
+}
+
+/// A durable source will send the message again. An epoch that is ahead may be a lie, and would end later streams.
+void reliable_sender::disown(const stream_key& key, const unicast_mark& awaited, time_ms now,
+                             unicast_effects& out) const {
+  const auto present = streams_.find(key);
+  if (present != streams_.end() && present->second.epoch <= awaited.epoch) return;
+  if (pasts_.is_durable(key.source) || awaited.epoch / 1000 >= now || awaited.seq >= wire_number_max) return;
+  out.push_back(
+      unicast_transmit_control{key.source, key.destination, encode(unicast_skip{awaited.epoch, awaited.seq + 1})});
 }
 
 void reliable_sender::unblock(local_engine& e, time_ms now, unicast_effects& out) {

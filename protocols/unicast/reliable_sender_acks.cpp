@@ -68,7 +68,8 @@ void reliable_sender::settle(out_stream& s, std::uint64_t seq, errc code, unicas
   if (code != errc::expired && code != errc::permission_denied) {
     if (auto* e = pasts_.find(s.key.source))
       for (const auto& d : m.message->stream->deps)
-        if (d.destination == s.key.destination) e->past.prune(d.source, d.destination, d.epoch, d.seq);
+        if (d.destination == s.key.destination && !lasting_cause::in(d))
+          e->past.prune(d.source, d.destination, d.epoch, d.seq);
   }
   const auto* detail = code == errc::in_doubt ? "its engine or node ended while the message was being handled" : "";
   finish(s, m, out_state::settled, {code, detail}, out);
@@ -160,6 +161,7 @@ void reliable_sender::renew(out_stream& s, std::uint64_t epoch, time_ms now, uni
     m.message->stream->epoch = epoch;
   }
   s.own_changes += pasts_.get(s.key.source).past.add({s.key.source, s.key.destination, epoch, s.end() - 1, 0}) ? 1 : 0;
+  pasts_.note_past(pasts_.get(s.key.source));
   retry(s, now, out);
   pump(s, now, out);
   schedule(s, now);

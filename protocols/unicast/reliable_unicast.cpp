@@ -12,6 +12,14 @@ public:
   impl(random_source& random, const reliable_config& c)
       : config(c), pasts(config), sender(config, random, pasts, stats), receiver(config, pasts, stats) {}
 
+  /// Returns all that an engine here may follow from.
+  std::vector<causal_dep> past_of(const identity& engine, time_ms now) {
+    std::vector<causal_dep> past;
+    if (!pasts.add_shared(engine, now, past)) pasts.give_up_order(internal::order_loss::crowd, engine);
+    if (const auto* e = pasts.find(engine)) std::ranges::copy(e->past.all(), std::back_inserter(past));
+    return past;
+  }
+
   const reliable_config config;
   reliable_stats stats;
   internal::engine_pasts pasts;
@@ -75,8 +83,11 @@ void reliable_unicast::give_up(const identity& source, const identity& destinati
 
 expected<unit> reliable_unicast::receive(envelope message, time_ms now, unicast_effects& out, const account& from) {
   const auto& only = impl_->config.only_dependencies_from;
-  if (from.node && (only ? from.node != only : !from.established) && message.stream)
-    std::erase_if(message.stream->deps, [&](const auto& d) { return d.destination != message.destination; });
+  if (from.node && (only ? from.node != only : !from.established) && message.stream) {
+    const auto is_for_other = [&](const auto& d) { return d.destination != message.destination; };
+    if (std::erase_if(message.stream->deps, is_for_other) != 0 && !only) // with `only`, the operator has chosen this
+      impl_->pasts.give_up_order(internal::order_loss::stranger, from.node);
+  }
   return impl_->receiver.receive(std::move(message), now, out, from);
 }
 
@@ -104,6 +115,9 @@ expected<unit> reliable_unicast::receive_control(const identity& source, const i
   } else if (const auto* probe = std::get_if<unicast_probe>(&control)) {
     const auto answer = m.receiver.answer(destination, *probe);
     if (!answer.marks.empty()) out.push_back(unicast_transmit_control{destination, source, encode(answer)});
+    // An engine that asks about the asked one's own message waits for it.
+    if (const auto& awaited = probe->marks.front(); awaited.source == destination && source != destination)
+      m.sender.disown({destination, source}, awaited, now, out);
   } else if (const auto* settled = std::get_if<unicast_settled>(&control)) {
     if (m.pasts.settled(destination, source, settled->marks))
       if (auto* e = m.pasts.find(destination)) m.sender.unblock(*e, now, out);
@@ -143,14 +157,39 @@ std::optional<time_ms> reliable_unicast::next_timer() const {
 
 bool reliable_unicast::pass_context(const identity& from, const identity& to, time_ms now) {
   auto& m = *impl_;
-  auto* e = m.pasts.find(from);
-  if (!e || e->past.size() == 0) return true;
-  for (const auto& d : e->past.all())
+  if (!m.pasts.has_any_past()) return true;
+  const auto past = m.past_of(from, now);
+  for (const auto& d : past)
     if (d.destination == to && d.expires_ms > now && !m.receiver.is_delivered(d)) return false;
-  const auto past = e->past.all(); // `absorb` may move the table
   if (!m.pasts.make_room(to, past, now)) return false;
   m.pasts.absorb(to, past, now);
   return true;
+}
+
+void reliable_unicast::note_hop(const identity& from, const identity& to, time_ms now) {
+  auto& m = *impl_;
+  if (!m.pasts.has_any_past() || !m.config.orders_across_streams) return;
+  const auto past = m.past_of(from, now);
+  if (m.pasts.make_room(to, past, now))
+    m.pasts.absorb(to, past, now);
+  else
+    m.pasts.give_up_order(internal::order_loss::crowd, to);
+}
+
+void reliable_unicast::add_mouthpiece(const identity& engine) {
+  impl_->pasts.add_mouthpiece(engine);
+}
+
+void reliable_unicast::share_pasts() {
+  impl_->pasts.share_all();
+}
+
+std::vector<internal::missing_cause> reliable_unicast::missing_causes() const {
+  return impl_->receiver.missing_causes();
+}
+
+void reliable_unicast::end_waiting(const identity& engine, time_ms now, unicast_effects& out) {
+  impl_->receiver.end_waiting(engine, now, out);
 }
 
 reliable_stats reliable_unicast::stats() const {

@@ -19,7 +19,8 @@
 // by asking their destinations (probes) when there are many. A message with more than causal_deps_max deps waits; the
 // list is never shortened. So an engine with more than 32 streams that await acks sends only as fast as acks arrive. If
 // that many destinations are dead, it sends nothing until those messages have expired (and clock_skew_max_ms more, if
-// they were transmitted). After a crash, a node's engines begin a new causal history.
+// they were transmitted). After a crash, a node's engines begin a new causal history. A receiver that has waited for a
+// dep for two seconds asks its source, which lets it go on if that message was lost in a crash.
 //
 // Time: a message is never delivered after its expires_ms by the clock of the *receiver*, and deps are awaited until
 // then by the same clock. So clock skew shortens or lengthens the life of messages, but does not break the order. Where
@@ -56,6 +57,38 @@ namespace hanse {
 
 inline constexpr std::string_view unicast_table = "unicast"; ///< table for `unicast_persist`
 
+namespace internal {
+
+/// Why a node does not keep the causal order of a message.
+enum class order_loss : std::uint8_t {
+  stranger,    ///< the other node is not established
+  crowd,       ///< the message has more causes than it can name
+  by_operator, ///< who has ended its wait
+};
+
+/// A message for `engine` from `waiter` has waited since then for an earlier one from `cause_from`.
+struct missing_cause {
+  identity engine, waiter, cause_from;
+  time_ms since_ms = 0;
+};
+
+/// A message in the outbox of a durable engine, by its number; see protocols/turn/internal/turn_causes.hpp. It travels
+/// as a dep that has expired, so streams do not wait for it, and neither do earlier releases.
+struct lasting_cause {
+  identity source, destination;
+  std::uint64_t number = 0;
+
+  causal_dep as_dep(time_ms now) const {
+    return {source, destination, number, wire_number_max, now - std::min<time_ms>(now, ttl_max_ms)};
+  }
+  static std::optional<lasting_cause> in(const causal_dep& dep) {
+    if (dep.seq != wire_number_max) return std::nullopt;
+    return lasting_cause{dep.source, dep.destination, dep.epoch};
+  }
+};
+
+} // namespace internal
+
 /// Limits and timers. Keep the defaults; tests and the simulator use smaller ones. `stream_window_max` (256 messages)
 /// is part of the protocol.
 struct reliable_config {
@@ -88,6 +121,10 @@ struct reliable_config {
   internal::capacity books = {}; ///< of the node; they note who holds the tables, whose sizes stand above
 
   bool orders_across_streams = true; ///< false: only the messages of durable engines have dependencies
+
+  /// Any engine may send in the name of this node, so its messages follow those of all engines, and theirs follow its.
+  identity node = {};
+  std::function<void(internal::order_loss, const identity& other)> on_order_given_up = {};
 };
 
 /// Identifies a message at its receiver.
@@ -187,7 +224,7 @@ public:
   /// `unicast_failed`. Preconditions: the id is from message_clock, and body and ttl are within their limits.
   /// Errors, with nothing accepted: `queue_full` (of the stream, the node, or the engine's context), `table_full`
   /// (streams_max), `expired`. An answer takes the shares of `asker`, the node that has asked for it. Other messages
-  /// take the share of `host`, the node of their destination.
+  /// take the share of `host`, the node of their destination. Deps that the message brings stay as far as they fit.
   expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& asker = {},
                       const account& host = {});
 
@@ -278,6 +315,19 @@ public:
   /// past of `from` to that of `to`. Returns false, with nothing done, if something in that past is still on its way to
   /// `to`. The message then has to go through a stream.
   bool pass_context(const identity& from, const identity& to, time_ms now);
+
+  /// The same for a message that is delivered in any case.
+  void note_hop(const identity& from, const identity& to, time_ms now);
+
+  /// Any engine here may send in the name of this one, as in that of `reliable_config::node`. It holds until
+  /// `engine_removed`.
+  void add_mouthpiece(const identity& engine);
+
+  /// Engines here may talk without this machine from now on. So the messages of each follow those of all others.
+  void share_pasts();
+
+  std::vector<internal::missing_cause> missing_causes() const;                 ///< the oldest few
+  void end_waiting(const identity& engine, time_ms now, unicast_effects& out); ///< of what is held for it now
 
   reliable_stats stats() const;
 

@@ -1,3 +1,4 @@
+// See internal/fencing.hpp.
 #include "hanse/transport/router/internal/fencing.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"

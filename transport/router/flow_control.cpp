@@ -1,3 +1,4 @@
+// See internal/flow_control.hpp.
 #include "hanse/transport/router/internal/flow_control.hpp"
 
 #include "hanse/transport/router/internal/advertised.hpp"

@@ -1,3 +1,4 @@
+// See internal/link_table.hpp.
 #include "hanse/transport/router/internal/link_table.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"

@@ -1,3 +1,4 @@
+// See internal/monitors.hpp.
 #include "hanse/transport/router/internal/monitors.hpp"
 
 #include "hanse/transport/router/internal/advertised.hpp"

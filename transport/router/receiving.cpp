@@ -25,6 +25,7 @@ static expected<unit> check_scope(const router_parts& r, const envelope& e, cons
 static void enter_stream(router_parts& r, inbound&& in);
 static void check_replay(router_parts& r, inbound&& in);
 static void hold_early(router_parts& r, early_for what, inbound in);
+static void note_hop(router_parts& r, const inbound& in, const identity& to);
 static void to_engine(router_parts& r, inbound&& in);
 static expected<identity> choose_member(router_parts& r, const inbound& in, const reading& call);
 static verdict ask_gate(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call);
@@ -209,11 +210,18 @@ void dispatch(router_parts& r, inbound&& in) {
   const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
   if (!is_answer && m.destination != r.self()) return to_engine(r, std::move(in));
   const auto delivery = in.delivery;
+  if (is_answer) note_hop(r, in, m.destination);
   if (is_answer)
     outcomes::take_answer(r, in);
   else
     to_node(r, std::move(in));
   if (delivery) streaming::handled(r, *delivery, errc::none); // no engine will report that
+}
+
+/// Work that passes between two engines here takes its causes along, also without a stream. The node needs none,
+/// because it follows all engines anyway.
+static void note_hop(router_parts& r, const inbound& in, const identity& to) {
+  if (in.peer == r.self() && !in.delivery && to != r.self()) r.streams.note_hop(in.message.source, to, r.now());
 }
 
 static void to_engine(router_parts& r, inbound&& in) {
@@ -249,6 +257,7 @@ static void to_engine(router_parts& r, inbound&& in) {
     const auto host = r.known.host_of(m.source);
     in.sender_node = r.known.account_of(host ? host : m.source);
   }
+  note_hop(r, in, target);
   // A durable engine keeps its idempotency keys itself. The router knows only those that Hanse 0.3 has stored.
   if (m.idempotency_key() && (!engine->is_durable || r.idempotent.knows(m)))
     return to_engine_once(r, std::move(in), decided.admitted());

@@ -12,8 +12,8 @@ namespace internal {
 
 /// When the directory has changed, looks again at all that has waited for an advert.
 static void follow_directory(router_parts& r) {
-  hosting::follow_copies(r); // first, because a copy that is stale must not get another message
-  for (const auto& moved : r.known.take_moves()) hosting::follow_move(r, moved);
+  placing::follow_copies(r); // first, because a copy that is stale must not get another message
+  for (const auto& moved : r.known.take_moves()) placing::follow_move(r, moved);
   if (!r.known.take_change()) return;
   with_monitors(r, [&](auto& fx) { r.watched.notice_new_adverts(fx); });
   for (const auto& [peer, link] : r.links.all()) linking::set_tenure(r, link);
@@ -61,7 +61,7 @@ static void tend(router_parts& r) {
   outcomes::end_overdue(r);
   with_monitors(r, [&](auto& fx) { r.watched.tend(r.now(), fx); });
   for (const auto& engine : r.watchers.take_unwatched(r.now()))
-    (void)hosting::remove_engine(r, engine, {errc::engine_down, "no other node holds a handle to it"});
+    (void)placing::remove_engine(r, engine, {errc::engine_down, "no other node holds a handle to it"});
 }
 
 /// In place of the middleman, the last messages outlast a broken connection as any others do.
@@ -191,7 +191,7 @@ void router::handled(const std::vector<hanse::handled>& done) {
 }
 
 void router::add_engine(engine_entry e) {
-  internal::hosting::add_engine(*parts_, std::move(e));
+  internal::placing::add_engine(*parts_, std::move(e));
 }
 
 expected<unit> router::check_copy(const engine_entry& e) const {
@@ -199,15 +199,15 @@ expected<unit> router::check_copy(const engine_entry& e) const {
 }
 
 void router::retire() {
-  internal::hosting::retire(*parts_);
+  internal::placing::retire(*parts_);
 }
 
 expected<engine_entry> router::remove_engine(const identity& engine, const error& reason, bytes exit_reason) {
-  return internal::hosting::remove_engine(*parts_, engine, reason, std::move(exit_reason));
+  return internal::placing::remove_engine(*parts_, engine, reason, std::move(exit_reason));
 }
 
 void router::engine_restarted(const identity& engine) {
-  internal::hosting::engine_restarted(*parts_, engine);
+  internal::placing::engine_restarted(*parts_, engine);
 }
 
 void router::after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then) {
@@ -252,6 +252,21 @@ void router::handle_sent(const identity& engine) {
   parts_->watchers.renew(engine, parts_->now());
 }
 
+// --- causal order ---
+
+void router::share_pasts() {
+  parts_->streams.share_pasts();
+}
+
+std::vector<internal::missing_cause> router::missing_causes() const {
+  return parts_->streams.missing_causes();
+}
+
+void router::end_waiting(const identity& engine) {
+  auto& r = *parts_;
+  internal::with_streams(r, [&](auto& fx) { r.streams.end_waiting(engine, r.now(), fx); });
+}
+
 // --- incarnations ---
 
 const internal::incarnation& router::own_incarnation() const noexcept {
@@ -263,7 +278,7 @@ bool router::is_unheard() const noexcept {
 }
 
 void router::take_over() {
-  internal::hosting::take_over(*parts_);
+  internal::placing::take_over(*parts_);
 }
 
 bool router::is_refused(link_id id) const {

@@ -114,6 +114,11 @@ public:
   /// A handle to an engine of this node was sent. An engine with a lease stays until the handle has arrived.
   void handle_sent(const identity& engine);
 
+  // --- causal order; see reliable_unicast ---
+  void share_pasts(); ///< engines here have direct handles to each other
+  std::vector<internal::missing_cause> missing_causes() const;
+  void end_waiting(const identity& engine); ///< for the causes that are missing now
+
   // --- incarnations; see internal/fencing.hpp ---
   const internal::incarnation& own_incarnation() const noexcept;
   bool is_unheard() const noexcept; ///< then durable engines wait

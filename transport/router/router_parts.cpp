@@ -1,3 +1,4 @@
+// See internal/router_parts.hpp.
 #include "hanse/transport/router/internal/router_parts.hpp"
 
 namespace hanse::internal {
@@ -28,7 +29,10 @@ router_parts::router_parts(const key_pair& node_key, directory_options options, 
                        .is_durable = [this](const identity& engine) { return is_durable(known.adverts(), engine); },
                        .path_to = [this](const identity& destination) { return path_to(*this, destination); },
                        .books = limits,
-                       .orders_across_streams = !replaces_middleman()}),
+                       .orders_across_streams = !replaces_middleman(),
+                       .node = scope.self,
+                       .on_order_given_up =
+                           [&observer](order_loss why, const identity& other) { observer.gave_up_order(why, other); }}),
       idempotent(limits) {
   limits.assert_relations();
   scope.lookup = &lookup;

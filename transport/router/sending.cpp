@@ -29,6 +29,7 @@ static account asker_of(const router_parts& r, const post& p);
 static account account_of_receiver(const router_parts& r, const identity& destination);
 static bool expect_outcome(router_parts& r, post& p, const account& charged);
 static bool is_handed_over(router_parts& r, const envelope& e);
+static void name_causes(const router_parts& r, post& p);
 static void enter_stream(router_parts& r, envelope&& e, const account& asker, const account& charged);
 static void start_group(router_parts& r, post p);
 static bool deliver_here(router_parts& r, envelope& e);
@@ -228,6 +229,7 @@ static void admit(router_parts& r, post&& p) {
   if (!p.group) r.scope.trace(e, "post");
   if (p.next_hop) return send_to_node(r, p.next_hop, std::move(e), p.dials);
   if (!p.reliable || is_handed_over(r, e)) return resolve(r, std::move(e), r.now());
+  if (!p.causes.empty()) name_causes(r, p);
   enter_stream(r, std::move(e), asker, charged);
 }
 
@@ -301,6 +303,18 @@ static bool is_handed_over(router_parts& r, const envelope& e) {
   if (!is_here(r, e)) return false;
   const auto* engine = r.engines.find(e.destination);
   return !engine || (!engine->is_durable && r.streams.pass_context(e.source, e.destination, r.now()));
+}
+
+/// Only durable engines keep the marks by which a lasting cause is recognised. An unknown engine may be one.
+static void name_causes(const router_parts& r, post& p) {
+  const auto& adverts = r.known.adverts();
+  const auto may_be_durable = [&](const identity& id) {
+    return adverts.engine(id) ? is_durable(adverts, id) : !adverts.node(id) && !r.known.domain(id);
+  };
+  if (!may_be_durable(p.message.destination)) return;
+  auto& deps = p.message.stream.emplace().deps;
+  for (const auto& cause : p.causes)
+    if (may_be_durable(cause.destination)) deps.push_back(cause.as_dep(r.now()));
 }
 
 /// The stream passes each copy that it transmits to `resolve`.

@@ -1,3 +1,4 @@
+// See internal/stored_ids.hpp.
 #include "hanse/transport/router/internal/stored_ids.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"

@@ -1,3 +1,4 @@
+// See internal/waiting_messages.hpp.
 #include "hanse/transport/router/internal/waiting_messages.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"

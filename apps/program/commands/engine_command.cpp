@@ -228,7 +228,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                         "hanse engine rekey sums", "give the engine a new key", {{"command", "rekey_engine"}},
                         print_engine_name, std::chrono::hours{1});
   rekey.add("ENGINE", "engine", engine_help)->required();
-  rekey.add_flag("--force", "force", "Even if a resharding names it");
+  rekey.add_flag("--force", "force", "Even if a resharding names it that it has not stored itself");
 
   request_command stop(e, context, "stop", "Stop an engine but keep its key and data", "hanse engine stop sums",
                        "stop the engine", {{"command", "stop_engine"}}, print_engine_name);
@@ -240,7 +240,8 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   resume.add_flag("--force", "force",
                   "Even if its move was interrupted; it takes over from the copy that may have left");
   resume.add_flag("--take-over", "take_over", "Make this copy the engine, and fence a newer one or a twin");
-  resume.add_flag("--end-waiting", "end_waiting", "Let a restored or upgraded engine go on without other engines");
+  resume.add_flag("--end-waiting", "end_waiting",
+                  "Let a running engine go on without the engines and messages that it waits for");
 
   request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
                          "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},

@@ -31,6 +31,8 @@ public:
   /// Marks a message as handled, with the result for its sender.
   void advance(const inbound& in, const outbox_position& position, errc result, time_ms now);
 
+  std::uint64_t number_of(const identity& sender) const; ///< of its last message here; 0: none
+
   /// Returns the sender's node. It is known only if the sender has a mark or was the last one screened.
   identity node_of(const identity& sender) const;
 

@@ -27,10 +27,16 @@ enum class sibling_word : std::uint8_t {
   owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver's claims
   owners = 14,        ///< answers that with the engines that have the keys; only Hanse 0.7 reads it
   owners_of_backup = 15, ///< likewise, but the sender was restored, too, and has missed a change
+  causes_wanted = 16,    ///< from any durable engine: how far are these causes settled? See turn_causes.hpp
+  causes = 17,           ///< answers that
 };
 
 inline bool is_about_owners(sibling_word word) {
   return word == sibling_word::owners_wanted || word == sibling_word::owners || word == sibling_word::owners_of_backup;
+}
+
+inline bool is_about_causes(sibling_word word) {
+  return word == sibling_word::causes_wanted || word == sibling_word::causes;
 }
 
 inline bool is_greeting(sibling_word word) {
@@ -38,7 +44,7 @@ inline bool is_greeting(sibling_word word) {
 }
 
 inline bool is_reliable(sibling_word word) {
-  return !is_greeting(word) && word != sibling_word::keys_wanted && !is_about_owners(word);
+  return !is_greeting(word) && word != sibling_word::keys_wanted && !is_about_owners(word) && !is_about_causes(word);
 }
 
 struct sibling_message {

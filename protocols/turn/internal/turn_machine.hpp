@@ -110,8 +110,10 @@ public:
   /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
   expected<unit> drop_holdings(const identity& holder);
 
-  /// Ends the doubts of a restore, and gives up the messages for these receivers. It is a chore.
+  /// Ends the doubts of a restore and the waits for missing causes, and gives up the messages for these receivers. It
+  /// is a chore.
   expected<unit> end_waiting(const std::vector<identity>& retired);
+  std::vector<missing_cause> missing_causes() const { return sender_.causes().missing(now()); }
   bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.spread(); }
   const restore_doubts& doubts() const noexcept { return doubts_; }
 
@@ -157,7 +159,7 @@ private:
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
   void take_notice();
-  bool is_about_owners(const inbound& in);
+  bool takes_word_at_once(const inbound& in);
   bool is_doubted();
   expected<unit> try_again(const kept_message& question);
   expected<unit> answer_notice(const turn_input& notice);

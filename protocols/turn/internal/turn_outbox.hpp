@@ -103,6 +103,14 @@ public:
   std::size_t count_to(const identity& destination) const;
   std::vector<identity> destinations() const;
 
+  std::uint64_t first_call_to(const identity& destination) const; ///< its number; UINT64_MAX: there is none
+
+  /// Whether a message has a number whose time is above `after`, and at most `until`.
+  bool has_number_in(std::uint64_t after, std::uint64_t until) const;
+
+  /// Returns the last call before `number` to each engine but `except`. It looks at no more than `most` lanes.
+  std::vector<lasting_cause> calls_before(std::uint64_t number, const identity& except, std::size_t most) const;
+
   bool has_sibling_messages_to(const identity& sibling) const;
 
   /// Whether calls or notices from before the start are undelivered. The disk does not say which objects sent them.

@@ -15,17 +15,17 @@ namespace hanse::internal {
 
 /// The letters are stored. A node refuses to import an engine that has a row with a capital which it does not know.
 enum class row_kind : char {
-  ordered = 'J',      ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
-  spread = 'K',       ///< see key_spread.hpp and sibling_messages.hpp
-  restored = 'R',     ///< see restore_doubts.hpp
-  header = 'a',       ///< engine_header
-  given_up = 'b',     ///< number -> time, reason, envelope
-  cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
-  due = 'd',          ///< time, name of a timer: the timers in the order in which they fire
-  generation = 'e',   ///< which copy of the engine this is
-  tries = 'f',        ///< a message, timer or event -> how often its turn began without a commit
-  share = 'g',        ///< node, or nothing for all nodes -> the bytes of their kept messages
-  cause = 'h',        ///< number of an unsent call -> the other node whose message has caused it
+  ordered = 'J',    ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
+  spread = 'K',     ///< see key_spread.hpp and sibling_messages.hpp
+  restored = 'R',   ///< see restore_doubts.hpp
+  header = 'a',     ///< engine_header
+  given_up = 'b',   ///< number -> time, reason, envelope
+  cursor = 'c',     ///< topic, publisher, epoch -> the last event that was handled
+  due = 'd',        ///< time, name of a timer: the timers in the order in which they fire
+  generation = 'e', ///< which copy of the engine this is
+  tries = 'f',      ///< a message, timer or event -> how often its turn began without a commit
+  share = 'g',      ///< node, or nothing for all nodes -> the bytes of their kept messages
+  cause = 'h', ///< number of an unsent call -> the other node whose message has caused it; see also turn_causes.cpp
   idempotency = 'i',  ///< see idempotency_rows.hpp
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row

@@ -8,6 +8,7 @@
 #include "hanse/protocols/turn/internal/key_moves.hpp"
 #include "hanse/protocols/turn/internal/open_turn.hpp"
 #include "hanse/protocols/turn/internal/sender_marks.hpp"
+#include "hanse/protocols/turn/internal/turn_causes.hpp"
 #include "hanse/protocols/turn/internal/waiting_callers.hpp"
 
 namespace hanse::internal {
@@ -44,6 +45,8 @@ public:
   const turn_outbox& outbox() const noexcept { return *outbox_; }
   waiting_callers& callers() noexcept { return callers_; }
   const waiting_callers& callers() const noexcept { return callers_; }
+  turn_causes& causes() noexcept { return causes_; }
+  const turn_causes& causes() const noexcept { return causes_; }
   given_answers& given() noexcept { return given_; }
   dead_letters& dead() noexcept { return dead_; }
 
@@ -88,6 +91,7 @@ private:
   bool is_relayed(const envelope& e) const;
   void end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by);
   void answer_repetitions(const post& answer, const turn_cause& caused_by);
+  void name_causes(post& p) const;
   void follow(outbox_effects&& effects);
   void end_question(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
@@ -96,6 +100,7 @@ private:
   parts m_;
   audited_outbox outbox_{m_.rows, m_.header, now(), m_.config.limits,
                          [this](const identity& asker) { return account_of_asker(asker); }};
+  turn_causes causes_{m_.config.engine, m_.rows, m_.header, m_.marks, *outbox_};
   waiting_callers callers_{m_.rows, m_.config.limits.waiting_callers};
   given_answers given_{m_.rows, m_.config.quota_bytes};
   dead_letters dead_{m_.rows, m_.header, m_.state};

@@ -35,11 +35,14 @@ struct local_engine : timed {
   };
   std::map<identity, question> asked; ///< destinations that have not reported anything as settled since they were asked
   identity probed;                    ///< the last destination that was probed; the next round continues after it
+  bool is_listed = false;             ///< among those with a past
 };
 
 class engine_pasts {
 public:
-  explicit engine_pasts(const reliable_config& config) : config_(config) {}
+  explicit engine_pasts(const reliable_config& config) : config_(config) {
+    if (config.node) add_mouthpiece(config.node);
+  }
 
   local_engine& get(const identity& engine);
   local_engine* find(const identity& engine);
@@ -61,6 +64,20 @@ public:
 
   /// Merges the deps of a message delivered to `engine`, except those addressed to it.
   void absorb(const identity& engine, const std::vector<causal_dep>& deps, time_ms now);
+
+  /// Call it when the past of `e` has grown.
+  void note_past(local_engine& e);
+
+  /// Adds to `deps` what others here know, if they may have told `engine` of it unseen. Returns false if that is too
+  /// much.
+  bool add_shared(const identity& engine, time_ms now, std::vector<causal_dep>& deps);
+  void add_mouthpiece(const identity& sender) { mouthpieces_.insert(sender); } ///< any engine here may send in its name
+  void share_all() { shares_all_ = true; }
+  bool has_any_past() const noexcept { return !with_past_.empty() || !mouthpieces_with_past_.empty(); }
+
+  void give_up_order(order_loss why, const identity& other) const {
+    if (config_.on_order_given_up) config_.on_order_given_up(why, other);
+  }
 
   /// `destination` reports that these are settled there. Returns whether the engine's context shrank.
   bool settled(const identity& engine, const identity& destination, const std::vector<unicast_mark>& marks);
@@ -88,6 +105,10 @@ private:
   const reliable_config& config_;
   std::unordered_map<identity, local_engine> engines_; // never iterated
   std::set<identity> durable_engines_;
+  std::set<identity> mouthpieces_;
+  std::map<identity, local_engine*> with_past_;             ///< and some whose past has become empty
+  std::map<identity, local_engine*> mouthpieces_with_past_; ///< likewise
+  bool shares_all_ = false;
   timer_queue<local_engine> timers_;
   std::uint64_t serials_ = 0;
   std::uint64_t probes_sent_ = 0;

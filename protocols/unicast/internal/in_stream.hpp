@@ -56,15 +56,17 @@ struct in_stream : timed {
   time_ms ack_at = 0;        ///< when a delayed ack is due; 0: none
   std::uint32_t unacked = 0; ///< received since the last ack
   bool ack_now = false;
-  bool may_delay_ack = false;           ///< its last message is a small answer, whose ack holds up nothing
-  bool ack_queued = false;              ///< in the receiver's list for `flush`
-  bool dirty_queued = false;            ///< in the receiver's list for the next commit
-  bool stalled = false;                 ///< its head waits for room, not for a dependency
-  bool awaits_window = false;           ///< its head waits until `may_release` allows it
-  std::optional<stream_key> waiting_on; ///< the stream that its head depends on
-  bool began = false;                   ///< the beginning is known, from seq 1, a skip, or a record
-  bool has_durable_engine = false;      ///< its engine stores the marks, so it has no record
-  bool of_earlier_life = false;         ///< restored after a restart; retain_until_ms is by the clock from before
+  bool may_delay_ack = false;               ///< its last message is a small answer, whose ack holds up nothing
+  bool ack_queued = false;                  ///< in the receiver's list for `flush`
+  bool dirty_queued = false;                ///< in the receiver's list for the next commit
+  bool stalled = false;                     ///< its head waits for room, not for a dependency
+  bool awaits_window = false;               ///< its head waits until `may_release` allows it
+  std::optional<stream_key> waiting_on;     ///< the stream that its head depends on
+  causal_dep awaited;                       ///< in that stream, or the last one that it has waited for
+  time_ms awaited_since_ms = 0, ask_at = 0; ///< `ask_at`: when the source of `awaited` is asked for it
+  bool began = false;                       ///< the beginning is known, from seq 1, a skip, or a record
+  bool has_durable_engine = false;          ///< its engine stores the marks, so it has no record
+  bool of_earlier_life = false;             ///< restored after a restart; retain_until_ms is by the clock from before
 
   in_state state(std::uint64_t seq) const noexcept;
   void set_state(std::uint64_t seq, in_state s) noexcept { slots_[seq % stream_window_max] = s; }

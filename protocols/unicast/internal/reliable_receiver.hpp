@@ -44,6 +44,9 @@ public:
                     unicast_effects& out);
   void release_durable(const identity& engine, time_ms now, unicast_effects& out);
 
+  std::vector<missing_cause> missing_causes() const;
+  void end_waiting(const identity& engine, time_ms now, unicast_effects& out);
+
   void wind_down() { winds_down_ = true; }
   void flush(time_ms now, unicast_effects& out);
   void tick(time_ms now, unicast_effects& out);
@@ -89,6 +92,8 @@ private:
   void advance(in_stream& s, time_ms now, unicast_effects& out);
   void wait_on(in_stream& s, const stream_key& key);
   void stop_waiting(in_stream& s);
+  bool is_missing(const causal_dep& dep) const;
+  void ask_for_cause(in_stream& s, time_ms now, unicast_effects& out);
   void notify(const stream_key& key);
   void run_ready(time_ms now, unicast_effects& out);
   void unstall(const stream_key& share, time_ms now, unicast_effects& out);

@@ -37,6 +37,9 @@ public:
   void give_up(const stream_key& key, message_id id, const error& why, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, unicast_effects& out);
 
+  /// Lets a destination stop waiting for a message that an earlier life of its source has sent.
+  void disown(const stream_key& key, const unicast_mark& awaited, time_ms now, unicast_effects& out) const;
+
   /// The engine's context shrank, so streams that waited for that may continue.
   void unblock(local_engine& e, time_ms now, unicast_effects& out);
 
@@ -52,6 +55,8 @@ private:
 
   const path_state& path_of(out_stream& s, time_ms now) const;
   std::uint32_t ttl_for(out_stream* s, const envelope& message, time_ms now) const;
+  void add_shared_deps(const stream_key& key, const account& to, time_ms now, std::vector<causal_dep>& deps);
+  void fit_deps(envelope& message, std::vector<causal_dep> own) const;
   bool has_room_in_flight(out_stream& s, const out_message& m, time_ms now) const;
   time_ms deadline_of(out_stream& s, const out_message& m, time_ms now) const;
 

@@ -134,6 +134,37 @@ TEST_CASE("causal: a message stops waiting for earlier messages of a sender that
   CHECK(b.deliver(forged('x', 'b', 1, {}), t0).size() == 2);
 }
 
+TEST_CASE("causal: a message stops waiting for a cause that a crash has lost, but not for one that is under way") {
+  script_node bank, before, after;
+  const auto deposit = before.sent('a', 'b', 0, t0);
+  REQUIRE(bank.machine.receive(forged('x', 'b', 1, {dep('a', 'b', 1)}), t0, bank.out, {engine('n'), true}));
+  bank.commit(t0);
+  CHECK(bank.machine.missing_causes().at(0).cause_from == engine('a'));
+  bank.take();
+  bank.tick(t0 + 2000);
+  const auto controls = bank.take_all<unicast_transmit_control>();
+  const auto question = std::ranges::find(controls, engine('a'), &unicast_transmit_control::destination);
+  REQUIRE(question != controls.end());
+  before.hear(*question, t0 + 2000);
+  CHECK(before.told().empty());
+  after.hear(*question, t0 + 2000);
+  bank.hear(after.take_all<unicast_transmit_control>().at(0), t0 + 2000);
+  bank.commit(t0 + 2000);
+  CHECK(bank.take_all<unicast_deliver>().size() == 1);
+  CHECK(bank.deliver(deposit, t0 + 2000).empty());
+}
+
+TEST_CASE("causal: strangers that confirm no answers do not hold up an engine's messages to others") {
+  script_node a;
+  for (int i = 0; i < 2 * static_cast<int>(causal_deps_max); ++i) {
+    auto answer = forged('a', static_cast<char>(i + 1), 1, {});
+    answer.stream.reset();
+    REQUIRE(a.machine.send(std::move(answer), t0, a.out, {engine('s'), false}));
+  }
+  a.take();
+  CHECK(a.sent('a', 'z', 2, t0).stream->deps.empty());
+}
+
 TEST_CASE("causal: a message with too many dependencies waits until probes show that some were delivered") {
   script_node a;
   for (char to = 'A'; to < 'A' + static_cast<char>(causal_deps_max) + 1; ++to)

@@ -90,7 +90,7 @@ void perform(router_parts& r, monitor_effects&& fx);
 } // namespace watching
 
 /// Engines that come to this node, move, or leave it.
-namespace hosting {
+namespace placing {
 void add_engine(router_parts& r, engine_entry e);
 void engine_restarted(router_parts& r, const identity& engine);
 expected<engine_entry> remove_engine(router_parts& r, const identity& engine, const error& reason,
@@ -99,7 +99,7 @@ void retire(router_parts& r);
 void follow_move(router_parts& r, const engine_moved& moved); ///< of an engine elsewhere
 void follow_copies(router_parts& r);
 void take_over(router_parts& r);
-} // namespace hosting
+} // namespace placing
 
 /// Lets a part fill in its effects, and performs them.
 template <class Input>

@@ -188,11 +188,55 @@ void examine_doubts(const engine_troubles& e, json& findings) {
          " was restored, and its stored durable calls wait until their callers confirm them:", e.awaited_askers,
          "Start these engines. If they are gone, make the calls dead letters with");
   report("restore", " was restored, and some of its keys wait, because it has missed a resharding with", e.owners,
-         "Repeat the last `hanse engine spread` at this node, if it names this engine. Compare the objects that the "
-         "log names in key_has_two_objects, and erase them here. Objects that had moved here begin again, unless you "
+         "Repeat the last `hanse engine spread` at this node, if it names this engine. The objects that the "
+         "log names in key_has_two_objects may both have confirmed work: merge that into the other copy with `hanse "
+         "engine set-states`, and only then erase them here. Objects that had moved here begin again, unless you "
          "import them from older backups. If the other engines are gone, run");
   report("messages", " has undelivered messages for keys that were retired:", e.retired_receivers,
          "Give it the new identities of these engines. Then make the messages dead letters with");
+}
+
+/// Most causes arrive within a round trip, so a short wait is no finding.
+void report_missing_causes(const std::vector<internal::missing_cause>& all, time_ms now, json& findings) {
+  constexpr time_ms missed_ms = 2000;
+  for (const auto& [engine, waiter, cause_from, since_ms] : all) {
+    const auto says = "a message from " + to_short_string(waiter) + " to " + to_short_string(engine) +
+                      " waits for its cause, an earlier message from " + to_string(cause_from);
+    if (now < since_ms + missed_ms || std::ranges::any_of(findings, [&](auto& f) { return f.at("says") == says; }))
+      continue;
+    findings.push_back(
+        finding("order", false, says,
+                "Start that engine, or mend its way to this node. To give up the order, run `hanse engine resume " +
+                    to_string(engine) + " --end-waiting`.",
+                to_short_string(engine)));
+  }
+}
+
+expected<unit> examine_order(const node_parts& n, json& findings) {
+  constexpr time_ms recent_ms = 600'000;
+  const auto& core = *n.node->core();
+  HANSE_TRY(const auto missing,
+            internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
+  const auto now = n.node->services().now_ms();
+  report_missing_causes(missing, now, findings);
+  for (const auto& [why, last] : n.node->services().given_up_orders()) {
+    const auto other = to_short_string(last.other);
+    const auto report = [&](const std::string& reason, const std::string& advice) {
+      findings.push_back(as_hint(finding(
+          "order", false, "this node has given up the causal order of messages, because " + reason, advice, other)));
+    };
+    if (now >= last.at_ms + recent_ms) continue;
+    if (why == internal::order_loss::stranger)
+      report(other + " is not established here",
+             "If the order matters, `hanse add` its node's ticket, or share a domain with it.");
+    else if (why == internal::order_loss::crowd)
+      report("a message of " + other + " had too many unconfirmed causes",
+             "If the order matters, start the receivers that are away, or call fewer receivers at once.");
+    else
+      report("an operator has ended the wait for " + other,
+             "Its earlier messages may still arrive; check their receiver's data.");
+  }
+  return ok();
 }
 
 void examine_durable_engines(const node_parts& n, json& findings) {
@@ -217,6 +261,7 @@ void examine_durable_engines(const node_parts& n, json& findings) {
                                  "the resharding of " + e.name + " waits: " + e.resharding.error().detail,
                                  "It goes on by itself when that is mended.", e.name));
     examine_doubts(e, findings);
+    report_missing_causes(e.missing_causes, n.node->services().now_ms(), findings);
     examine_conversations(e, n.node->services().now_ms(), findings);
   }
 }
@@ -471,6 +516,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_callers(n, findings));
   HANSE_CHECK(examine_domains(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
+  HANSE_CHECK(examine_order(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));
   HANSE_CHECK(examine_replicas(n, findings));
   for (const auto& t : n.node->services().troubles())

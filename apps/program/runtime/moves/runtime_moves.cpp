@@ -297,6 +297,23 @@ control_result take_back(engine_host& h, engine_record e) {
   return run_here(h, e);
 }
 
+/// A plain engine of a program or of the configuration has no record.
+control_result end_waiting_of(engine_host& h, const std::string& name) {
+  const auto& core = *h.node().core();
+  const auto recorded = h.records().find(name);
+  HANSE_TRY(const auto running, h.node().local_engines());
+  const auto e = std::ranges::find_if(running, [&](const engine_entry& one) {
+    return recorded ? one.id == recorded->id : one.name == name || to_string(one.id) == name;
+  });
+  if (e == running.end()) return recorded ? error{errc::engine_down, name + " does not run"} : recorded.error();
+  HANSE_CHECK(internal::ask<unit>(core, core.router, end_waiting_atom_v, e->id));
+  if (e->is_durable) {
+    HANSE_TRY(const auto retired, internal::retired_receivers_of(core, e->id));
+    HANSE_CHECK(internal::run_chore(core, e->id, [retired](auto& machine) { return machine.end_waiting(retired); }));
+  }
+  return json{{"identity", to_string(e->id)}, {"name", e->name}};
+}
+
 /// Starts an engine that was stopped. With `force` or `take_over`, this copy wins against all others.
 control_result resume_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
@@ -304,15 +321,10 @@ control_result resume_engine(guarded_engines& engines, control_request& r) {
   const auto ends_waiting = r.in.flag("end_waiting");
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
+  if (ends_waiting && (is_forced || is_asked_to_take_over))
+    return error{errc::bad_value, "--end-waiting is for an engine that runs, so resume it first"};
+  if (ends_waiting) return end_waiting_of(*h, name);
   HANSE_TRY(const auto e, h->records().find(name));
-  if (ends_waiting) {
-    if (is_forced || is_asked_to_take_over)
-      return error{errc::bad_value, "--end-waiting is for an engine that runs, so resume it first"};
-    const auto& core = *h->node().core();
-    HANSE_TRY(const auto retired, internal::retired_receivers_of(core, e.id));
-    HANSE_CHECK(internal::run_chore(core, e.id, [retired](auto& machine) { return machine.end_waiting(retired); }));
-    return json{{"identity", to_string(e.id)}, {"name", e.name}};
-  }
   const bool is_leaving = e.place == engine_place::leaving;
   const bool takes_over = is_asked_to_take_over || (is_leaving && is_forced);
   if (e.place != engine_place::here && !(is_leaving && takes_over)) return cannot_run(e);

@@ -158,6 +158,7 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
       troubles.resharding = machine.moves().check_siblings();
+      troubles.missing_causes = machine.missing_causes();
       troubles.owners = machine.doubts().owners();
       std::erase(troubles.owners, e.id);
       HANSE_TRY(const auto askers, machine.doubts().awaited_askers());

@@ -37,7 +37,8 @@ struct engine_troubles {
   std::vector<waiting_conversation> waiting;     ///< the oldest few
   std::vector<identity> awaited_askers, owners;  ///< see restore_doubts.hpp
   std::vector<identity> retired_receivers;       ///< of its undelivered messages
-  expected<unit> resharding = ok();              ///< the error that keeps it from beginning
+  std::vector<internal::missing_cause> missing_causes;
+  expected<unit> resharding = ok(); ///< the error that keeps it from beginning
 };
 expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 

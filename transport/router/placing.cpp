@@ -2,7 +2,7 @@
 #include "hanse/transport/router/internal/advert_flood.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
 
-namespace hanse::internal::hosting {
+namespace hanse::internal::placing {
 
 // --- adverts ---
 
@@ -44,6 +44,8 @@ void add_engine(router_parts& r, engine_entry e) {
   if (e.is_durable)
     with_streams(r, [&](auto& fx) { r.streams.host_durable(id, std::exchange(e.streams, {}), r.now(), fx); });
   e.advert_version = advertise(r, e, e.advert_version);
+  // An engine of a program that takes no calls is what `node.remote` in Python sends through.
+  if (e.is_in_program && !e.is_durable && e.protocols.empty()) r.streams.add_mouthpiece(id);
   if (e.is_leased) r.watchers.lease(id, r.now());
   warn_of_key(r, id, r.copies.check_key(e));
   r.engines.add(std::move(e));
@@ -198,4 +200,4 @@ void take_over(router_parts& r) {
   r.scope.observer.troubled("node_fenced", r.self(), {});
 }
 
-} // namespace hanse::internal::hosting
+} // namespace hanse::internal::placing
