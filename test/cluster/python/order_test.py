@@ -1,0 +1,171 @@
+"""Causal order between real processes. Usage: run.sh HANSE order_test.py
+
+Alice sends a deposit to the bank and tells Bob, who withdraws. Meanwhile Alice's way to the bank is cut."""
+
+import asyncio
+import json
+import socket
+import subprocess
+import unittest
+
+import hanse
+from kit import NodeTest, wait_for
+
+
+class Way:
+    """Forwards connections to a port, until it is cut."""
+
+    def __init__(self, port):
+        self.port, self.is_cut, self.writers = port, False, []
+
+    async def serve(self, reader, writer):
+        async def copy(source, sink):
+            while data := await source.read(65536):
+                sink.write(data)
+            sink.close()
+
+        self.writers.append(writer)
+        if not self.is_cut:
+            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.port)
+            self.writers.append(far_writer)
+            await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer), return_exceptions=True)
+        writer.close()
+
+    def cut(self):
+        self.is_cut = True
+        for writer in self.writers:
+            writer.close()
+
+
+class OrderTest(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.way = Way(free.getsockname()[1])
+        server = await self.enterAsyncContext(await asyncio.start_server(self.way.serve, "127.0.0.1", 0))
+        self.addCleanup(self.way.cut)
+        # Nobody can dial Alice, and she reaches the bank only by the way. The bank dials Bob.
+        self.nodes = {"bank": await self.start("bank", listen=[f"tls://127.0.0.1:{self.way.port}"],
+                                               advertise=[f"tls://127.0.0.1:{server.sockets[0].getsockname()[1]}"]),
+                      "alice": await self.start("alice", listen=[]), "bob": await self.start("bob")}
+        self.ids, self.seen, self.calls = {}, [], []
+        self.addCleanup(lambda: [call.cancel() for call in self.calls])
+        for name, other in ("bank", "bob"), ("alice", "bob"), ("alice", "bank"):
+            await self.shell("add", (await self.nodes[other].status())["ticket"], at=name)
+
+    async def acquaint(self):
+        for name, other in ("bob", "alice"), ("bob", "bank"), ("bank", "alice"):
+            await self.shell("trust", (await self.nodes[other].status())["identity"], 200, at=name)
+
+    async def open_plain(self, name, at=None, through_node=False, then="bank"):
+        test, node = self, self.nodes[at or name]
+
+        class Party:
+            async def put(self, caller, step: str) -> None:
+                test.seen.append(f"{name} {step}")
+                for to, next_step in {"go": [("bank", "deposit"), ("bob", "news")], "news": [(then, "news")]}.get(step, []):
+                    if name != "bank":
+                        handle = (node if through_node else engine).remote(test.ids[to], "party/1.0", reliable=True, timeout=25)
+                        test.calls.append(asyncio.ensure_future(handle.put(next_step)))
+                        await asyncio.sleep(0.1)
+
+        engine = await node.engine("party/1.0", name=name)(Party())
+        self.ids[name] = engine.identity
+
+    async def open_durable(self, name):
+        test = self
+
+        class Party:
+            def __init__(self, context):
+                self.context = context
+
+            def put(self, caller, step: str) -> None:
+                test.seen.append(f"{name} {step}")
+                for to, next_step in {"go": [("bank", "deposit"), ("bob", "news")], "news": [("bank", "news")]}.get(step, []):
+                    if name != "bank":
+                        self.context.send(test.ids[to], "party/1.0", "put", next_step)
+
+        self.ids[name] = (await self.nodes[name].durable_engine("party/1.0", name=name)(Party)).identity
+
+    async def begin(self):
+        for name, node in self.nodes.items():
+            await node.remote(self.ids["bank"], "party/1.0", reliable=True).put("hello")
+            await node.remote(self.ids["bob"], "party/1.0", reliable=True).put(f"hello from {name}")
+        self.way.cut()
+        self.seen.clear()
+        await self.nodes["alice"].remote(self.ids["alice"], "party/1.0", reliable=True).put("go")
+        await wait_for(lambda: "bob news" in self.seen)
+
+    async def order_after_healing(self):
+        self.way.is_cut = False
+        await wait_for(lambda: {"bank deposit", "bank news"} <= set(self.seen))
+        return [line for line in self.seen if line.startswith("bank")]
+
+    async def finding(self, at, words):
+        async with asyncio.timeout(60):
+            while True:
+                done = await asyncio.to_thread(subprocess.run, self.command("--json", "node", "doctor", at=at), capture_output=True)
+                if found := [f for f in json.loads(done.stdout)["findings"] if f["about"] == "order" and words in f["says"]]:
+                    return found[0]
+
+    async def check_that_the_news_waits(self):
+        await self.finding("bank", self.ids["alice"])
+        self.assertEqual(await self.order_after_healing(), ["bank deposit", "bank news"])
+
+    async def test_the_order_holds_through_a_handle_of_the_node(self):
+        await self.acquaint()
+        await self.open_plain("bank"), await self.open_plain("alice"), await self.open_plain("bob", through_node=True)
+        await self.begin()
+        await self.check_that_the_news_waits()
+
+    async def test_the_order_holds_through_another_engine_of_the_node(self):
+        await self.acquaint()
+        await self.open_plain("bank"), await self.open_plain("alice"), await self.open_plain("clerk", at="bob")
+        await self.open_plain("bob", through_node=True, then="clerk")
+        await self.begin()
+        await self.check_that_the_news_waits()
+
+    async def test_a_node_says_that_it_gives_up_the_order_of_a_stranger(self):
+        for name in self.nodes:
+            await self.open_plain(name)
+        await self.begin()
+        await wait_for(lambda: "bank news" in self.seen)
+        self.assertIn("hanse add", (await self.finding("bob", "is not established"))["advice"])
+        await self.order_after_healing()
+
+    async def begin_durably_and_restart_bob(self):
+        await self.acquaint()
+        for name in self.nodes:
+            await self.open_durable(name)
+        await self.begin()
+        await self.finding("bank", self.ids["alice"])
+        await self.nodes["bob"].stop()
+        self.nodes["bob"] = await self.start("bob")
+        await self.open_durable("bob")
+        await asyncio.sleep(6)  # Bob has repeated his message by then
+
+    async def test_the_order_of_durable_engines_outlasts_a_restart(self):
+        await self.begin_durably_and_restart_bob()
+        await self.check_that_the_news_waits()
+
+    async def test_an_operator_ends_the_wait_of_a_durable_engine(self):
+        await self.begin_durably_and_restart_bob()
+        self.assertIn("--end-waiting", (await self.finding("bank", self.ids["alice"]))["advice"])
+        await self.shell("engine", "resume", "bank", "--end-waiting", at="bank")
+        await wait_for(lambda: "bank news" in self.seen)
+        await self.finding("bank", "an operator")
+        self.assertEqual(await self.order_after_healing(), ["bank news", "bank deposit"])
+
+    async def test_an_operator_ends_the_wait_of_a_plain_engine(self):
+        await self.acquaint()
+        for name in self.nodes:
+            await self.open_plain(name)
+        await self.begin()
+        await self.finding("bank", self.ids["alice"])
+        await self.shell("engine", "resume", self.ids["bank"], "--end-waiting", at="bank")
+        await wait_for(lambda: "bank news" in self.seen)
+        self.assertEqual(await self.order_after_healing(), ["bank news", "bank deposit"])
+
+
+if __name__ == "__main__":
+    unittest.main()
