@@ -8,6 +8,8 @@ add_test(NAME tidy_sources COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sources.sh ${PROJ
 set_tests_properties(tidy_sources PROPERTIES LABELS tidy)
 add_test(NAME tidy_bounds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bounds.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(tidy_bounds PROPERTIES LABELS tidy)
+add_test(NAME tidy_fit_jobs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fit_jobs.sh ${PROJECT_SOURCE_DIR})
+set_tests_properties(tidy_fit_jobs PROPERTIES LABELS tidy)
 find_program(PYTHON_PROGRAM python3)
 if(PYTHON_PROGRAM)
   foreach(name names python_floors)

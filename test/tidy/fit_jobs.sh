@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Builds fit their jobs to the free memory of the machine and of each cgroup. Usage: fit_jobs.sh SOURCE_DIR
+set -euo pipefail
+fit=$1/cmake/fit_jobs.sh
+HANSE_SYSTEM_ROOT=$(mktemp -d)
+export HANSE_SYSTEM_ROOT
+trap 'rm -rf "$HANSE_SYSTEM_ROOT"' EXIT
+cd "$HANSE_SYSTEM_ROOT"
+gib=$((1 << 30))
+expect() { [ "$2" = "$3" ] || { echo "$1: $2 instead of $3"; exit 1; }; }
+
+mkdir -p proc/self sys/fs/cgroup/{slice/job,memory}
+echo "MemAvailable: $((16 << 20)) kB" >proc/meminfo
+expect "without a cgroup" "$("$fit" 2048)" 8
+
+echo 0::/slice/job >proc/self/cgroup
+echo max >sys/fs/cgroup/slice/job/memory.max
+echo $((8 * gib)) >sys/fs/cgroup/slice/memory.max
+echo $((5 * gib)) >sys/fs/cgroup/slice/memory.current
+printf 'anon %d\nactive_file %d\ninactive_file %d\n' $((2 * gib)) $gib $((2 * gib)) >sys/fs/cgroup/slice/memory.stat
+expect "below a parent's limit, whose cached files count as free" "$("$fit" 2048)" 3
+
+echo 4:memory:/docker/unseen >>proc/self/cgroup
+echo $((4 * gib)) >sys/fs/cgroup/memory/memory.limit_in_bytes
+echo 0 | tee sys/fs/cgroup/memory/memory.{usage_in_bytes,stat} >/dev/null
+expect "in a container with cgroups of version 1" "$("$fit" 2048)" 2
+expect "without room for any" "$("$fit" 8192)" 1
+
+# Each job notes how many run beside it. It ends when two have begun, so it would hang if only one could run.
+mkdir running
+job='touch "running/$0"; ls running | wc -l >>counts; until [ "$(wc -l <counts)" -ge 2 ]; do sleep 0.05; done; sleep 0.1; rm "running/$0"'
+for name in 1 2 3 4 5 6; do timeout 60 "$fit" 2048 turns sh -c "$job" $name & done
+wait
+expect "jobs that have run" "$(wc -l <counts)" 6
+expect "jobs at once" "$(sort -n counts | tail -1)" 2
+"$fit" 2048 turns sh -c 'exit 7' || status=$?
+expect "the status of a job" "${status:-0}" 7
+echo "jobs fit the memory"
