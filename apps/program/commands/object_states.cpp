@@ -210,7 +210,9 @@ void add_object_state_commands(CLI::App& engine, command_context& context) {
   set.add_option("ENGINE", o.engine, engine_help)->required();
   set.add_option("FILE", o.file, "Lines as `hanse engine states --digests` prints them; - reads them from stdin")
       ->required();
-  set.add_flag("--force", o.is_forced, "Even if objects have changed since their export, or a state has another type");
+  set.add_flag("--force", o.is_forced,
+               "Even if objects have changed since their export, or a state of the right type would give way to one of "
+               "another type");
 }
 
 } // namespace hanse::app

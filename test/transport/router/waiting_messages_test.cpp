@@ -53,7 +53,8 @@ TEST_CASE("waiting messages: what follows the streams also waits for messages wi
   waiting_room w;
   const reliable_unicast streams{w.s.random};
   REQUIRE(w.hold_for_id(message_kind::tell));
-  w.part.hold_behind({}, [] {}, w.s.now);
+  w.part.hold_behind(
+      {}, [] {}, w.s.now);
   CHECK(w.part.take_followers(streams, w.s.now).empty());
   SUBCASE("the ids come") {
     w.part.take_without_id();
@@ -65,7 +66,8 @@ TEST_CASE("waiting messages: what follows the streams also waits for messages wi
   CHECK_FALSE(w.part.next_timer());
 }
 
-TEST_CASE("waiting messages: a peer's early messages share one quota, whatever they wait for, and leave room for others") {
+TEST_CASE(
+    "waiting messages: a peer's early messages share one quota, whatever they wait for, and leave room for others") {
   waiting_room w;
   const auto holds = [&](early_for what, const key_pair& peer) {
     inbound in;
