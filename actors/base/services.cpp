@@ -120,6 +120,7 @@ void node_services::set_incarnation(const internal::incarnation& own) {
   incarnation_ = own;
 }
 
+/// Prometheus shows the counter as hanse_orders_given_up_total.
 void node_services::note_order_given_up(internal::order_loss why, const identity& other) {
   static const std::array<std::string, 3> reasons{"stranger", "crowd", "operator"};
   const auto index = static_cast<std::size_t>(why);

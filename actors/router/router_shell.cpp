@@ -504,7 +504,12 @@ void router_shell::forget_at_end(const caf::strong_actor_ptr& service) {
 void router_shell::tell_services(const peer_change& change) {
   services_->counters.links->value(static_cast<int64_t>(router_.known().linked().size()));
   services_->set_gauge(change.peer, router_.gauge_of(change.peer));
-  if (change.is_up) services_->log(log_level::info, "link_up", {{"peer", to_short_string(change.peer)}});
+  if (change.is_up) {
+    services_->log(log_level::info, "link_up", {{"peer", to_short_string(change.peer)}});
+    services_->last_link_us = services_->now_us();
+    if (services_->first_established_link_us == 0 && services_->capacity().nodes->is_established(change.peer))
+      services_->first_established_link_us = services_->now_us();
+  }
   for (const auto& service : router_.services().all()) {
     if (change.is_up)
       compat::send(self_, actor_of<service_actor>(service), link_up_atom_v, change.peer);

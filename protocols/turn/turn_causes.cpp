@@ -70,9 +70,13 @@ expected<unit> turn_causes::load(time_ms now) {
 
 // --- as receiver ---
 
+bool turn_causes::is_waived(const lasting_cause& cause) const {
+  return std::ranges::any_of(waived_, [&cause](const auto& waived) { return covers(waived, cause); });
+}
+
 bool turn_causes::has_come(const lasting_cause& cause, time_ms now) const {
   return !rising_number::is_later(cause.number, marks_.number_of(cause.source)) || is_out_of_time(cause, now) ||
-         std::ranges::any_of(waived_, [&](const auto& waived) { return covers(waived, cause); });
+         is_waived(cause);
 }
 
 bool turn_causes::lacks_cause(const inbound& in, time_ms now) {
@@ -85,7 +89,8 @@ bool turn_causes::lacks_cause(const inbound& in, time_ms now) {
       return known.seen_ms + absence_memory_ms <= now || has_come({source, engine_, known.number}, now);
     });
     // Strangers leave half of the list, so that they cannot hide others from the operator.
-    if (absences_.contains(cause->source) || absences_.size() < kept_causes_max / (in.sender_node.established ? 1 : 2)) {
+    if (absences_.contains(cause->source) ||
+        absences_.size() < kept_causes_max / (in.sender_node.established ? 1 : 2)) {
       const absence first{{engine_, in.message.source, cause->source, now}};
       auto& known = absences_.try_emplace(cause->source, first).first->second;
       known.number = std::max(known.number, cause->number);
@@ -126,15 +131,13 @@ std::vector<missing_cause> turn_causes::missing(time_ms now) const {
   return all;
 }
 
-std::vector<missing_cause> turn_causes::end_waiting(time_ms now) {
-  auto ended = missing(now);
-  if (ended.empty()) return ended;
-  for (const auto& absent : ended) {
-    if (waived_.size() == kept_causes_max) waived_.erase(waived_.begin());
-    add_cause(waived_, {absent.cause_from, engine_, absences_.at(absent.cause_from).number});
-  }
+void turn_causes::waive(const identity& sender, time_ms now) {
+  const auto known = absences_.find(sender); // its clock may be ahead
+  const auto until_us =
+      std::max(1000 * now, known == absences_.end() ? 0 : rising_number::time_of(known->second.number));
+  if (waived_.size() == kept_causes_max) waived_.erase(waived_.begin());
+  add_cause(waived_, {sender, engine_, rising_number::with_restores(until_us, rising_number::restores_max)});
   rows_.next[pasts_prefix()] = encode_causes(waived_);
-  return ended;
 }
 
 // --- as sender ---
@@ -158,7 +161,10 @@ std::vector<post> turn_causes::ask(time_ms now) {
   forget([now](const lasting_cause& cause) { return is_out_of_time(cause, now); });
   if (pasts_.empty()) return questions;
   std::map<identity, causes> by_engine;
-  for (const auto& cause : pasts_.rbegin()->second) {
+  causes all; // the last past has all causes, except those that a restart has brought back
+  for (const auto& [last_number, past] : pasts_)
+    for (const auto& cause : past) add_cause(all, cause);
+  for (const auto& cause : all) {
     by_engine[cause.source].push_back(cause);
     if (now >= rising_number::time_of(cause.number) / 1000 + 2 * cause_pause_min_ms) // its sender may be gone
       by_engine[cause.destination].push_back(cause);
@@ -172,7 +178,8 @@ std::vector<post> turn_causes::ask(time_ms now) {
 /// Returns the number up to which this engine knows that the lane of the cause is settled.
 std::uint64_t turn_causes::settled_part_of(const lasting_cause& cause) const {
   if (cause.source == engine_) return std::min(cause.number, outbox_.first_call_to(cause.destination) - 1);
-  return cause.destination == engine_ ? std::min(cause.number, marks_.number_of(cause.source)) : 0;
+  if (cause.destination != engine_) return 0;
+  return is_waived(cause) ? cause.number : std::min(cause.number, marks_.number_of(cause.source));
 }
 
 std::optional<post> turn_causes::hear(const identity& from, const sibling_part& part) {

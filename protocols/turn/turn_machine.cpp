@@ -429,14 +429,17 @@ expected<unit> turn_machine::try_again(const kept_message& question) {
   return ok();
 }
 
-expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired) {
+expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired,
+                                         const std::vector<missing_cause>& at_router) {
   HANSE_TRY(const auto questions, doubts_.end_waiting());
   for (const auto& question : questions) HANSE_CHECK(try_again(question));
   for (const auto& receiver : retired) sender_.give_up_on(receiver);
-  for (const auto& ended : sender_.causes().end_waiting(now())) {
-    commits_.require(now_us_);
-    ready_.effects.emplace_back(turn_report{"order_given_up", {}, false, ended.cause_from});
+  for (const auto& absent : missing_causes()) {
+    sender_.causes().waive(absent.cause_from, now());
+    ready_.effects.emplace_back(turn_report{"order_given_up", {}, false, absent.cause_from});
   }
+  for (const auto& absent : at_router) sender_.causes().waive(absent.cause_from, now());
+  if (!rows_.next.empty()) commits_.require(now_us_);
   return ok();
 }
 

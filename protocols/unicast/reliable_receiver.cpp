@@ -243,6 +243,9 @@ void reliable_receiver::unhold(const in_stream& s, std::size_t size) {
 /// dep.expires_ms, and by the same clock that message is not released afterwards.
 bool reliable_receiver::released_here(const causal_dep& dep, time_ms now) {
   if (dep.expires_ms <= now || lasting_cause::in(dep)) return true;
+  if (const auto waived = waived_.find({dep.source, dep.destination});
+      waived != waived_.end() && std::tie(dep.epoch, dep.seq) <= std::tie(waived->second.epoch, waived->second.seq))
+    return true;
   const auto* s = find({dep.source, dep.destination});
   if (!s) return false;
   return s->epoch > dep.epoch || (s->epoch == dep.epoch && s->next > dep.seq);
@@ -414,10 +417,15 @@ void reliable_receiver::end_waiting(const identity& engine, time_ms now, unicast
   for (const auto& [cause, waiting] : waiters_)
     if (cause.destination == engine && is_missing(streams_.at(*waiting.begin()).awaited)) absent.insert(cause.source);
   if (absent.empty()) return;
-  // A durable engine must not begin to wait for the same messages, so their lasting causes go too.
-  const auto is_absent = [&](const causal_dep& d) { return d.destination == engine && absent.contains(d.source); };
+  // Others still know of these causes, and will name them again until they expire.
+  std::erase_if(waived_, [now](const auto& entry) { return entry.second.expires_ms <= now; });
   for (const auto& source : by_destination_.at(engine))
-    for (auto& [seq, m] : streams_.at({source, engine}).pending) std::erase_if(m.stream->deps, is_absent);
+    for (const auto& [seq, m] : streams_.at({source, engine}).pending)
+      for (const auto& d : m.stream->deps)
+        if (d.destination == engine && absent.contains(d.source) && !lasting_cause::in(d)) {
+          auto& last = waived_.try_emplace({d.source, engine}, d).first->second;
+          last = std::max(last, d);
+        }
   for (const auto& source : absent) {
     pasts_.give_up_order(order_loss::by_operator, source);
     notify({source, engine});

@@ -89,9 +89,12 @@ inline void pass_on(courier_actor::pointer self, const hanse::engine_context& co
     const auto& leg = p.legs[number];
     const auto& to = p.posts[leg.to].id;
     clock[leg.from] = ++p.ticks;
-    const auto send = [&](const courier_actor& handle) { hanse::compat::send(self, handle, carry_atom_v, number, clock); };
+    const auto send = [&](const courier_actor& handle) {
+      hanse::compat::send(self, handle, carry_atom_v, number, clock);
+    };
     if (leg.by == way::request) {
-      hanse::compat::request(self, context.remote<courier_actor>(to, reliably), caf::infinite, carry_atom_v, number, clock)
+      hanse::compat::request(self, context.remote<courier_actor>(to, reliably), caf::infinite, carry_atom_v, number,
+                             clock)
           .then([] {}, [](const caf::error&) {});
     } else if (leg.by == way::helper && number == following.back()) { // later legs would race with the helper
       self->spawn([handle = node.remote<courier_actor>(to, reliably), number, clock](caf::event_based_actor* helper) {

@@ -1,6 +1,6 @@
 // Generates errands that engines pass on to each other, and checks causal order with the engines' own vector clocks.
-// It draws the kinds of engine, handle and acquaintance, and cuts ways, stops engines, restarts nodes and moves engines.
-// Usage: order [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// It draws the kinds of engine, handle and acquaintance, and cuts ways, stops engines, restarts nodes and moves
+// engines. Usage: order [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
 #include "order/couriers.hpp"
 
 #include <hanse/actors/engine_data.hpp>
@@ -27,7 +27,8 @@ public:
     if (below(2) == 0) w_.domain("lab", {nodes.begin(), nodes.end()});
     for (std::size_t i = 0; i < courier_count; ++i) {
       const bool is_durable = cast_ == cast::durable || (cast_ == cast::mixed && below(2) == 0);
-      plan_.posts.push_back({w_.key("courier " + std::to_string(i)).identity(), nodes.at(i < 3 ? i : below(4)), is_durable});
+      plan_.posts.push_back(
+          {w_.key("courier " + std::to_string(i)).identity(), nodes.at(i < 3 ? i : below(4)), is_durable});
       spawn(i);
     }
     if (below(8) == 0 && w_.number_fault("stranger")) {
@@ -53,9 +54,11 @@ public:
       for (auto count = 1 + below(3); count > 0; --count) begin_errand(from, to);
       w_.run_for(1'500);
       const auto victim = other_than(to);
-      if (cast_ != cast::mixed && below(3) == 0 && !(stopped && node_of(victim) == node_of(to)) && w_.number_fault("restart"))
+      if (cast_ != cast::mixed && below(3) == 0 && !(stopped && node_of(victim) == node_of(to)) &&
+          w_.number_fault("restart"))
         restart(node_of(victim));
-      if (const std::string next = nodes.at(below(4)); cast_ == cast::durable && below(4) == 0 && w_.number_fault("move"))
+      if (const std::string next = nodes.at(below(4));
+          cast_ == cast::durable && below(4) == 0 && w_.number_fault("move"))
         move(victim, next);
       const auto long_ms = 30'000 + below(60'000);
       w_.run_for(cast_ != cast::mixed && below(2) == 0 && w_.number_fault("long_outage") ? long_ms : long_ms / 20);
@@ -83,7 +86,8 @@ private:
   void spawn(std::size_t i, std::uint64_t advert_version = 0) {
     w_.work_for(node_of(i));
     auto& node = w_[node_of(i)];
-    const hanse::engine_options options{.key = w_.key("courier " + std::to_string(i)), .advert_version = advert_version};
+    const hanse::engine_options options{.key = w_.key("courier " + std::to_string(i)),
+                                        .advert_version = advert_version};
     done(plan_.posts[i].is_durable ? node.spawn_engine<courier_actor, durable_courier>(options, &plan_, i)
                                    : node.spawn_engine<courier_actor, plain_courier>(options, &plan_, i),
          "an engine starts");
@@ -119,7 +123,8 @@ private:
   std::uint64_t add_leg(std::size_t from, std::size_t to, std::optional<std::uint64_t> after) {
     const bool is_plain = !plan_.posts[from].is_durable;
     auto by = static_cast<way>(below(static_cast<std::uint64_t>(way::direct) + 1));
-    if ((!is_reliable(by) && (node_of(from) != node_of(to) || cast_ == cast::durable)) || (by == way::helper && !is_plain))
+    if ((!is_reliable(by) && (node_of(from) != node_of(to) || cast_ == cast::durable)) ||
+        (by == way::helper && !is_plain))
       by = way::own_handle;
     if (by != way::own_handle && !w_.number_fault(name_of(by))) by = way::own_handle;
     plan_.legs.push_back({from, to, by});
@@ -135,7 +140,8 @@ private:
     for (auto branches = 1 + below(2); branches > 0; --branches) {
       auto last = first;
       for (auto hops = 1 + below(3); hops > 0; --hops)
-        if (const auto next = other_than(plan_.legs[last].to); next != to) last = add_leg(plan_.legs[last].to, next, last);
+        if (const auto next = other_than(plan_.legs[last].to); next != to)
+          last = add_leg(plan_.legs[last].to, next, last);
       add_leg(plan_.legs[last].to, to, last);
     }
     w_.work_for(node_of(from));
@@ -175,7 +181,8 @@ private:
   void note_given_up_orders() {
     for (const auto* name : nodes)
       for (const auto& [why, last] : w_[name].services().given_up_orders()) {
-        w_.expect(has_stranger_ || why == hanse::internal::order_loss::crowd, "a node gives up no order without a reason");
+        w_.expect(has_stranger_ || why == hanse::internal::order_loss::crowd,
+                  "a node gives up no order without a reason");
         has_given_up_ = true;
       }
   }
@@ -196,7 +203,8 @@ private:
       }
       if (cast_ != cast::durable) continue;
       stop(i);
-      const auto rows = done(hanse::read_engine_data(w_[node_of(i)], plan_.posts[i].id, {}, SIZE_MAX), "its data is read");
+      const auto rows =
+          done(hanse::read_engine_data(w_[node_of(i)], plan_.posts[i].id, {}, SIZE_MAX), "its data is read");
       const auto has_causes = [](const auto& row) { return hanse::as_text(row.key).starts_with("h\xff"); };
       w_.expect(std::ranges::none_of(rows, has_causes), "an engine forgets the causes that are settled");
     }

@@ -94,7 +94,7 @@ TEST_CASE("an event names its handler for older subscribers, but not at a node t
   CHECK_FALSE(decode_message(handlers_of<first::worker_actor>(), heard));
 
   auto advert = w["old"].core()->advert.value; // that release does not speak the protocol of actors
-  std::erase(advert.protocols, outcomes_protocol());
+  std::erase(advert.protocols, restores_protocol());
   advert.version += 1'000'000;
   const auto signed_advert = sign(advert, w.key("node old"));
   compat::anon_send(w["new"].core()->router, learn_atom_v, identity{}, std::vector<bytes>{signed_advert.wire});

@@ -7,7 +7,7 @@
 //   to_engine      passes the engine's gate, and is charged to its peer
 //   to_service
 //   to_node
-//   reject         tells the sender of a message that has failed at any step
+//   reject         counts a message that has failed at any step, and tells its sender if that waits
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/router/internal/steps.hpp"

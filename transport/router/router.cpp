@@ -10,7 +10,7 @@ namespace hanse {
 
 namespace internal {
 
-/// When the directory has changed, looks again at all that has waited for an advert.
+/// When the directory has changed, looks again at the messages and watches that have no route.
 static void follow_directory(router_parts& r) {
   placing::follow_copies(r); // first, because a copy that is stale must not get another message
   for (const auto& moved : r.known.take_moves()) placing::follow_move(r, moved);

@@ -202,6 +202,8 @@ static void refuse_for_removed(router_parts& r, const post& p) {
 
 // --- checks, groups and streams ---
 
+/// A message to several receivers ends here, and each of its copies comes again with `group` set, and with `next_hop`
+/// if the group has chosen a node.
 static void admit(router_parts& r, post&& p) {
   auto& e = p.message;
   e.sent_ms = r.now();
@@ -392,7 +394,8 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
       outcomes::refuse(r, e, {errc::queue_full, "too many messages wait for a route"});
     return;
   }
-  if (decided) return outcomes::refuse(r, e, {errc::engine_down, "the engine is not running"});
+  if (decided) // its advert names this node, but it is not here
+    return outcomes::refuse(r, e, {errc::engine_down, "the engine is not running"});
   outcomes::refuse(r, e, decided.error());
   // A handle learns of an end through its watch. The watch would miss this end if the engine has already restarted.
   if (decided.code() == errc::engine_down && r.replaces_middleman() && e.stream &&
@@ -400,7 +403,7 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
     with_monitors(r, [&](auto& fx) { r.watched.engine_is_down(e.destination, decided.error(), {}, fx); });
 }
 
-/// Delivers the message if its destination is on this node. Returns whether it did.
+/// Deals with the message if its destination is on this node. Returns whether it did.
 static bool deliver_here(router_parts& r, envelope& e) {
   if (e.destination != r.self() && !is_here(r, e)) return false;
   const bool acknowledge = e.kind != message_kind::ask;
@@ -446,7 +449,7 @@ static bool may_get_route(const router_parts& r, const envelope& e, const expect
   }
 }
 
-/// A message waits until route_patience_ms after `since_ms`, and for as long as a lookup may find its destination.
+/// Begins a lookup if one may help. The message waits for that, and until route_patience_ms after `since_ms`.
 static bool waits_for_route(router_parts& r, const envelope& e, const expected<route>& decided, time_ms since_ms) {
   const bool is_patient = may_get_route(r, e, decided) && r.now() < since_ms + route_patience_ms;
   const bool is_sought = !decided && searching::is_sought(r, e, decided.error(), since_ms); // this begins the lookup

@@ -252,6 +252,8 @@ void faulty_replicas::intercept(const std::string& name, const router& at, std::
   for (auto& burst : std::exchange(posts, std::exchange(state.due, {}))) {
     const auto* engine = at.engines().find(burst.message.source);
     const auto& to = burst.message.destination;
+    // Misdeeds and twins confirm messages that no engine gets, and those must not be awaited as causes.
+    if (state.is_faulty || !misdeeds_.empty()) burst.causes.clear();
     if (!engine || at.engines().contains(to) || to == core->services->self)
       posts.push_back(std::move(burst));
     else

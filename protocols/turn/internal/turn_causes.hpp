@@ -34,7 +34,7 @@ public:
   bool lacks_cause(const inbound& in, time_ms now);
   void absorb(const inbound& in, time_ms now); ///< before the turn that takes it sends anything
   std::vector<missing_cause> missing(time_ms now) const;
-  std::vector<missing_cause> end_waiting(time_ms now); ///< for those that are missing now, which it returns
+  void waive(const identity& sender, time_ms now); ///< no message waits for what that engine has sent so far
 
   // --- as sender ---
   std::vector<lasting_cause> causes_of(std::uint64_t number, const identity& destination) const;
@@ -53,6 +53,7 @@ private:
     time_ms seen_ms = 0;
   };
 
+  bool is_waived(const lasting_cause& cause) const;
   bool has_come(const lasting_cause& cause, time_ms now) const;
   std::uint64_t settled_part_of(const lasting_cause& cause) const;
   void forget(const std::function<bool(const lasting_cause&)>& is_settled);

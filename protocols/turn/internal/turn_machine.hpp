@@ -111,8 +111,8 @@ public:
   expected<unit> drop_holdings(const identity& holder);
 
   /// Ends the doubts of a restore and the waits for missing causes, and gives up the messages for these receivers. It
-  /// is a chore.
-  expected<unit> end_waiting(const std::vector<identity>& retired);
+  /// is a chore. `at_router`: the causes for which the router has held its messages so far.
+  expected<unit> end_waiting(const std::vector<identity>& retired, const std::vector<missing_cause>& at_router = {});
   std::vector<missing_cause> missing_causes() const { return sender_.causes().missing(now()); }
   bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.spread(); }
   const restore_doubts& doubts() const noexcept { return doubts_; }

@@ -117,6 +117,7 @@ private:
   std::unordered_map<stream_key, in_stream, stream_key_hash> streams_; // its order is never seen
   std::unordered_map<identity, std::set<identity>> by_destination_;    ///< destination -> sources
   std::map<stream_key, std::set<stream_key>> waiters_; ///< stream -> streams whose head depends on it; each occurs once
+  std::map<stream_key, causal_dep> waived_;            ///< by an operator: nothing waits for these streams up to there
   std::set<std::pair<stream_key, stream_key>> stalled_; ///< by the share that has no room
   std::deque<stream_key> ready_;                        ///< streams to check again; empty between calls
   std::vector<stream_key> to_ack_;                      ///< in order of arrival

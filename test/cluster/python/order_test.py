@@ -156,6 +156,21 @@ class OrderTest(NodeTest):
         await self.finding("bank", "an operator")
         self.assertEqual(await self.order_after_healing(), ["bank news", "bank deposit"])
 
+    async def test_an_operator_gives_up_a_cause_only_once(self):
+        await self.acquaint()
+        for name in self.nodes:
+            await self.open_durable(name)
+        await self.begin()
+        await self.nodes["alice"].stop()
+        bob = self.nodes["bob"].remote(self.ids["bob"], "party/1.0", reliable=True)
+        await bob.put("news")
+        await self.finding("bank", self.ids["alice"])
+        await self.shell("engine", "resume", "bank", "--end-waiting", at="bank")
+        async with asyncio.timeout(20):  # less than the life of the cause in memory
+            for count in range(2, 6):
+                await wait_for(lambda: self.seen.count("bank news") == count)
+                await bob.put("news")
+
     async def test_an_operator_ends_the_wait_of_a_plain_engine(self):
         await self.acquaint()
         for name in self.nodes:

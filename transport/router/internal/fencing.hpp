@@ -3,8 +3,8 @@
 //
 // Nodes have incarnations. A peer refuses the link of one that was replaced, and shows it the advert of its successor.
 // That advert has the node's own signature, so the node believes it, and is fenced (`meet_namesake`). Nothing else
-// fences a node, because a peer may lie. A later incarnation replaces an earlier one, also if both come from one
-// backup.
+// fences a node, because a peer may lie. A node that has only just been restored makes itself the later incarnation,
+// also if both come from one backup.
 //
 // Engines have generations, because they also move. The lower generation is stale and stops. Equal ones are twins, and
 // both stop, because each may have done what the other does not know (`meet_rival`).

@@ -3,8 +3,9 @@
 //
 // Each post that a function returns is free to leave: pass it to `count`, send it, and then send the barrier.
 //
-// Invariants: the messages of one source to one receiver leave in order. Nothing waits while the node stops. An engine
-// that ends *lingers*: its key stays for as long as its messages wait, and no node hears of its end before them.
+// Invariants: the messages that wait for one receiver leave in the order of each source. Nothing waits while the node
+// stops. An engine that ends *lingers*: its key stays for as long as its messages wait, and no node hears of its end
+// before them.
 #pragma once
 
 #include "hanse/transport/router/directory.hpp"

@@ -2,7 +2,7 @@
 //   its node reports its end                        `hear`
 //   its node has had no link for down_after_ms      `tend`
 //   its node has taken this one for gone            `hear`; only with hanse::remoting
-//   its advert says that it has ended               `engine_is_down`; only with hanse::remoting
+//   a reliable call finds its end's advert            `engine_is_down`; only with hanse::remoting
 //   it is not durable, and has started anew         `hear`, `link_up`, `engine_moved` or `notice_new_adverts`
 //
 // Invariants: an engine that is reported gone is no longer watched. Only the node at which an engine is watched can

@@ -1,5 +1,5 @@
-// The parts of a router. Each owns one kind of data and its limits, takes inputs and returns effects. No part knows the
-// router: the functions of steps.hpp carry messages and effects from one to the next.
+// The parts of a router. Each owns one kind of data and its limits, takes inputs and returns effects, or adds them to
+// `scope`. No part knows the router: the functions of steps.hpp carry messages and effects from one to the next.
 #pragma once
 
 #include "hanse/transport/router/internal/advertised.hpp"

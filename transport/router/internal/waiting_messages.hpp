@@ -1,7 +1,8 @@
 // The messages that the router cannot pass on yet. ../README.md says what releases each kind, and what may overtake it.
 //
-// Invariants: each kind keeps the order of its arrival, and has a bound. A message that finds no room is left unchanged
-// with the caller. Each message that has come early is charged to its peer, once.
+// Invariants: each kind keeps the order of its arrival, except that each follower leaves when its own streams allow. A
+// message that finds no room is left unchanged with the caller. Each message that has come early is charged to its
+// peer, once.
 #pragma once
 
 #include "hanse/protocols/unicast/reliable_unicast.hpp"

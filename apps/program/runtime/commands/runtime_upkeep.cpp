@@ -197,16 +197,25 @@ void examine_doubts(const engine_troubles& e, json& findings) {
 }
 
 /// Most causes arrive within a round trip, so a short wait is no finding.
-void report_missing_causes(const std::vector<internal::missing_cause>& all, time_ms now, json& findings) {
+void report_missing_causes(const node_parts& n, const std::vector<internal::missing_cause>& all, json& findings) {
   constexpr time_ms missed_ms = 2000;
+  if (all.empty()) return;
+  const auto listed = n.node->engines();
+  const auto known = listed ? *listed : std::vector<engine_info>{}; // the names are only a help
+  const auto in_words = [&known](const identity& id, bool with_node) {
+    const auto e = std::ranges::find(known, id, &engine_info::id);
+    const auto name = e == known.end() || e->name.empty() ? "" : e->name + ' ';
+    if (!with_node) return name + to_short_string(id);
+    return name + to_string(id) + (e == known.end() ? "" : " at the node " + to_short_string(e->node));
+  };
   for (const auto& [engine, waiter, cause_from, since_ms] : all) {
-    const auto says = "a message from " + to_short_string(waiter) + " to " + to_short_string(engine) +
-                      " waits for its cause, an earlier message from " + to_string(cause_from);
-    if (now < since_ms + missed_ms || std::ranges::any_of(findings, [&](auto& f) { return f.at("says") == says; }))
-      continue;
+    const auto says = "a message from " + in_words(waiter, false) + " to " + in_words(engine, false) +
+                      " waits for its cause, an earlier message from " + in_words(cause_from, true);
+    const auto is_said = [&says](const json& found) { return found.at("says") == says; };
+    if (n.node->services().now_ms() < since_ms + missed_ms || std::ranges::any_of(findings, is_said)) continue;
     findings.push_back(
         finding("order", false, says,
-                "Start that engine, or mend its way to this node. To give up the order, run `hanse engine resume " +
+                "Start that engine, or mend its way to this node. If it is gone for good, run `hanse engine resume " +
                     to_string(engine) + " --end-waiting`.",
                 to_short_string(engine)));
   }
@@ -218,7 +227,7 @@ expected<unit> examine_order(const node_parts& n, json& findings) {
   HANSE_TRY(const auto missing,
             internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
   const auto now = n.node->services().now_ms();
-  report_missing_causes(missing, now, findings);
+  report_missing_causes(n, missing, findings);
   for (const auto& [why, last] : n.node->services().given_up_orders()) {
     const auto other = to_short_string(last.other);
     const auto report = [&](const std::string& reason, const std::string& advice) {
@@ -231,7 +240,7 @@ expected<unit> examine_order(const node_parts& n, json& findings) {
              "If the order matters, `hanse add` its node's ticket, or share a domain with it.");
     else if (why == internal::order_loss::crowd)
       report("a message of " + other + " had too many unconfirmed causes",
-             "If the order matters, start the receivers that are away, or call fewer receivers at once.");
+             "If the order matters, start the receivers that are away, or let fewer engines talk at once.");
     else
       report("an operator has ended the wait for " + other,
              "Its earlier messages may still arrive; check their receiver's data.");
@@ -261,7 +270,7 @@ void examine_durable_engines(const node_parts& n, json& findings) {
                                  "the resharding of " + e.name + " waits: " + e.resharding.error().detail,
                                  "It goes on by itself when that is mended.", e.name));
     examine_doubts(e, findings);
-    report_missing_causes(e.missing_causes, n.node->services().now_ms(), findings);
+    report_missing_causes(n, e.missing_causes, findings);
     examine_conversations(e, n.node->services().now_ms(), findings);
   }
 }

@@ -306,11 +306,15 @@ control_result end_waiting_of(engine_host& h, const std::string& name) {
     return recorded ? one.id == recorded->id : one.name == name || to_string(one.id) == name;
   });
   if (e == running.end()) return recorded ? error{errc::engine_down, name + " does not run"} : recorded.error();
-  HANSE_CHECK(internal::ask<unit>(core, core.router, end_waiting_atom_v, e->id));
   if (e->is_durable) {
     HANSE_TRY(const auto retired, internal::retired_receivers_of(core, e->id));
-    HANSE_CHECK(internal::run_chore(core, e->id, [retired](auto& machine) { return machine.end_waiting(retired); }));
+    HANSE_TRY(auto held,
+              internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
+    std::erase_if(held, [&e](const auto& missing) { return missing.engine != e->id; });
+    HANSE_CHECK(internal::run_chore(core, e->id,
+                                    [retired, held](auto& machine) { return machine.end_waiting(retired, held); }));
   }
+  HANSE_CHECK(internal::ask<unit>(core, core.router, end_waiting_atom_v, e->id)); // last, or the engine would wait anew
   return json{{"identity", to_string(e->id)}, {"name", e->name}};
 }
 
