@@ -558,8 +558,9 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
   if (const auto of_object = parse_object_timer(name)) {
     HANSE_TRY(in, objects_.fire(*of_object, timer.body.view(), own_message_));
   }
-  if (in) input.take_stored(*std::move(in), config_.engine);
-  return in.has_value();
+  if (!in) return false;
+  input.take_stored(*std::move(in), config_.engine);
+  return true;
 }
 
 /// A stranger leaves no mark. The repetition of a sibling's message is confirmed, whatever has happened since.

@@ -28,6 +28,7 @@ expect "without room for any" "$("$fit" 8192)" 1
 
 # Each job notes how many run beside it. It ends when two have begun, so it would hang if only one could run.
 mkdir running
+# shellcheck disable=SC2016 # the job's own shell expands it
 job='touch "running/$0"; ls running | wc -l >>counts; until [ "$(wc -l <counts)" -ge 2 ]; do sleep 0.05; done; sleep 0.1; rm "running/$0"'
 for name in 1 2 3 4 5 6; do timeout 60 "$fit" 2048 turns sh -c "$job" $name & done
 wait

@@ -8,7 +8,6 @@ import socket
 import subprocess
 import unittest
 
-import hanse
 from kit import NodeTest, wait_for
 
 
