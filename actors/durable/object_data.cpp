@@ -230,7 +230,6 @@ expected<unit> check_spread(node& n, const identity& engine, const key_change& c
 }
 
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit) {
-  using mark = internal::key_mark::kind;
   using stage = internal::key_spread::stage;
   const auto found = std::make_shared<spread_progress>();
   HANSE_CHECK(internal::run_chore(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
@@ -241,9 +240,9 @@ expected<spread_progress> progress_of_spread(node& n, const identity& engine, st
     found->waits_for = found->has_begun ? spread->unfinished : std::vector(unheard.begin(), unheard.end());
     HANSE_TRY(const auto* rows, machine.rows());
     HANSE_TRY(const auto marks, internal::scan_key_marks(*rows, {}, limit));
-    for (const auto& [key, is, other] : marks)
-      found->keys.push_back(
-          {key, is == mark::kept ? engine : other, is == mark::kept ? other : engine, is == mark::disputed});
+    for (const auto& mark : marks)
+      found->keys.push_back({mark.key, mark.is_kept() ? engine : mark.other, mark.is_kept() ? mark.other : engine,
+                             mark.is == internal::key_mark::kind::disputed});
     HANSE_TRY(found->open_questions, internal::count_passed_questions(*rows, 1024));
     return ok();
   }));

@@ -177,7 +177,8 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
   const auto at = spread_->at;
   if (at == spread_stage::offering || at == spread_stage::offered) {
     HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
-    if (mark && mark->is == key_mark::kind::kept) return place{kind::leaving, mark->other};
+    if (mark && mark->is_kept())
+      return place{.is = kind::leaving, .engine = mark->other, .has_detour = mark->is == key_mark::kind::detoured};
     if (mark && mark->is == key_mark::kind::disputed) return place{.is_disputed = true};
     if (mark) return place{mark->is == key_mark::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
   }
@@ -216,12 +217,14 @@ expected<unit> key_moves::check_alive(byte_view message) const {
 
 expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   if (!spread_ && !m_.doubts.has_missed_change()) return m_.objects.open(key);
-  HANSE_TRY(const auto at, place_for_turn(key));
+  HANSE_TRY(auto at, place_for_turn(key));
+  const bool takes_detour = must_detour(at); // it must not wait behind those that have come back
+  if (takes_detour) at.is = place::kind::elsewhere;
   if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
   const bool blocks_claim = at.is == place::kind::doubted && at.engine == turn_.carrier; // which would end the doubt
   if (blocks_claim) m_.objects.waive_limits();
   // A stale copy must not confirm a message by postponing it, because the operator will erase that copy.
-  HANSE_TRY(auto state, m_.objects.open(key, at.is != place::kind::doubted || blocks_claim));
+  HANSE_TRY(auto state, m_.objects.open(key, !takes_detour && (at.is != place::kind::doubted || blocks_claim)));
   if (!state) return state;
   if (at.is != place::kind::here && at.is != place::kind::leaving && !blocks_claim) {
     HANSE_CHECK(send_away(key, at));
@@ -258,6 +261,17 @@ expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
   HANSE_TRY(const auto at, place_for_turn(key));
   if (at.is != place::kind::here) return std::optional<bytes>{};
   return m_.objects.peek(key);
+}
+
+bool key_moves::must_detour(const place& at) const {
+  return at.has_detour && turn_.carrier != at.engine && m_.objects.has_new_call() && may_leave(*m_.objects.message());
+}
+
+expected<unit> key_moves::keep(std::string_view key, const identity& owner) {
+  HANSE_TRY(const auto at, place_of(key));
+  const bool may_have_passed_on = at.is == place::kind::elsewhere || at.has_detour;
+  return write_key_mark(
+      m_.state, {std::string{key}, may_have_passed_on ? key_mark::kind::detoured : key_mark::kind::kept, owner});
 }
 
 /// Ends the turn of an open object that is not here.
@@ -326,11 +340,13 @@ expected<bool> key_moves::follow_question(const question_id& question) {
   }
   if (!key) return is_sibling(notice.destination);
   HANSE_TRY(auto at, place_of(*key));
+  const bool takes_detour = must_detour(at);
+  if (takes_detour) at.is = place::kind::elsewhere;
   if (at.is == place::kind::here || at.is == place::kind::leaving) return true; // its answer is on its way
   if (at.is == place::kind::unsettled) at.is = place::kind::elsewhere;
   if (!notice.stream && at.is != place::kind::elsewhere) return true; // the asker repeats an inquiry
   if (at.engine == turn_.carrier) m_.objects.waive_limits();
-  HANSE_TRY(const auto may_go_on, m_.objects.open(*key));
+  HANSE_TRY(const auto may_go_on, m_.objects.open(*key, !takes_detour));
   if (may_go_on) HANSE_CHECK(send_away(*key, at));
   return true;
 }
@@ -535,7 +551,7 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
       !std::ranges::all_of(packed->waiting, can_leave)) {
     tell(from, sibling_word::stays, key);
     m_.doubts.keep_key(key);
-    return write_key_mark(m_.state, {std::string{key}, key_mark::kind::kept, from});
+    return keep(key, from);
   }
   for (auto* messages : {&packed->promised, &packed->waiting})
     for (auto& m : *messages) HANSE_CHECK(prepare_to_leave(key, m.in));
@@ -687,7 +703,7 @@ expected<unit> key_moves::offer_next_objects() {
     }
     swept_ = key + '\1';
     if (owner == engine_) continue;
-    HANSE_CHECK(write_key_mark(m_.state, {key, key_mark::kind::kept, owner}));
+    HANSE_CHECK(keep(key, owner));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
     tell(owner, sibling_word::offer, key, rival ? from_backup() : bytes{});
   }
@@ -696,9 +712,10 @@ expected<unit> key_moves::offer_next_objects() {
 
 expected<unit> key_moves::offer_again() {
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, swept_, keys_swept_at_once));
-  for (const auto& [key, is, other] : marks) {
+  for (const auto& mark : marks) {
+    const auto& [key, is, other] = mark;
     if (spread_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
-    if (is != key_mark::kind::kept || is_congested(other) || m_.outbox.is_failing(other)) continue;
+    if (!mark.is_kept() || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
     if (may_move || rival) tell(other, sibling_word::offer, key, rival ? from_backup() : bytes{});

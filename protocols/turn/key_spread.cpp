@@ -25,7 +25,7 @@ std::string passed_question_row(const identity& asker, const question_id& questi
 expected<key_mark> decode_key_mark(std::string key, byte_view value) {
   key_mark mark{std::move(key)};
   msgpack_reader in{value};
-  read_array(in, field(mark.is, key_mark::kind::disputed), mark.other);
+  read_array(in, field(mark.is, key_mark::kind::detoured), mark.other);
   HANSE_CHECK(in.finish());
   return mark;
 }

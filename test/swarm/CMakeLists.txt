@@ -42,3 +42,6 @@ set_tests_properties(sim_conversations_beside_dead_node PROPERTIES LABELS sim EN
 add_test(NAME sim_conversations_behind_full_sibling COMMAND conversations 1)
 set_tests_properties(sim_conversations_behind_full_sibling PROPERTIES LABELS sim
   ENVIRONMENT HANSE_SEED=1798917741065:2,3,4,7,8,9,11,13)
+# A key stays after its old engine has passed a message on. The sender's next message must not overtake that one.
+add_test(NAME sim_conversations_key_stays_after_all COMMAND conversations 1)
+set_tests_properties(sim_conversations_key_stays_after_all PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917740733:1,2)

@@ -13,7 +13,9 @@
 // all that the old one passes on arrives after the object.
 //
 // An object stays while it has a conversation or undelivered messages. Only its old engine can take the answers and
-// withdraw the questions, and nothing that the object sends later may overtake those.
+// withdraw the questions, and nothing that the object sends later may overtake those. A key without an object
+// can stay for that reason, too, after the old engine has passed on some of its messages. Those come back, so the later
+// ones take the same detour.
 #pragma once
 
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
@@ -128,7 +130,7 @@ private:
     };
     kind is = kind::here;
     identity engine = {};
-    bool is_disputed = false;
+    bool is_disputed = false, has_detour = false;
   };
   struct open_turn {
     identity carrier = {}; ///< the sibling that has passed the turn's message on
@@ -151,6 +153,8 @@ private:
   void remind_siblings();
   void tell(const identity& sibling, sibling_word word, std::string_view key = {}, byte_view payload = {});
 
+  bool must_detour(const place& at) const;
+  expected<unit> keep(std::string_view key, const identity& owner);
   expected<unit> send_away(std::string_view key, const place& to);
   expected<unit> pass_on(std::string_view key, const identity& to);
   expected<unit> prepare_to_leave(std::string_view key, inbound& in);

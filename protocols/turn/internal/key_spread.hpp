@@ -49,7 +49,10 @@ struct key_mark {
     lent,     ///< the key belongs here, but `other` still has it and gets its messages
     claimed,  ///< the key belongs here, and its messages wait for the answer of `other`
     disputed, ///< both this engine and `other` have an object with the key
+    detoured, ///< as `kept`, but its messages go through `other` and come back, because earlier ones may be there
   };
+
+  bool is_kept() const noexcept { return is == kind::kept || is == kind::detoured; }
 
   std::string key;
   kind is = kind::kept;

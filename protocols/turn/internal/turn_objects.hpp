@@ -86,6 +86,7 @@ public:
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed || turn_.has_let_go; }
   const std::vector<envelope>& answered_with_keys() const noexcept { return turn_.answered_with_keys; }
+  bool has_new_call() const noexcept { return turn_.message && !turn_.retried && !turn_.is_own; } ///< no timer or retry
   bool has_promised() const noexcept { return turn_.is_promised; }
   std::optional<std::string> key_of_turn() const;
 
