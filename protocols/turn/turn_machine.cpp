@@ -186,7 +186,7 @@ std::uint64_t turn_machine::push(const turn_event& event) {
 
 void turn_machine::committed(bool is_durable) {
   if (!is_durable) halt({errc::cancelled, "the node's store has failed"}); // the store has reported it
-  ready_.wakes |= commits_.is_full() || suspect_ == suspect::committing;
+  ready_.wakes |= suspect_ == suspect::committing;
   if (suspect_ == suspect::committing) suspect_ = suspect::none;
   rows_.end_commit();
   auto waiting = commits_.committed();
@@ -1114,6 +1114,7 @@ void turn_machine::submit() {
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
   ready_.effects.emplace_back(turn_commit{rows_.begin_commit()});
+  ready_.wakes |= commits_.is_full(); // no turn could begin, and the host may have stopped asking
   commits_.submit();
   if (suspect_ == suspect::counted) suspect_ = suspect::committing;
 }

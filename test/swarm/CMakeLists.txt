@@ -45,3 +45,6 @@ set_tests_properties(sim_conversations_behind_full_sibling PROPERTIES LABELS sim
 # A key stays after its old engine has passed a message on. The sender's next message must not overtake that one.
 add_test(NAME sim_conversations_key_stays_after_all COMMAND conversations 1)
 set_tests_properties(sim_conversations_key_stays_after_all PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917740733:1,2)
+# Turns that only refuse expired requests fill a commit. The engine must go on afterwards.
+add_test(NAME sim_conversations_full_commit COMMAND conversations 1)
+set_tests_properties(sim_conversations_full_commit PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917741909:1,3)
