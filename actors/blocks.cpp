@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 
 #include <deque>
 #include <future>
@@ -220,10 +221,12 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
       block_setup{options.storage, std::move(options.quotas), options.store.quota_bytes});
   using impl = block_actor::stateful_impl<block_shell>;
   const bool is_simulated = core->services->run_actors([] { return true; }); // then no actor may have its own thread
-  auto actor = caf::actor_cast<block_actor>(
-      durable && !is_simulated
-          ? n.system().spawn<impl, caf::detached>(core, domains.handle(), std::move(disk), std::move(setup))
-          : n.system().spawn<impl>(core, domains.handle(), std::move(disk), std::move(setup)));
+  const auto& threads = core->services->threads();
+  auto actor = durable && !is_simulated
+                   ? internal::spawn_on<block_actor, impl, caf::detached>(threads, n.system(), core, domains.handle(),
+                                                                          std::move(disk), std::move(setup))
+                   : internal::spawn_on<block_actor, impl>(threads, n.system(), core, domains.handle(), std::move(disk),
+                                                           std::move(setup));
   std::unique_ptr<node_blocks> result{new node_blocks{core, domains.handle(), actor}};
   std::set<std::string> names;
   for (const auto& id : block_node_protocols(options.storage)) names.insert(id.name);

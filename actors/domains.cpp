@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
@@ -48,8 +49,8 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
       if (auto done = machine->restore(table, r.key, r.value); !done) complain("domain_not_restored", done.error());
   }
   HANSE_CHECK(internal::restore_keys(*core, *machine));
-  auto actor = caf::actor_cast<domain_actor>(
-      n.system().spawn<domain_actor::stateful_impl<domain_shell>>(core, std::move(machine)));
+  auto actor = internal::spawn_on<domain_actor, domain_actor::stateful_impl<domain_shell>>(
+      core->services->threads(), n.system(), core, std::move(machine));
   const auto service = caf::actor_cast<service_actor>(actor);
   for (const auto& p : domain_node_protocols()) HANSE_CHECK(n.register_service(p.name, service));
   HANSE_CHECK(n.register_service(overlay_protocol().name, service));

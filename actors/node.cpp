@@ -6,12 +6,14 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/engine_rules.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/own_system.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/engine/proxies.hpp"
@@ -191,6 +193,12 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto parts = internal::part_owner::make(core, options, transports);
   core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
   auto self = core->key->identity();
+  auto* const loaded = remoting::of(system);
+  if (loaded) HANSE_CHECK(loaded->prepare(tuning));
+  const auto threads = tuning.environment.threads;
+  const auto stop_threads = [](internal::own_threads* unused) { unused->stop(); };
+  std::unique_ptr<internal::own_threads, decltype(stop_threads)> until_node_exists{threads.get()};
+  HANSE_TRY(auto own, internal::own_system::parse(tuning.own_peers));
   if (!options.sink) options.sink = make_logfmt_sink(stderr);
   core->changes = std::make_shared<internal::change_signal>();
   core->services = std::make_shared<node_services>(system, self, options.log, std::move(options.sink),
@@ -202,7 +210,6 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (!core->services->is_simulated() && !runs_by_itself(system))
     return error{errc::bad_config, "a node waits for its actors, and CAF's deterministic fixture does not run them; "
                                    "test nodes in a hanse::test::world"};
-  auto* const loaded = remoting::of(system);
   core->replaces_middleman = tuning.replaces_middleman || loaded;
 
   auto db = tuning.store;
@@ -214,8 +221,9 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   }
   core->durable = std::make_shared<internal::durable_engines>(db, core->services->capacity().uncommitted_bytes);
   using store_impl = store_actor::stateful_impl<store_shell>;
-  core->store = waits_for_disk ? store_actor{system.spawn<store_impl, caf::detached>(db, core->services)}
-                               : store_actor{system.spawn<store_impl>(db, core->services)};
+  core->store = waits_for_disk
+                    ? internal::spawn_on<store_actor, store_impl, caf::detached>(threads, system, db, core->services)
+                    : internal::spawn_on<store_actor, store_impl>(threads, system, db, core->services);
   HANSE_TRY(auto stored, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{advert_table}));
   const auto last = last_advert(stored, self);
   const auto version = next_advert_version(last.version, core->services->now_ms());
@@ -277,16 +285,18 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
   if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
-  core->transport = system.spawn<transport_actor::stateful_impl<transport_shell>>(core->services, std::move(t), router);
-  core->router = system.spawn<router_actor::stateful_impl<router_shell>>(
-      core->services, *core->key, std::move(directory), std::move(pool), stored, core->posts, core->transport,
-      core->store, core);
+  core->transport = internal::spawn_on<transport_actor, transport_actor::stateful_impl<transport_shell>>(
+      threads, system, core->services, std::move(t), router);
+  core->router = internal::spawn_on<router_actor, router_actor::stateful_impl<router_shell>>(
+      threads, system, core->services, *core->key, std::move(directory), std::move(pool), stored, core->posts,
+      core->transport, core->store, core);
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
+  (void)until_node_exists.release();
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
-  HANSE_CHECK(internal::start_handles(*core));
-  if (loaded) loaded->add_node(core->handles);
+  HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes));
+  if (loaded) loaded->add_node(core);
 
   node_advert advert{
       self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), restores_protocol()}, options.name};
@@ -346,6 +356,7 @@ void node::stop() {
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->transport));
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->store));
   core_->services->counters.metrics().withdraw();
+  if (const auto& threads = core_->services->threads()) threads->stop();
 }
 
 const identity& node::id() const noexcept {
@@ -380,8 +391,10 @@ expected<std::string> node::address_of(const identity& engine) const {
 
 expected<identity> internal::dial_engine(const node_core& core, std::string_view address) {
   HANSE_TRY(auto where, parse_engine_address(address));
-  if (where.node != core.services->self) compat::anon_send(core.router, keep_link_atom_v, where.node, where.at);
   core.handles->note_host(where.engine, where.node);
+  if (where.node == core.services->self) return where.engine;
+  core.handles->dials.begin(where.engine, where.node);
+  compat::anon_send(core.router, keep_link_atom_v, where.node, where.at);
   return where.engine;
 }
 

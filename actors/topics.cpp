@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -89,9 +90,9 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   fit_into(options.machine.multicast, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);
-  auto actor = caf::actor_cast<topic_actor>(n.system().spawn<topic_actor::stateful_impl<topic_shell>>(
-      core, domains.handle(), options.blocks ? options.blocks->handle() : block_actor{}, std::move(machine),
-      std::move(memory)));
+  auto actor = internal::spawn_on<topic_actor, topic_actor::stateful_impl<topic_shell>>(
+      core->services->threads(), n.system(), core, domains.handle(),
+      options.blocks ? options.blocks->handle() : block_actor{}, std::move(machine), std::move(memory));
   HANSE_CHECK(n.register_service(std::string{topics_protocol_name}, caf::actor_cast<service_actor>(actor)));
   domains.subscribe(caf::actor_cast<domain_listener_actor>(actor));
   return std::make_unique<node_topics>(core, std::move(actor));

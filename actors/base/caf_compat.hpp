@@ -90,6 +90,15 @@ void on_termination(const Handle& handle, F f) {
   caf::actor_cast<caf::abstract_actor*>(handle)->attach_functor(std::move(f));
 }
 
+/// The error of CAF's middleman for a message that its receiver cannot read.
+template <class Sec = caf::sec>
+caf::error malformed_message() {
+  if constexpr (requires { Sec::malformed_message; })
+    return caf::make_error(Sec::malformed_message);
+  else
+    return caf::make_error(Sec::malformed_basp_message);
+}
+
 // The handlers below are deprecated from 1.1 on in favour of entries in the behavior, which 0.18 does not have.
 
 /// Drops errors that nobody waits for. Otherwise, an error reply to a plain send would end its sender.

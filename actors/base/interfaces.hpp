@@ -142,6 +142,7 @@ CAF_ADD_ATOM(hanse, hanse, domains_loaded_atom)
 CAF_ADD_ATOM(hanse, hanse, list_missing_causes_atom)
 CAF_ADD_ATOM(hanse, hanse, end_waiting_atom)
 CAF_ADD_TYPE_ID(hanse, (std::vector<hanse::internal::missing_cause>))
+CAF_ADD_ATOM(hanse, hanse, stop_listening_atom)
 
 CAF_END_TYPE_ID_BLOCK(hanse)
 
@@ -356,6 +357,7 @@ using block_actor = caf::typed_actor<
 /// Opens the links that the router asks for, and listens.
 using transport_actor =
     caf::typed_actor<caf::result<std::string>(listen_atom, std::string),       // answers the actual address
+                     caf::result<void>(stop_listening_atom, std::string),      // at such an address
                      caf::result<void>(dial_atom, pool_effects::dial_request), //
                      caf::result<void>(dialled_atom, uint64_t, int, error),    // the socket of a dial, or the error
                      caf::result<void>(accept_ready_atom, uint64_t),           // connections wait at that socket

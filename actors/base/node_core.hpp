@@ -50,7 +50,8 @@ struct node_tuning {
   session_maker sessions = {};              ///< of links; empty: TLS with the node's key
   /// Changes how the router treats other nodes and their adverts.
   std::function<void(directory_options&)> adjust_directory = {};
-  bool replaces_middleman = false; ///< as if the actor system had loaded hanse::remoting; for simulated nodes
+  bool replaces_middleman = false;         ///< as if the actor system had loaded hanse::remoting; for simulated nodes
+  std::vector<std::string> own_peers = {}; ///< with hanse::remoting, in place of the setting `hanse.own-peers`
 };
 
 class post_queue;

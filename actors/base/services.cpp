@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/limit_books.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
@@ -55,8 +56,13 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
     : counters(system, environment.shares_metrics ? identity{} : id), self(id),
       supervisor(std::make_shared<internal::supervisor>()), jumps(system.clock()), environment_(std::move(environment)),
       level_(level), sink_(std::move(sink)) {
-  const auto idle = [] { return caf::behavior{[](tick_atom) {}}; };
-  ticker_ = caf::actor_cast<caf::strong_actor_ptr>(system.spawn<caf::hidden + caf::lazy_init>(idle));
+  struct idle {
+    caf::behavior make_behavior() {
+      return {[](tick_atom) {}};
+    }
+  };
+  ticker_ = internal::spawn_on<caf::strong_actor_ptr, caf::stateful_actor<idle>, caf::hidden + caf::lazy_init>(
+      environment_.threads, system);
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
   internal::open_books(environment_.capacity);
 }

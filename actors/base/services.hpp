@@ -32,6 +32,7 @@ enum class link_role : std::uint8_t;
 
 namespace internal {
 class node_metrics;
+class own_threads;
 class supervisor;
 } // namespace internal
 
@@ -64,6 +65,7 @@ struct node_environment {
   std::function<expected<unit>()> before_commit = {};
   machine_traits machine = {};
   internal::capacity capacity = {};
+  std::shared_ptr<internal::own_threads> threads = {}; ///< for the node's actors; null: they share CAF's workers
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -109,6 +111,7 @@ public:
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }
   const internal::capacity& capacity() const noexcept { return environment_.capacity; }
+  const std::shared_ptr<internal::own_threads>& threads() const noexcept { return environment_.threads; }
   const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }
 
   /// Returns false outside of the test kit, where actors run by themselves; see node_environment.

@@ -57,7 +57,7 @@ public:
   using byte_type = compat::byte_type;
   using string_view_type = compat::string_view_type;
 
-  body_loader(byte_view body, std::size_t arguments) : body_(body, message_size_max) {
+  body_loader(byte_view body, std::size_t arguments) : body_(body, internal::scoped_node::size_max()) {
     internal::ensure_caf_types();
     body_.allow_arguments();
     body_.array_exactly(arguments);
@@ -274,8 +274,8 @@ public:
     return in().good();
   }
   bool value(std::string& x) override {
-    if (in().peek() != token_kind::blob) return x = in().text(message_size_max), in().good();
-    x = as_text(in().blob(message_size_max));
+    if (in().peek() != token_kind::blob) return x = in().text(SIZE_MAX), in().good();
+    x = as_text(in().blob(SIZE_MAX));
     if (is_utf8(x)) in().fail(errc::bad_type); // only other strings travel as binary
     return in().good();
   }
@@ -542,7 +542,7 @@ byte_view internal::read_bytes(msgpack_reader& in, bytes& buffer) {
     for (auto& byte : buffer) byte = static_cast<std::byte>(in.unsigned_integer(255));
     return buffer;
   }
-  if (next != token_kind::text) return in.blob(message_size_max);
+  if (next != token_kind::text) return in.blob(SIZE_MAX);
   const auto text = in.text(message_size_max);
   auto data = text.starts_with("0x") ? from_hex(text.substr(2)) : errc::bad_type;
   if (data)

@@ -24,9 +24,9 @@ public:
     if (refusal_) return *refusal_;
     if (!complete)
       return error{errc::schema_mismatch, "an argument cannot be written: " + internal::text_of_refusal(get_error())};
-    if (out.size() > message_size_max)
+    if (const auto size_max = internal::scoped_node::size_max(); out.size() > size_max)
       return error{errc::too_long, "the message has " + std::to_string(out.size()) + " bytes and may have " +
-                                       std::to_string(message_size_max) +
+                                       std::to_string(size_max) +
                                        "; send larger data as content (docs/guide/content.md)"};
     return std::move(out).take();
   }

@@ -74,7 +74,7 @@ struct named_body {
 /// Reads [binary "h:NAME", [arguments…]].
 std::optional<named_body> as_named(byte_view body) {
   if (body.size() < 6 || body[0] != std::byte{0x92}) return std::nullopt;
-  msgpack_reader in{body.subspan(1), message_size_max};
+  msgpack_reader in{body.subspan(1), internal::scoped_node::size_max()};
   if (in.peek() != token_kind::blob) return std::nullopt;
   const auto name = in.blob(call_types_size_max);
   if (!as_text(name).starts_with(name_prefix) || in.peek() != token_kind::array) return std::nullopt;

@@ -9,6 +9,7 @@
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 #include "hanse/actors/engine/internal/request_book.hpp"
 #include "hanse/actors/engine/internal/sender_numbers.hpp"
+#include "hanse/actors/engine/internal/session_table.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
@@ -83,6 +84,33 @@ public:
       checked_topics_.erase(topic);
   }
 
+  /// Delivers messages of the router, or those that have come `through` a session.
+  void take(std::vector<inbound>& messages, compat::host_type* next, internal::session* through = nullptr) {
+    held_host host{home_system(), next};
+    internal::handle_scope scope{*table_, id_};
+    addressing to;
+    scope.from = &to.from;
+    scope.in_session = through;
+    unmarked tells;
+    for (auto& in : messages) {
+      const caller_info who{in.message.source, in.peer};
+      scope.peer = who.node ? who.node : who.id;
+      bool is_new_caller = who.id != to.who.id || who.node != to.who.node;
+      for_each_in_burst(in.message, in.count, [&](message_id id, byte_view body) {
+        const auto [header, payload] = split_call(body);
+        if (std::exchange(is_new_caller, false) || !equal(header, to.encoded))
+          to = admit(header, body, who, in.message.destination, through);
+        if (to.receiver != tells.receiver) mark(std::exchange(tells, {to.receiver, {}}), &host);
+        if (tells.credits.empty() || tells.credits.back() != in.credit) tells.credits.push_back(in.credit);
+        tells.size_bytes += body.size();
+        take_one({in, id, to, payload, tells.credits}, &host);
+      });
+    }
+    mark(std::move(tells), &host);
+  }
+
+  const identity& engine_id() const noexcept { return id_; }
+
   internal::request_book requests;
 
 private:
@@ -97,6 +125,7 @@ private:
     std::optional<internal::open_handlers> handlers = {}; ///< of an engine; other actors take any message
     internal::provenance from = {};
     bool is_error = false; ///< the message is a caf::error
+    internal::session* through = nullptr;
   };
 
   /// A message on its way through the gateway.
@@ -116,6 +145,7 @@ private:
                      !to.encoded.empty(),
                      to.header && to.header->types};
       r.is_only_copy = is_only_copy();
+      if (to.through) r.in_session = to.through->shared_from_this();
       r.message.id = id;
       r.message.body = {};
       return r;
@@ -184,31 +214,9 @@ private:
     in.credit = std::make_shared<credit>([room = std::move(large->room)](std::uint32_t) {});
   }
 
-  void take(std::vector<inbound>& messages, compat::host_type* next) {
-    held_host host{home_system(), next};
-    internal::handle_scope scope{*table_, id_};
-    addressing to;
-    scope.from = &to.from;
-    unmarked tells;
-    for (auto& in : messages) {
-      const caller_info who{in.message.source, in.peer};
-      scope.peer = who.node ? who.node : who.id;
-      bool is_new_caller = who.id != to.who.id || who.node != to.who.node;
-      for_each_in_burst(in.message, in.count, [&](message_id id, byte_view body) {
-        const auto [header, payload] = split_call(body);
-        if (std::exchange(is_new_caller, false) || !equal(header, to.encoded))
-          to = admit(header, body, who, in.message.destination);
-        if (to.receiver != tells.receiver) mark(std::exchange(tells, {to.receiver, {}}), &host);
-        if (tells.credits.empty() || tells.credits.back() != in.credit) tells.credits.push_back(in.credit);
-        tells.size_bytes += body.size();
-        take_one({in, id, to, payload, tells.credits}, &host);
-      });
-    }
-    mark(std::move(tells), &host);
-  }
-
-  addressing admit(byte_view encoded, byte_view body, const caller_info& who, const identity& destination) {
-    addressing to{encoded, who};
+  addressing admit(byte_view encoded, byte_view body, const caller_info& who, const identity& destination,
+                   internal::session* through) {
+    addressing to{.encoded = encoded, .who = who, .through = through};
     if (auto call = internal::read_call(body))
       *to.header = std::move(call->header);
     else
@@ -233,13 +241,20 @@ private:
     if (!is_for_references() || behind.is_engine())
       to.handlers.emplace(is_for_references() ? behind.handlers : handlers_, decided);
     to.from = {{who.id, who.node}, table_->next_hop(h.named, {id_, h.target}), h.passed};
-    to.sender = table_->sender_of(h.sender, who, id_, caf::weak_actor_ptr{ctrl()}, to.from);
+    to.sender = table_->sender_of(h.sender, who, id_, caf::weak_actor_ptr{ctrl()}, to.from, through);
     return to;
   }
 
   internal::verdict ask(const internal::gate& rules, const call_header& h, const caller_info& who) const {
     auto v = internal::visit_of(h, {who.id, who.node});
     if (is_error_message(h)) v.what = internal::purpose::supervise;
+    if (const auto& sessions = table_->sessions; sessions && sessions->has_own_system()) {
+      // The peers of an own system may end any actor, and are no third parties. The engine's rules still hold for them.
+      const bool is_among_own = !table_->without_own(v.named);
+      if (is_among_own) v.named.hops = 0;
+      if (is_among_own && v.what == internal::purpose::supervise && sessions->is_own(who.node))
+        v.what = internal::purpose::call;
+    }
     v.names_reference &= !is_for_references();
     v.is_awaited = true; // the router knows the engine's requests, and has asked about the pieces
     return rules.decide(v);
@@ -312,7 +327,9 @@ private:
       if (flow && !table_->streams.check(reader, std::get<0>(*flow), h.position.number, host))
         return requests.fail(a.as_request(), fault_of({errc::truncated, "a part of the stream was lost"}), host);
     }
-    requests.finish(a.as_request(), caf::make_message(takes_bursts()), host);
+    const bool has_sessions = table_->sessions && !options_.durable && (h.target || !is_for_references());
+    const bool offers_session = h.handler == internal::asks_for_session && has_sessions;
+    requests.finish(a.as_request(), offers_session ? caf::message{} : caf::make_message(takes_bursts()), host);
   }
 
   /// A burst has one result, which a mark in the mailbox gives.
@@ -333,7 +350,8 @@ private:
   expected<unit> take_burst(const arrival& a, compat::host_type* host) {
     auto all = ok();
     msgpack_reader calls{a.payload};
-    for (std::size_t count = 0; count < calls_per_burst_max && calls.peek() == token_kind::blob; ++count)
+    const auto most = a.to.through ? a.id : calls_per_burst_max; // a session has charged its peer for so many
+    for (std::size_t count = 0; count < most && calls.peek() == token_kind::blob; ++count)
       if (auto done = take_call({a.in, a.id, a.to, calls.blob(body_size_max), a.credits}, host); !done && all)
         all = std::move(done);
     return all ? calls.finish() : all;
@@ -343,6 +361,9 @@ private:
     if (a.in.message.stream && !a.is_awaited() && why.code != errc::engine_down) // its stream has confirmed it
       if (const auto call = internal::read_call(a.in.message.body.view()); call && call->header.target)
         table_->tell_of_refusal(a.to.who.node, call->header.target, why);
+    if (a.to.through && !a.is_awaited() && why.code != errc::engine_down)
+      if (const auto call = internal::read_call(a.in.message.body.view()); call && call->header.kind == call_kind::call)
+        a.to.through->tell_down({id_, call->header.target}, to_caf(why), host);
     if (why.code == errc::permission_denied) why.detail += refused_error_in_words(a);
     table_->services().refuse("call_refused", a.to.who.id, why);
     if (a.is_awaited())
@@ -545,6 +566,16 @@ std::optional<time_ms> internal::time_left_ms(const caf::weak_actor_ptr& gateway
   const auto alive = gateway.lock();
   if (!alive) return std::nullopt;
   return static_cast<engine_gateway*>(alive->get())->requests.time_left_ms(request.request_id().integer_value());
+}
+
+void internal::deliver_in_session(const caf::strong_actor_ptr& gateway, std::vector<inbound>& messages,
+                                  session& through, compat::host_type* host) {
+  static_cast<engine_gateway*>(gateway->get())->take(messages, host, &through);
+}
+
+identity internal::engine_behind(const caf::strong_actor_ptr& gateway) {
+  const auto* known = gateway ? dynamic_cast<engine_gateway*>(gateway->get()) : nullptr;
+  return known ? known->engine_id() : identity{};
 }
 
 void internal::answer_through(const caf::weak_actor_ptr& gateway, caf::mailbox_element& response,

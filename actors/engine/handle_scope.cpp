@@ -26,7 +26,10 @@ expected<actor_address> address_for_receiver(const caf::strong_actor_ptr& actor,
   const auto engine = remote ? local_engine_info{} : engine_info_of(actor);
   auto* scope = handle_scope::now;
   if (remote && remote->where.at && !remote->where.ref) return remote->where;
-  if (engine.is_engine() && !is_stream_end) return actor_address{engine.who.id};
+  if (engine.is_engine() && !is_stream_end) {
+    if (scope && scope->in_session) scope->in_session->introduce(engine.who.id); // so that its handle need not ask
+    return actor_address{engine.who.id};
+  }
   if (!scope && engine.who.id) return actor_address{engine.who.id};
   if (!scope) return error{errc::schema_mismatch, "a handle can only be sent through the handle of an engine"};
   if (remote) return written(remote->where);
@@ -42,6 +45,10 @@ caf::actor_system* scoped_node::system() {
   return handle_scope::now ? &handle_scope::now->table.system() : nullptr;
 }
 
+std::size_t scoped_node::size_max() {
+  return handle_scope::now && handle_scope::now->in_session ? session_message_size_max : message_size_max;
+}
+
 expected<actor_address> scoped_node::address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface,
                                                 bool is_stream_end) {
   if (auto* remote = remote_actor::of(actor); remote && handle_scope::now)
@@ -55,7 +62,7 @@ expected<caf::strong_actor_ptr> scoped_node::handle_of(const actor_address& addr
   if (!scope) return error{errc::bad_type, "a handle outside of a node"};
   if (scope->is_trial) return caf::strong_actor_ptr{};
   return scope->table.handle_of(address, interface, scope->self, {}, scope->peer,
-                                scope->from ? scope->from->of(address.at) : lineage{});
+                                scope->from ? scope->from->of(address.at) : lineage{}, way_hint::of(scope->in_session));
 }
 
 void scoped_node::expect_in_registry(caf::actor_id id) {

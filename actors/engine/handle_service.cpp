@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
+#include "hanse/actors/engine/internal/session_table.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 
 namespace hanse::internal {
@@ -49,11 +50,13 @@ struct mailbox_mark {
 
 } // namespace
 
-expected<unit> start_handles(node_core& core) {
+expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes) {
   core.handles = std::make_shared<handle_table>(core);
-  const auto service = compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), core.handles,
-                                                          make_gateway(core, nullptr, {}, core.services->self));
-  core.handles->set_service(service);
+  const auto gateway = make_gateway(core, nullptr, {}, core.services->self);
+  const auto service =
+      compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), core.handles, gateway);
+  core.handles->set_service(service, gateway);
+  if (core.replaces_middleman) HANSE_CHECK(start_sessions(core, std::move(own), memory_bytes));
   return ask<unit>(core, core.router, add_service_atom_v, actors_protocol().name, service);
 }
 

@@ -5,6 +5,7 @@
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
+#include "hanse/actors/engine/internal/session_table.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/transport/router/router_scope.hpp"
 #include "hanse/transport/router/watch_table.hpp"
@@ -38,6 +39,13 @@ bool is_live(const caf::strong_actor_ptr& handle) {
   return !as_remote(handle).has_ended() && !as_remote(handle).is_ending;
 }
 
+/// Whether an existing handle sends its messages as a new one would.
+bool has_way_for(const caf::strong_actor_ptr& handle, bool may_use_session, const session* came_in) {
+  const auto& way = as_remote(handle).way;
+  if (!may_use_session) return !way || way->is_apart();
+  return way && (!came_in || !way->is_apart());
+}
+
 template <class Entry, class F>
 void for_each_live(const Entry& e, F f) {
   for (const auto* group : {&e.shared, &e.with_options})
@@ -57,11 +65,13 @@ handle_table::handle_table(node_core& core)
       shares_registry_(core.system.has_middleman() && !remoting::of(core.system)), epoch_(next_epoch()),
       renewed_ms_(services_->now_ms()) {}
 
+handle_table::~handle_table() = default;
+
 // --- from addresses to handles ---
 
 expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& address, const engine_interface* interface,
                                                         const identity& source, const remote_options& options,
-                                                        const identity& peer, lineage named) {
+                                                        const identity& peer, lineage named, way_hint hint) {
   const bool is_plain = options == remote_options{};
   const usage use{source, without_own(std::move(named))};
   caf::actor_id same_as = 0;
@@ -78,16 +88,19 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
       same_as = own->id();
     }
   }
+  hint.is_apart = same_as != 0 || !may_use_session(address, options, hint) || is_durable(source);
   caf::strong_actor_ptr handle;
   handles dropped;
   {
     const std::lock_guard guard{mutex_};
     if (const auto known = remotes_.find({address}); is_plain && known != remotes_.end())
       for (auto [i, end] = known->second.shared.equal_range(use); i != end && !handle; ++i)
-        if (known->second.is_current(i->second) && (same_as == 0 || i->second->id() == same_as)) handle = i->second;
+        if (known->second.is_current(i->second) && (same_as == 0 || i->second->id() == same_as) &&
+            has_way_for(i->second, !hint.is_apart, hint.came_in))
+          handle = i->second;
     if (!handle && !make_room(peer, dropped))
       return error{errc::table_full, "too many handles are still in use" + remote_shares_.largest_user_in_words()};
-    if (!handle) handle = add({address}, use, options, peer, same_as);
+    if (!handle) handle = add({address}, use, options, peer, hint, same_as);
   }
   hold_now(handle);
   as_remote(handle).note_arrival();
@@ -107,29 +120,33 @@ void handle_table::hold_now(const caf::strong_actor_ptr& sender) {
 
 caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> address, const caller_info& who,
                                               const identity& receiver, const caf::weak_actor_ptr& gateway,
-                                              const provenance& from) {
+                                              const provenance& from, session* came_in) {
   if (address && !address->at) address->at = who.id;
   const usage use{receiver, address ? without_own(from.of(address->at)) : lineage{}};
   const bool is_proven = address && (address->ref || address->at == who.id);
   const key k{address.value_or(actor_address{}), is_proven ? identity{} : who.id};
+  const way_hint hint{came_in, !may_use_session(k.address, {}, way_hint::of(came_in))};
   handles dropped;
   const std::lock_guard guard{mutex_};
   if (const auto known = remotes_.find(k); known != remotes_.end())
     for (auto [i, end] = known->second.shared.equal_range(use); i != end; ++i)
-      if (known->second.is_current(i->second) && as_remote(i->second).speak_for(who, gateway)) return i->second;
+      if (known->second.is_current(i->second) && has_way_for(i->second, !hint.is_apart, came_in) &&
+          as_remote(i->second).speak_for(who, gateway))
+        return i->second;
   const auto& peer = who.node ? who.node : who.id;
   if (make_room(peer, dropped) && replaces_middleman_ && is_proven && !address->ref) hosts_[who.id] = peer;
-  auto sender = add(k, use, {}, peer);
+  auto sender = add(k, use, {}, peer, hint);
   as_remote(sender).speak_for(who, gateway);
   return sender;
 }
 
-/// Leaves out the namers that are part of this node's program, which can sign for all its engines anyway.
+/// The program can sign for all its engines anyway.
 lineage handle_table::without_own(lineage named) const {
   if (!named) return {};
   const auto core = core_.lock();
   std::erase_if(named.namers, [&](const party& namer) {
-    return namer.node == services_->self && (namer.id == namer.node || (core && core->local(namer.id)));
+    if (namer.node != services_->self) return sessions && sessions->is_own(namer.node);
+    return namer.id == namer.node || (core && core->local(namer.id));
   });
   return named ? named : lineage{};
 }
@@ -158,12 +175,15 @@ void handle_table::identify(const key& k, entry& e, const identity& peer) {
   const key host{{host_of(k.address)}};
   if (!host.address.at) return;
   if (host == k) {
-    e.node = caf::make_node_id(*caf::make_uri("hanse:" + to_string(k.address.at) + '/' + std::to_string(e.id)));
+    const auto s = sessions->find(k.address.at);
+    e.node = s && s->is_own ? s->process() : caf::node_id{};
+    if (!e.node)
+      e.node = caf::make_node_id(*caf::make_uri("hanse:" + to_string(k.address.at) + '/' + std::to_string(e.id)));
   } else {
     for (auto* hosts : {&hosts_, &earlier_hosts_}) hosts->erase(host.address.at); // a node has no host
     if (const auto known = remotes_.find(host); known != remotes_.end() && !known->second.host)
       for_each_live(known->second, [&e](const auto& handle) { e.host = handle; });
-    if (!e.host) e.host = add(host, {services_->self, {}}, {}, peer);
+    if (!e.host) e.host = add(host, {services_->self, {}}, {}, peer, {.is_apart = true});
     e.node = e.host->node();
   }
   references_by_node none;
@@ -172,10 +192,18 @@ void handle_table::identify(const key& k, entry& e, const identity& peer) {
 
 caf::strong_actor_ptr handle_table::representative_of(const caf::node_id& node) {
   caf::strong_actor_ptr found;
-  const std::lock_guard guard{mutex_};
+  std::unique_lock guard{mutex_};
   for (const auto& [k, e] : remotes_)
     if (!e.host && e.node == node) for_each_live(e, [&found](const auto& handle) { found = handle; });
-  return found;
+  guard.unlock();
+  if (found || !node || !sessions) return found;
+  // A program may have sent its `system.node()`. Any peer can claim that value, so an own one comes first.
+  auto candidates = sessions->all();
+  std::stable_partition(candidates.begin(), candidates.end(), [](const auto& s) { return s->is_own.load(); });
+  const auto s = std::ranges::find(candidates, node, [](const auto& candidate) { return candidate->process(); });
+  if (s == candidates.end()) return nullptr;
+  auto handle = handle_of({(*s)->peer}, nullptr, services_->self, {}, {}, {}, {.is_apart = true});
+  return handle && !(*s)->has_ended() ? std::move(*handle) : nullptr;
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
@@ -214,10 +242,8 @@ bool handle_table::make_room(const identity& peer, handles& dropped) {
 /// Makes a representative. It is not listed if the node has stopped or the share of `peer` is used up. Then it only
 /// carries answers. With `same_as`, it is equal to that local actor.
 caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const remote_options& options,
-                                        const identity& peer, caf::actor_id same_as) {
-  // A durable engine would store its reliable messages, and repeat them for days.
-  const auto core = replaces_middleman_ ? core_.lock() : nullptr;
-  const bool ends_at_loss = core && !core->durable->find(use.first);
+                                        const identity& peer, way_hint hint, caf::actor_id same_as) {
+  const bool ends_at_loss = replaces_middleman_ && !is_durable(use.first);
   auto in_effect = options;
   in_effect.reliable |= ends_at_loss;
   // The node signs the streams of an engine, and the engine's other messages must not pass those that wait.
@@ -237,9 +263,41 @@ caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const re
   if (e.id == 0 || is_new_life) identify(k, e, peer);
   auto handle = same_as != 0 ? make(system_.node(), same_as, k.address) : make(e.node, e.id, k.address);
   as_remote(handle).charged_to = peer;
+  if (!hint.is_apart) give_way(as_remote(handle), e, hint.came_in);
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   plan_sweep();
   return handle;
+}
+
+/// A durable engine would store its reliable messages, and repeat them for days. So its handles keep their own rules.
+bool handle_table::is_durable(const identity& source) const {
+  const auto core = core_.lock();
+  return !core || core->durable->find(source);
+}
+
+/// A session has no time to live, route or idempotency key, so a handle with such options needs the router.
+bool handle_table::may_use_session(const actor_address& address, const remote_options& options,
+                                   const way_hint& hint) const {
+  return sessions && !hint.is_apart && address.at && address.at != services_->self &&
+         address.at.kind() == identity_kind::individual &&
+         options == remote_options{.protocol = options.protocol, .reliable = options.reliable};
+}
+
+void handle_table::give_way(remote_actor& handle, const entry& e, session* came_in) {
+  const auto& [at, ref] = handle.where;
+  auto& way = handle.way.emplace(*this, handle, e.host ? as_remote(e.host).where.at : at,
+                                 came_in ? came_in->weak_from_this() : std::weak_ptr<session>{});
+  if (auto known = ref ? sessions->find(at) : nullptr) {
+    way.offer(std::move(known));
+  } else if (!ref && came_in && came_in->has_signed(at)) {
+    way.offer(came_in->shared_from_this());
+    bind_engine(at, *came_in);
+  }
+}
+
+void handle_table::bind_engine(const identity& engine, session& s) {
+  if (bound_engines_.emplace(s.peer, engine).second)
+    (void)s.send({.is = session_frame::kind::watch, .to = engine}, {}, nullptr);
 }
 
 std::shared_ptr<remote_actor::course> handle_table::course_between(const identity& source,
@@ -254,7 +312,13 @@ std::shared_ptr<remote_actor::course> handle_table::course_between(const identit
 void handle_table::begin_holding(const actor_address& address, entry& e, references_by_node& holds) {
   e.is_held = true;
   if (address.ref) holds[address.at].push_back(address.ref);
-  if (places_.try_emplace(address.at).second) compat::anon_send(router_, watch_engine_atom_v, address.at);
+  watch(address.at);
+}
+
+handle_table::place& handle_table::watch(const identity& at) {
+  const auto [watched, is_new] = places_.try_emplace(at);
+  if (is_new) compat::anon_send(router_, watch_engine_atom_v, at);
+  return watched->second;
 }
 
 std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_actor_ptr& sender) {
@@ -395,10 +459,16 @@ void handle_table::gone(const std::vector<engine_gone>& ends, compat::host_type*
   std::unique_lock guard{mutex_};
   for (const auto& end : ends) {
     places_.erase(end.engine);
+    // `session_table::lose` has seen this report. So the session is a later one, or goes through another node.
+    if (sessions && sessions->find(end.engine)) {
+      ending.emplace_back();
+      continue;
+    }
     const bool has_restarted = end.may_return && end.why.code == errc::engine_down;
     ending.push_back(take_ending(end.engine, [has_restarted](entry& e, const auto& handle) {
       e.is_held = false;
       auto& remote = as_remote(handle);
+      if (remote.in_session()) return false;
       remote.forget_abilities();
       // The next `hold` finds out about a reference. A handle that nobody monitors goes on with the new engine.
       remote.is_ending =
@@ -430,6 +500,7 @@ void handle_table::reached(const identity& at) {
 
 /// The node may have restarted, or messages may have been lost with the last link.
 void handle_table::link_up(const identity& node) {
+  dials.end(node);
   const std::lock_guard guard{mutex_};
   references_by_node holds;
   for (auto i = remotes_.lower_bound({{node}}); i != remotes_.end() && i->first.address.at == node; ++i)
@@ -443,11 +514,17 @@ void handle_table::tell(call_kind kind, const references_by_node& refs) {
       auto body = encode(call_header{.kind = kind});
       for (auto i = first; i < std::min(all.size(), first + references_per_message_max); ++i)
         append(body, all[i].bytes);
-      posts_->add(note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)}), nullptr);
+      // A hold must not wait behind a long queue, so it takes a session only if there is no other way to the node.
+      if (const auto s = sessions ? sessions->find(node) : nullptr; s && s->carrier)
+        (void)s->send({}, {body}, nullptr);
+      else
+        posts_->add(note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)}), nullptr);
     }
 }
 
 void handle_table::tell_down(const identity& node, const reference& ref, const caf::error& reason, bool is_reliable) {
+  if (const auto s = sessions ? sessions->find(node) : nullptr)
+    return s->tell_down({services_->self, ref}, reason, nullptr);
   auto body = encode(call_header{.kind = call_kind::down, .target = ref});
   append(body, encode_error(reason));
   auto p = note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)});
@@ -458,6 +535,79 @@ void handle_table::tell_down(const identity& node, const reference& ref, const c
 
 void handle_table::tell_of_refusal(const identity& node, const reference& ref, const error& why) {
   tell_down(node, ref, to_caf(why), true);
+}
+
+// --- what sessions report ---
+
+void handle_table::session_began(session& s) {
+  if (s.carrier) return link_up(s.peer);
+  const std::lock_guard guard{mutex_};
+  watch(s.peer);
+  plan_sweep();
+}
+
+/// The engine's `down` now comes through the session, also for a handle that has not sent anything.
+void handle_table::engine_has_signed(const identity& engine, const std::shared_ptr<session>& s) {
+  const std::lock_guard guard{mutex_};
+  hosts_[engine] = s->peer;
+  plan_sweep();
+  const auto known = remotes_.find({{engine}});
+  if (known == remotes_.end()) return;
+  for_each_live(known->second, [&](const auto& handle) {
+    if (auto& way = as_remote(handle).way; way && way->offer(s)) bind_engine(engine, *s);
+  });
+}
+
+void handle_table::note_bound(remote_actor& handle, compat::host_type* host) {
+  auto& s = *handle.in_session();
+  std::unique_lock guard{mutex_};
+  const bool has_ended = s.has_ended(); // if not, `session_has_ended` will find the handle
+  if (!has_ended && !handle.where.ref) bind_engine(handle.where.at, s);
+  guard.unlock();
+  if (has_ended) handle.end(to_caf(error{errc::unreachable, "the session with its node has ended"}), {}, host);
+}
+
+/// Adds the handles at `at` that end with the session. Returns whether no others remain there.
+bool handle_table::take_those_in(const session& s, const identity& at, handles& ending) {
+  bool has_others = false;
+  const auto is_meant = [&](entry& e, const auto& handle) {
+    auto& remote = as_remote(handle);
+    remote.is_ending = at == s.peer || remote.in_session() == &s;
+    has_others |= !remote.is_ending;
+    e.is_held = false;
+    return remote.is_ending;
+  };
+  std::ranges::move(take_ending(at, is_meant), std::back_inserter(ending));
+  if (!has_others) places_.erase(at);
+  return !has_others;
+}
+
+bool handle_table::engine_is_down(const identity& engine, const session& s, const caf::error& reason,
+                                  compat::host_type* host) {
+  handles ending;
+  std::unique_lock guard{mutex_};
+  const bool is_unused = bound_engines_.erase({s.peer, engine}) > 0 && take_those_in(s, engine, ending);
+  guard.unlock();
+  for (const auto& handle : ending) as_remote(handle).end(reason, {}, host); // its node still answers their requests
+  return is_unused;
+}
+
+std::vector<identity> handle_table::session_has_ended(const session& s, const caf::error& reason,
+                                                      compat::host_type* host) {
+  handles ending;
+  std::vector<identity> unused;
+  std::unique_lock guard{mutex_};
+  for (auto i = bound_engines_.lower_bound({s.peer, {}}); i != bound_engines_.end() && i->first == s.peer;
+       i = bound_engines_.erase(i))
+    if (take_those_in(s, i->second, ending)) unused.push_back(i->second);
+  take_those_in(s, s.peer, ending);
+  unused.push_back(s.peer);
+  guard.unlock();
+  // As with CAF's middleman, the monitors of a node hear of its end after those of its actors.
+  std::stable_partition(ending.begin(), ending.end(),
+                        [&s](const auto& handle) { return as_remote(handle).where != actor_address{s.peer}; });
+  for (const auto& handle : ending) as_remote(handle).end(reason, {}, host);
+  return unused;
 }
 
 // --- sweeping ---
@@ -474,29 +624,38 @@ void handle_table::plan_sweep() {
 
 void handle_table::sweep() {
   const auto now = services_->now_ms();
-  handles dropped, unreached;
+  // A reference that waits in a session cannot be held by its receiver yet.
+  const auto lag_ms = sessions ? sessions->sweep(now) : 0;
+  handles dropped, unreached, undecided;
   {
     const std::lock_guard guard{mutex_};
     epoch_ = next_epoch();
     is_sweep_planned_ = false;
-    sweep_entries(now, dropped, unreached);
+    sweep_entries(now, dropped, unreached, undecided);
     for (const auto& handle : unreached) as_remote(handle).is_ending = true;
-    references_.sweep(now, dropped);
+    references_.sweep(now - lag_ms, dropped);
     sweep_pins(now, dropped);
     earlier_hosts_ = std::exchange(hosts_, {});
     std::erase_if(courses_, [](const auto& course) { return course.second.expired(); });
+    std::erase_if(bound_engines_, [this](const auto& bound) {
+      const auto next = remotes_.lower_bound({{bound.second}});
+      return next == remotes_.end() || next->first.address.at != bound.second;
+    });
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
-    if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty())
+    if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty() ||
+        !places_.empty())
       plan_sweep();
   }
   streams.sweep(now);
+  for (const auto& handle : undecided) as_remote(handle).way->seek(nullptr); // so that its `down` keeps its place
   const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
   for (const auto& handle : replaces_middleman_ ? unreached : handles{}) {
     auto withdrawal = note_to(services_->self, as_remote(handle).where.at, actors_protocol(), {});
     withdrawal.withdraws = true;
     posts_->add(std::move(withdrawal), nullptr);
   }
-  for (const auto& handle : unreached) as_remote(handle).lose_touch(why, nullptr); // it may be durable
+  for (const auto& handle : unreached) // it may be durable
+    as_remote(handle).lose_touch(dials.explain(as_remote(handle).where.at, why), nullptr);
 }
 
 /// Returns whether a representative remains that has not ended.
@@ -516,7 +675,7 @@ bool handle_table::drop_unused(entry& e, handles& dropped) {
   return has_live;
 }
 
-void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreached) {
+void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreached, handles& undecided) {
   const bool renews = now >= renewed_ms_ + watch_renewal_ms;
   if (renews) renewed_ms_ = now;
   references_by_node holds, releases;
@@ -525,11 +684,25 @@ void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreach
     auto& e = i->second;
     if (drop_unused(e, dropped) && address.at) {
       if (!e.is_held || renews) begin_holding(address, e, holds);
-      places_[address.at].used_in_epoch = epoch_;
+      auto& p = places_[address.at];
+      p.used_in_epoch = epoch_;
+      if (sessions)
+        for_each_live(e, [&](const auto& handle) {
+          const auto& way = as_remote(handle).way;
+          p.is_reached |= way && way->in_session();
+          if (way && way->is_unknown() && (p.is_reached || way->has_own_introducer()) &&
+              is_observed(handle).value_or(false))
+            undecided.push_back(handle);
+        });
     } else if (std::exchange(e.is_held, false) && address.ref) {
       releases[address.at].push_back(address.ref);
     }
     i = e.shared.empty() && e.with_options.empty() ? remotes_.erase(i) : std::next(i);
+  }
+  for (const auto& s : sessions ? sessions->all() : std::vector<std::shared_ptr<session>>{}) {
+    auto& p = watch(s->peer);
+    p.used_in_epoch = epoch_;
+    p.is_reached |= s->carrier != nullptr;
   }
   tell(call_kind::hold, holds);
   tell(call_kind::release, releases);
@@ -561,6 +734,7 @@ void handle_table::sweep_pins(time_ms now, handles& dropped) {
 }
 
 void handle_table::close() {
+  if (sessions) sessions->close(nullptr); // the router has done that, unless it has failed
   std::unique_lock guard{mutex_};
   is_closed_ = true;
   handles dropped;

@@ -39,13 +39,17 @@ std::size_t open_requests(const caf::strong_actor_ptr& gateway);
 
 namespace internal {
 
+class own_system;
+class session;
+
 /// Prepares the rules of an engine of this node. Without `handlers`, the engine is in another program.
 /// Errors: `bad_config` (an unknown handler or group).
 expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
                                                          std::span<const handler_types> handlers = {});
 
-/// Gives a starting node its handle_table, and registers the service for actors_protocol.
-expected<unit> start_handles(node_core& core);
+/// Gives a starting node its handle_table, and registers the service for actors_protocol. With hanse::remoting, it also
+/// starts the sessions.
+expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes);
 
 /// Calls `done` when a local actor has handled the messages that it has now, or has ended before.
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
@@ -59,6 +63,12 @@ void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id reques
 
 /// Returns how long the caller of a request that came through `gateway` still waits. None if it has not said.
 std::optional<time_ms> time_left_ms(const caf::weak_actor_ptr& gateway, caf::message_id request);
+
+/// Delivers messages that have come through a session, in the router's thread.
+void deliver_in_session(const caf::strong_actor_ptr& gateway, std::vector<inbound>& messages, session& through,
+                        compat::host_type* host);
+
+identity engine_behind(const caf::strong_actor_ptr& gateway); ///< none unless `make_gateway` has made it
 
 /// An actor has answered a request that came through `gateway`.
 void answer_through(const caf::weak_actor_ptr& gateway, caf::mailbox_element& response, compat::host_type* host);

@@ -7,6 +7,7 @@
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -275,7 +276,21 @@ bool remote_actor::send(outgoing&& message, compat::host_type* host) {
            host);
     return false;
   }
-  if (course_->has_lanes) {
+  if (!way || !way->must_wait()) return send_now(std::move(message), host);
+  way->in_turn(
+      [this, alive = caf::strong_actor_ptr{ctrl()},
+       held = std::make_shared<outgoing>(std::move(message))](const caf::error& why, compat::host_type* later) {
+        if (!why)
+          send_now(std::move(*held), later);
+        else if (!has_ended_ || held->request || held->done) // after the first loss, the monitors have said it all
+          fail(std::move(*held), why, later);
+      },
+      host);
+  return true;
+}
+
+bool remote_actor::send_now(outgoing&& message, compat::host_type* host) {
+  if (course_->has_lanes && !in_session()) {
     std::unique_lock guard{course_->mutex};
     if (const auto blocked = course_->lanes.find(lane_of(message)); blocked != course_->lanes.end()) {
       if (blocked->second.waiting.size() < proxy_pending_max) {
@@ -306,7 +321,9 @@ void remote_actor::send_in_turn(durable_engine& turn, outgoing message) {
 }
 
 bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
-  if (message.stays_here) {
+  // A session acknowledges on arrival, so only an answer tells a fast sender that its receiver keeps up.
+  auto* const through = message.session_at ? nullptr : in_session();
+  if (message.stays_here && !through) {
     await_departures(std::move(message.done));
     return true;
   }
@@ -318,7 +335,8 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   if (is_refused && (where.ref || ends_at_loss || message.kind != call_kind::call))
     return false; // only an engine can come back
   handle_scope scope{*table_, source_};
-  scope.knows_references = course_->reader != reader_kind::without_headers;
+  scope.in_session = through;
+  scope.knows_references = through || course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
   thread_local bytes buffer;
   const bool has_arguments = message.kind == call_kind::call || message.number_in_stream != 0;
@@ -329,19 +347,20 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     fail(std::move(message), to_caf(arguments.error()), host);
     return false;
   }
-  if (scope.wrote_reference && course_->reader == reader_kind::unknown) {
+  if (!through && scope.wrote_reference && course_->reader == reader_kind::unknown) {
     probe_first(std::move(message), host);
     return true;
   }
   const auto& how = plan_for(message, std::move(scope.passed), form_of(message, arguments->size()));
   if (how.handler && !where.ref) name_if_ambiguous(*arguments, *how.handler, how.by->interface.handlers);
   message.content = {};
-  if (message.is_in_stream && *message.is_reliable) pace_stream(message, arguments->size());
-  if (how.encoded_header.size() + arguments->size() > body_size_max) {
+  if (!through && message.is_in_stream && *message.is_reliable) pace_stream(message, arguments->size());
+  if (!through && how.encoded_header.size() + arguments->size() > body_size_max) {
     send_large(std::move(message), how, std::move(*arguments), host);
     return true;
   }
-  const bool is_posted = post_whole(std::move(message), how, *arguments, host);
+  const bool is_posted = through ? post_in_session(*through, std::move(message), how, *arguments, host)
+                                 : post_whole(std::move(message), how, *arguments, host);
   if (arguments->capacity() <= kept_buffer_max) buffer = std::move(*arguments);
   return is_posted;
 }
@@ -369,6 +388,8 @@ void remote_actor::await_departures(callback done) {
 }
 
 call_form remote_actor::form_of(const outgoing& message, std::size_t size) const {
+  if (in_session() && message.kind == call_kind::call && !message.request)
+    return size <= burst_body_size_max && message.number_in_stream == 0 ? call_form::burst : call_form::one_way;
   if (!options_.reliable || message.kind != call_kind::call || message.request || message.done)
     return call_form::with_result;
   if (course_->takes_bursts && !options_.reports_failures && !options_.traced && size <= burst_body_size_max &&
@@ -390,13 +411,15 @@ void remote_actor::ask_for_bursts(compat::host_type* host) {
 const remote_actor::plan& remote_actor::plan_for(const outgoing& message, passed_handles passed, call_form form) {
   const auto& usual = usual_plan_for(message, form);
   if (usual.delegated) note_passed(passed, usual.delegated->where.at, usual.delegated->use());
-  if (!named && passed.empty() && message.deadline_ms == 0 && message.number_in_stream == 0) return usual;
+  if (!named && passed.empty() && message.deadline_ms == 0 && message.number_in_stream == 0 && !message.session_at)
+    return usual;
   thread_local plan with_lineages;
   with_lineages = usual;
   with_lineages.header.named = use();
   with_lineages.header.passed = std::move(passed);
   with_lineages.header.has_deadline = message.deadline_ms != 0;
   with_lineages.header.position.number = message.number_in_stream;
+  if (message.session_at) with_lineages.header.handler = asks_for_session;
   with_lineages.encoded_header = encode(with_lineages.header);
   return with_lineages;
 }
@@ -455,6 +478,17 @@ void remote_actor::probe_first(outgoing message, compat::host_type* host) {
     resume_lane(key, later);
   };
   transmit({.kind = call_kind::probe, .done = proceed}, host);
+}
+
+void remote_actor::probe_for_session(std::function<void(const caf::error&, const identity&, compat::host_type*)> done,
+                                     compat::host_type* host) {
+  const auto node = std::make_shared<identity>();
+  const auto tell = [this, node, done = std::move(done)](const caf::error& why, compat::host_type* later) {
+    if (!why) course_->reader = reader_kind::with_headers;
+    done(why == caf::sec::request_receiver_down ? to_caf(error{errc::engine_down, "the handle is down"}) : why, *node,
+         later);
+  };
+  transmit({.kind = call_kind::probe, .done = tell, .session_at = node}, host);
 }
 
 void remote_actor::send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host) {
@@ -533,6 +567,36 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
   return false;
 }
 
+/// A one-way message has no outcome of its own. It arrives, or the session ends, or the peer reports the handle down.
+bool remote_actor::post_in_session(session& through, outgoing&& message, const plan& how, byte_view arguments,
+                                   compat::host_type* host) {
+  session_frame frame;
+  if (source_ != table_->services().self) frame.from = source_;
+  if (!where.ref) frame.to = where.at;
+  if (const auto& protocol = how.by->pattern.message.protocol; protocol != actors_protocol()) frame.protocol = protocol;
+  auto sent = ok();
+  if (how.header.form == call_form::burst) {
+    sent = through.send_in_burst(how.by->burst_key, frame, how.encoded_header, arguments, host);
+  } else if (message.kind == call_kind::call && !message.request) {
+    sent = through.send(frame, {how.encoded_header, arguments}, host);
+  } else {
+    frame.is = session_frame::kind::ask;
+    frame.deadline_ms = message.deadline_ms;
+    if (const auto end = message.deadline_ms; end != 0)
+      frame.ttl_ms = static_cast<std::uint32_t>(end - std::min(end - 1, table_->services().now_ms()));
+    const auto request = std::make_shared<pending>(pending{std::move(message), how.by, how.handler});
+    auto done = [this, alive = caf::strong_actor_ptr{ctrl()}, request](answer a, compat::host_type* later) {
+      a.from = where.at;
+      finish(std::move(*request), a, later);
+    };
+    sent = through.ask(std::move(frame), {how.encoded_header, arguments}, std::move(done), host);
+    if (!sent) fail(std::move(request->message), to_caf(sent.error()), host);
+    return sent.has_value();
+  }
+  if (!sent) fail(std::move(message), to_caf(sent.error()), host);
+  return sent.has_value();
+}
+
 /// The router answers an unreliable one-way message once it has a route, but the node may still drop it on its way to
 /// the wire. So both the answer and the returned body can report a failure, and the sender hears of the first.
 std::shared_ptr<bytes> remote_actor::reporting_body(outgoing& message) {
@@ -589,10 +653,16 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
   std::unique_lock guard{mutex_};
   auto found = pending_.extract(a.token);
   guard.unlock();
-  if (found.empty()) return;
-  auto& entry = found.mapped();
+  if (!found.empty()) finish(std::move(found.mapped()), a, host);
+}
+
+void remote_actor::finish(pending&& entry, const answer& a, compat::host_type* host) {
   if (a.fault)
-    return fail(std::move(entry.message), error_of(*a.fault, entry.by->interface.errors), host, outcome_of(*a.fault));
+    return fail(std::move(entry.message), as_program_expects(error_of(*a.fault, entry.by->interface.errors)), host,
+                outcome_of(*a.fault));
+  // Any node that lacks sessions says whether it takes bursts.
+  if (entry.message.session_at && a.node != table_->services().self && equal(a.body.view(), encode_array()))
+    *entry.message.session_at = a.node;
   if (entry.message.kind == call_kind::probe && course_->has_asked_for_bursts)
     course_->takes_bursts = equal(a.body.view(), answer_true);
   if (entry.message.done) return entry.message.done({}, host);
@@ -606,8 +676,18 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
   fail(std::move(entry.message), to_caf(why), host, request_outcome::in_doubt);
 }
 
+/// A program that was written for CAF's middleman knows CAF's code for a message that its receiver cannot read.
+caf::error remote_actor::as_program_expects(caf::error why) const {
+  const auto* through = in_session();
+  if (why != errc::schema_mismatch || !where.ref || !through || !through->is_own)
+    return table_->dials.explain(where.at, std::move(why));
+  table_->warn("message_refused", where.at, to_string(why));
+  return compat::malformed_message();
+}
+
 expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
   handle_scope scope{*table_, source_};
+  scope.in_session = in_session();
   scope.peer = a.node ? a.node : a.from;
   HANSE_TRY(auto call, read_call(a.body.view()));
   auto& header = call.header;

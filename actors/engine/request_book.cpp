@@ -11,8 +11,11 @@
 namespace hanse::internal {
 namespace {
 
-void send_answer(handle_table& table, durable_engine* durable, post&& p, compat::host_type* host) {
-  if (!durable)
+void send_answer(handle_table& table, durable_engine* durable, post&& p, compat::host_type* host,
+                 session* through = nullptr) {
+  if (through)
+    through->send_answer(p.message, host);
+  else if (!durable)
     table.posts().add(std::move(p), host);
   else if (durable == durable_engine::current())
     durable->send(std::move(p));
@@ -123,13 +126,14 @@ void request_book::finish(const open_request& r, const caf::message& content, co
 
 void request_book::fail(const open_request& r, const fault_body& why, compat::host_type* host) {
   const bool is_ask = r.message.kind == message_kind::ask;
-  if (is_ask) send_answer(*table_, durable_.get(), fault_post(self_, r.message, why), host);
+  if (is_ask) send_answer(*table_, durable_.get(), fault_post(self_, r.message, why), host, r.in_session.get());
   report_handled(r, is_ask ? errc::none : why.code, host); // the caller of a request gets the error in the answer
 }
 
 void request_book::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
-  const auto send = [&](post&& p) { send_answer(*table_, durable_.get(), std::move(p), host); };
+  const auto send = [&](post&& p) { send_answer(*table_, durable_.get(), std::move(p), host, r.in_session.get()); };
   handle_scope scope{*table_, self_};
+  scope.in_session = r.in_session.get();
   scope.knows_references = r.has_header;
   if (!r.has_header) scope.parent = {access_, r.handler, {}};
   if (content.match_elements<caf::error>()) {
@@ -149,7 +153,7 @@ void request_book::reply(const open_request& r, const caf::message& content, com
   if (r.has_header) header.passed = std::move(scope.passed);
   const bool needs_header = r.wants_types || !header.passed.empty();
   auto body = needs_header ? encode(header) : bytes{};
-  if (body.size() + results->size() <= body_size_max) {
+  if (r.in_session || body.size() + results->size() <= body_size_max) {
     if (needs_header) append(body, *results);
     send(answer_post(self_, r.message, shared_bytes{std::move(needs_header ? body : *results)}));
   } else if (!r.has_header) {
@@ -190,6 +194,7 @@ void request_book::expire(bool is_working, compat::host_type* host) {
   std::unique_lock guard{mutex_};
   open_.for_each([](open_request& r) {
     if (r.may_stay_unread) r.credits.clear();
+    if (r.in_session) r.expires_ms = UINT64_MAX;
   });
   auto [notices, given_up] = open_.tick(self_, is_working, table_->services().now_ms());
   is_ticking_ = open_.size() != 0;

@@ -2,6 +2,7 @@
 #include "hanse/actors/parts/internal/part_owner.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 
@@ -73,10 +74,11 @@ expected<unit> open_data_dir(node_options& options, const node_tuning& tuning) {
 }
 
 caf::actor spawn_runner(const node_core& core) {
-  auto runner = core.system.spawn([](caf::event_based_actor* self) -> caf::behavior {
-    compat::ignore_stray_errors(self);
-    return {[](tick_atom) {}}; // an actor without handlers would end
-  });
+  auto runner =
+      spawn_behavior_on(core.services->threads(), core.system, [](caf::event_based_actor* self) -> caf::behavior {
+        compat::ignore_stray_errors(self);
+        return {[](tick_atom) {}}; // an actor without handlers would end
+      });
   core.own(caf::actor_cast<caf::strong_actor_ptr>(runner));
   return runner;
 }

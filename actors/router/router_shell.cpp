@@ -9,6 +9,8 @@
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/session_table.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -24,6 +26,9 @@ namespace {
 /// How long a dial to a distant member may take before the member is asked to dial. Shorter: slow handshakes cause
 /// needless requests. Longer: the first call to a member behind a NAT takes longer.
 constexpr std::chrono::seconds dial_patience{1};
+
+/// A link that closes gets at least so long to write the end of its session.
+constexpr std::chrono::milliseconds last_words{100};
 
 template <class Actor>
 Actor actor_of(const receiver& r) {
@@ -136,6 +141,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         }
         follow(e);
         if (e.is_durable) engines_with_records_.push_back(e.id);
+        if (sessions_ && !e.is_durable) sessions_->commons->add_key(*e.key);
         run([&] { router_.add_engine(std::move(e)); });
         return {};
       },
@@ -166,6 +172,11 @@ router_actor::behavior_type router_shell::make_behavior() {
       // from services and carriers
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](add_service_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
+        if (const auto core = protocol == internal::session_protocol().name ? core_.lock() : nullptr;
+            core && core->handles->sessions) {
+          sessions_ = {core->handles, core->handles->sessions.get()};
+          sessions_->attach(router_);
+        }
         return add_service(service, [&] { return router_.serve(protocol, service); });
       },
       [this](claim_atom, const identity& destination, const std::string& protocol,
@@ -238,10 +249,7 @@ router_actor::behavior_type router_shell::make_behavior() {
       take_over,
       [this](retire_atom) { run([&] { router_.retire(); }); },
       wind_down,
-      [this](stop_atom) {
-        is_stopping_ = true;
-        run([this] { router_.wind_down(); });
-      },
+      [this](stop_atom) { run([this] { begin_stop(); }); },
 
       // questions
       [this](get_engine_atom, const identity& id) -> caf::result<engine_entry> {
@@ -332,7 +340,7 @@ void router_shell::follow(const engine_entry& e) {
   const auto restart = [this, router = caf::weak_actor_ptr{self_->ctrl()}, id = e.id, again = e.restart] {
     auto next = again ? again() : receiver{};
     if (const auto alive = next ? router.lock() : nullptr)
-      internal::run_in(alive, [this, id] { run([&] { router_.engine_restarted(id); }); });
+      internal::run_in(alive, [this, id] { run([&] { engine_restarted(id); }); });
     return next;
   };
   actor ? follow_actor(actor, restart, hosting, on_end) : on_end({});
@@ -341,7 +349,7 @@ void router_shell::follow(const engine_entry& e) {
 void router_shell::remove_ended(const identity& id, const error& why, bytes reason) {
   const std::weak_ptr<void> hosting = hostings_[id] = std::make_shared<unit>();
   const auto remove = [this, id, why, hosting, reason = std::move(reason)] {
-    if (hosting.expired()) return router_.engine_restarted(id); // another actor may have got its key meanwhile
+    if (hosting.expired()) return engine_restarted(id); // another actor may have got its key meanwhile
     hostings_.erase(id);
     (void)router_.remove_engine(id, why, reason);
   };
@@ -352,7 +360,13 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
   });
 }
 
+void router_shell::engine_restarted(const identity& id) {
+  router_.engine_restarted(id);
+  if (sessions_) sessions_->engine_restarted(id, self_->context());
+}
+
 void router_shell::take_queue() {
+  if (sessions_) take_posts(sessions_->take_posts(self_->context()));
   const auto results = posts_->take_results();
   take_posts(posts_->take());
   if (!results.empty()) router_.handled(results);
@@ -396,19 +410,23 @@ void router_shell::finish() {
                  std::move(batch.messages));
   }
   for (const auto& link : out.resumed) compat::send(self_, actor_of<link_actor>(link), link_up_atom_v);
-  for (const auto& c : out.close) compat::send(self_, transport_, close_link_atom_v, c.link, c.why, c.graceful);
+  for (const auto& c : out.close) close_link(c);
   for (auto& request : out.dial) compat::send(self_, transport_, dial_atom_v, std::move(request));
-  for (const auto& f : out.not_dialled)
-    services_->log(f.why.code == errc::wrong_peer ? log_level::error : log_level::info, "dial_failed",
-                   {{"peer", to_short_string(f.peer)}, {"address", f.address}, {"reason", to_string(f.why)}});
+  for (const auto& failure : out.not_dialled) report(failure);
   for (const auto& [member, protocol] : out.waiting) ask_to_dial_later(member, protocol);
   for (const auto& [engine, backlog] : out.backlogs) report(engine, backlog);
   for (const auto& change : out.peers) tell_services(change);
+  // A session ends before the deliveries, which may begin the next one. Otherwise, a server would get the new
+  // registration of a client first, and then take the old session's `down` for the end of the new one.
+  if (sessions_) sessions_->lose(out.gone, self_->context());
   for (auto& round : out.earlier) deliver(std::move(round));
   if (!out.deliveries.empty() || !out.answers.empty()) deliver({std::move(out.deliveries), std::move(out.answers)});
   if (const auto core = out.gone.empty() ? nullptr : core_.lock()) core->handles->gone(out.gone, self_->context());
-  for (const auto& gateway : out.released)
+  for (const auto& gateway : out.released) {
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
+    if (sessions_)
+      sessions_->engine_removed(internal::engine_behind(gateway.as<caf::strong_actor_ptr>()), self_->context());
+  }
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {
     told_changes_ = changes;
     std::erase_if(followers_, [this](const auto& follower) {
@@ -417,9 +435,10 @@ void router_shell::finish() {
                                         caf::make_message(routes_changed_atom_v), self_->context());
     });
   }
-  timer_.set(self_, services_->jumps, router_.next_timer(), services_->now_ms(),
-             [this] { run([this] { router_.tick(); }); });
-  if (is_stopping_ && router_.may_stop(!posts_->empty())) stop();
+  auto next_ms = router_.next_timer();
+  if (stop_by_ms_) next_ms = std::min(next_ms.value_or(UINT64_MAX), *stop_by_ms_);
+  timer_.set(self_, services_->jumps, next_ms, services_->now_ms(), [this] { run([this] { router_.tick(); }); });
+  if (is_stopping_) go_on_stopping();
 }
 
 /// An idle router signs and writes a lone message itself.
@@ -542,6 +561,49 @@ void router_shell::report(const identity& engine, const engine_backlog& backlog)
   services_->log(
       is_behind ? log_level::warning : log_level::info, is_behind ? "engine_behind" : "engine_caught_up",
       {{"engine", name}, {"waiting", std::to_string(backlog.messages)}, {"refused", std::to_string(backlog.refused)}});
+}
+
+/// The program hears at once if an address fails that it has given itself.
+void router_shell::report(const pool_effects::dial_failure& failure) {
+  const auto& [peer, address, why] = failure;
+  const auto core = core_.lock();
+  const bool is_news = core && core->handles && core->handles->dials.note_failure(peer, address, why);
+  const auto level = why.code == errc::wrong_peer ? log_level::error : is_news ? log_level::warning : log_level::info;
+  services_->log(level, "dial_failed",
+                 {{"peer", to_short_string(peer)}, {"address", address}, {"reason", to_string(why)}});
+}
+
+void router_shell::close_link(const pool_effects::closing& link) {
+  compat::send(self_, transport_, close_link_atom_v, link.link, link.why, link.graceful);
+  if (!stop_by_ms_ || !link.graceful) return;
+  // A peer that stands still never says goodbye, and must not make the stop last longer.
+  const auto left = std::chrono::milliseconds{*stop_by_ms_ - std::min(*stop_by_ms_, services_->now_ms())};
+  auto& clock = self_->home_system().clock();
+  clock.schedule_message(clock.now() + left + last_words,
+                         caf::weak_actor_ptr{caf::actor_cast<caf::actor_control_block*>(transport_)},
+                         compat::make_element(nullptr, caf::make_message_id(),
+                                              caf::make_message(close_link_atom_v, link.link, link.why, false)));
+}
+
+/// A router that winds down takes no more chunks. So sessions finish first, or two nodes that stop at once would each
+/// wait for the other's acknowledgements.
+void router_shell::begin_stop() {
+  if (std::exchange(is_stopping_, true)) return;
+  if (!sessions_) return router_.wind_down();
+  stop_by_ms_ = services_->now_ms() + stop_patience_ms + down_after_ms;
+}
+
+void router_shell::go_on_stopping() {
+  const bool is_late = stop_by_ms_ && services_->now_ms() >= *stop_by_ms_;
+  if (!sessions_ && (is_late || router_.may_stop(!posts_->empty()))) return stop();
+  if (!sessions_ || (!is_late && sessions_->is_busy())) return;
+  if (sessions_->is_busy())
+    services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"in", "sessions"}});
+  run([this, closing = std::exchange(sessions_, nullptr)] {
+    closing->close(self_->context());
+    take_posts(closing->take_posts(self_->context()));
+    router_.wind_down();
+  });
 }
 
 void router_shell::stop() {

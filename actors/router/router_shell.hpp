@@ -14,6 +14,10 @@ namespace hanse {
 
 struct node_core;
 
+namespace internal {
+class session_table;
+} // namespace internal
+
 class router_shell : private router_observer {
 public:
   using pointer = router_actor::pointer;
@@ -39,6 +43,7 @@ private:
   auto run(F input);
   void follow(const engine_entry& e);
   void remove_ended(const identity& id, const error& why, bytes reason);
+  void engine_restarted(const identity& id);
   void take_queue();
   void take_posts(std::vector<post> posts);
   void show_resharding_records();
@@ -55,6 +60,10 @@ private:
   void deliver(delivery_round&& round);
   void ask_to_dial_later(const identity& member, const std::string& protocol);
   void report(const identity& engine, const engine_backlog& backlog);
+  void report(const pool_effects::dial_failure& failure);
+  void close_link(const pool_effects::closing& link);
+  void begin_stop();
+  void go_on_stopping();
   void stop();
 
   pointer self_;
@@ -64,6 +73,7 @@ private:
   store_actor store_;
   std::weak_ptr<const node_core> core_;
   router router_;
+  std::shared_ptr<internal::session_table> sessions_;  ///< null without hanse::remoting, and once they are closed
   std::vector<caf::weak_actor_ptr> followers_;         ///< get routes_changed_atom
   std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
   std::set<identity> awaited_;                         ///< see `ask_to_dial_later`
@@ -71,6 +81,7 @@ private:
   std::vector<identity> engines_with_records_;         ///< see `show_resharding_records`
   std::map<link_id, caf::actor_id> refused_links_;
   std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
+  std::optional<time_ms> stop_by_ms_; ///< with hanse::remoting
   bool is_stopping_ = false, has_stopped_ = false;
   tick_timer timer_;
 };

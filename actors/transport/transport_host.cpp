@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/pool/selection.hpp"
@@ -67,9 +68,12 @@ caf::actor transport_host::spawn(std::shared_ptr<node_core> core, std::shared_pt
                                  transport_traits traits, message_id id_floor) {
   using host_actor = caf::stateful_actor<transport_host>;
   auto& system = core->system;
+  const auto threads = core->services->threads();
   if (traits.may_block)
-    return system.spawn<host_actor, caf::detached>(std::move(core), std::move(transport), traits, id_floor);
-  return system.spawn<host_actor>(std::move(core), std::move(transport), traits, id_floor);
+    return internal::spawn_on<caf::actor, host_actor, caf::detached>(threads, system, std::move(core),
+                                                                     std::move(transport), traits, id_floor);
+  return internal::spawn_on<caf::actor, host_actor>(threads, system, std::move(core), std::move(transport), traits,
+                                                    id_floor);
 }
 
 transport_host::transport_host(caf::event_based_actor* self, std::shared_ptr<node_core> core,
@@ -408,10 +412,11 @@ caf::strong_actor_ptr transport_host::spawn_stream_end(byte_sink output) {
   const auto pass_on = [run = transport_->to_actor_, output = std::move(output)](byte_view data) {
     run([output, copy = to_bytes(data)] { output(copy); });
   };
-  const auto end = core_->system.spawn([pass_on](caf::event_based_actor* self) -> caf::behavior {
+  const auto behavior = [pass_on](caf::event_based_actor* self) -> caf::behavior {
     return {[pass_on](const caf::byte_buffer& data) { pass_on(std::as_bytes(std::span{data})); },
             [self](closed_atom, const std::string&) { self->quit(); }};
-  });
+  };
+  const auto end = internal::spawn_behavior_on(core_->services->threads(), core_->system, behavior);
   compat::on_termination(end, [pass_on](const caf::error&) { pass_on({}); });
   return caf::actor_cast<caf::strong_actor_ptr>(end);
 }

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/actors/transport/internal/link_filter.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
@@ -60,6 +61,7 @@ transport_shell::~transport_shell() {
 transport_actor::behavior_type transport_shell::make_behavior() {
   return {
       [this](listen_atom, const std::string& text) { return answer_of(listen(text)); },
+      [this](stop_listening_atom, const std::string& text) { stop_listening(text); },
       [this](dial_atom, const pool_effects::dial_request& request) { dial(request); },
       [this](dialled_atom, link_id id, int fd, const error& why) { dialled(id, fd, why); },
       [this](accept_ready_atom, std::uint64_t listener) { accept_next(listener); },
@@ -105,9 +107,16 @@ expected<std::string> transport_shell::listen(const std::string& text) {
       compat::anon_send(me, accept_ready_atom_v, listener);
     });
     poller_->wait(id, fd, true, false);
-    listeners_.emplace(id, open_listener{std::move(opened.ready), std::move(transport)});
+    listeners_.emplace(id, open_listener{std::move(opened.ready), std::move(transport), to_string(opened.address)});
   }
   return to_string(opened.address);
+}
+
+void transport_shell::stop_listening(const std::string& address) {
+  const auto found = std::ranges::find(listeners_, address, [](const auto& open) { return open.second.address; });
+  if (found == listeners_.end()) return;
+  poller_->remove(found->first, found->second.ready.get());
+  listeners_.erase(found);
 }
 
 const std::shared_ptr<socket_poller>& transport_shell::poller() {
@@ -175,8 +184,13 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   auto by = std::static_pointer_cast<stream_transport>(found->transport); // the pool dials only streams
   if (found->traits.needs_machine) {
     dialling_[request.link] = request;
-    self_->home_system().spawn(dial_in_background, transport_actor{self_}, std::move(by), request,
-                               options_.dial_timeout_ms, services_);
+    // A module stops its node only when the actor system has no other actors left, and that stop ends the dial.
+    const auto spawn = [&]<caf::spawn_options Options>() {
+      self_->home_system().spawn<Options>(dial_in_background, transport_actor{self_}, std::move(by), request,
+                                          options_.dial_timeout_ms, services_);
+    };
+    const auto& threads = services_->threads();
+    threads && threads->hidden ? spawn.operator()<caf::hidden>() : spawn.operator()<caf::no_spawn_options>();
     return;
   }
   const auto link = caf::actor_cast<caf::strong_actor_ptr>(spawn_link(request.link, &request));
@@ -208,8 +222,8 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   incarnation.add_to(config.ours.protocols);
   link_wire wire{id, fd.release(), nullptr};
   if (wire.fd >= 0) wire.poller = poller();
-  auto link = self_->spawn<link_actor::stateful_impl<link_shell>>(
-      services_, role, options_.sessions, std::move(config), std::move(wire),
+  auto link = internal::spawn_on<link_actor, link_actor::stateful_impl<link_shell>>(
+      services_->threads(), *self_, services_, role, options_.sessions, std::move(config), std::move(wire),
       link_peers{*router_, transport_actor{self_}, memory_}, options_.key);
   links_[id] = link;
   // The fault of a link ends only that link, because its peer may have caused it.

@@ -38,9 +38,11 @@ private:
   struct open_listener {
     socket_fd ready;
     std::shared_ptr<stream_transport> transport;
+    std::string address;
   };
 
   expected<std::string> listen(const std::string& text);
+  void stop_listening(const std::string& address);
   void dial(const pool_effects::dial_request& request);
   void dialled(link_id id, int fd, const error& why);
   const std::shared_ptr<socket_poller>& poller();

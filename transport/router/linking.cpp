@@ -1,5 +1,6 @@
 // What it means for messages, adverts and monitors that a link comes up or goes away. The pool decides which links to
 // open, keep and close.
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/transport/router/internal/advert_flood.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
 
@@ -182,7 +183,8 @@ void greet(router_parts& r, const identity& peer) {
 void note_use(router_parts& r, const link_in_use& link, const envelope& e) {
   const auto& protocol = e.protocol.name;
   if (!link.serves_programs && protocol != lookup_protocol().name &&
-      (!r.services.of_protocol(protocol) || protocol == actors_protocol().name)) {
+      (!r.services.of_protocol(protocol) || protocol == actors_protocol().name ||
+       protocol == session_protocol().name)) {
     r.links.serve_programs(link.far.node);
     set_tenure(r, link);
   }

@@ -248,6 +248,14 @@ void router::release_handle(const identity& engine) {
   parts_->watched.release_handle(engine, parts_->now());
 }
 
+void router::unwatch(const identity& engine) {
+  parts_->watched.unwatch(engine);
+}
+
+monitor_message router::report_of_end(const identity& engine, const identity& watcher) const {
+  return internal::watching::report_of_end(*parts_, watcher, engine);
+}
+
 void router::handle_sent(const identity& engine) {
   parts_->watchers.renew(engine, parts_->now());
 }
@@ -321,6 +329,12 @@ void router::link_closed(link_id id, const error& why) {
 
 void router::keep_link(const identity& peer, const std::string& address) {
   internal::linking::keep_link(*parts_, peer, address);
+}
+
+void router::release_link(const identity& peer) {
+  auto& r = *parts_;
+  if (r.known.origin_of(peer) == address_origin::configured) return;
+  internal::with_pool(r, [&](auto& fx) { r.connections.set_permanent(peer, false, r.now(), fx); });
 }
 
 void router::hear_nearby(const identity& peer, const std::string& address) {

@@ -111,6 +111,10 @@ public:
   bool is_within_reach(const identity& destination);
   void look_up(const identity& subject);       ///< searches for its advert, unless the flood would bring that
   void release_handle(const identity& engine); ///< this node dropped its last handle
+  void unwatch(const identity& engine);        ///< at once, because its end is known
+
+  /// Returns what the node `watcher` may learn of the end of an engine that does not run here.
+  monitor_message report_of_end(const identity& engine, const identity& watcher) const;
   /// A handle to an engine of this node was sent. An engine with a lease stays until the handle has arrived.
   void handle_sent(const identity& engine);
 
@@ -136,6 +140,7 @@ public:
   void link_measured(link_id id, const link_metrics& metrics, const link_load& load);
   void link_closed(link_id id, const error& why);                        ///< it has ended, or could not be opened
   void keep_link(const identity& peer, const std::string& address = {}); ///< `address` is used if no advert has one
+  void release_link(const identity& peer);                               ///< undoes that, unless the node was added
   void hear_nearby(const identity& peer, const std::string& address);    ///< see pool::hear_nearby
   void break_link(const identity& peer, const error& why);               ///< it cannot carry anything any more
   /// Like `keep_link`, for a program that lacks the operator's rights. Errors: those of pool::keep_for_program.

@@ -31,11 +31,15 @@ void tell(router_parts& r, const identity& node, monitor_message m) {
   sending::send(r, note_to(r.self(), node, monitor_protocol(), shared_bytes{encode(m)}));
 }
 
-/// Tells a watcher that an engine has ended. It learns why only if the engine's gate admits that.
+/// A watcher learns why an engine has ended only if the engine's gate admits that.
+monitor_message report_of_end(const router_parts& r, const identity& node, const identity& engine) {
+  const bool may_know = admits_node(r, r.watchers.gate_of_ended(engine), purpose::read_exit_reason, node);
+  return may_know ? r.watchers.end_of(engine) : monitor_message{engine, errc::engine_down};
+}
+
 void tell_end(router_parts& r, const identity& node, const identity& engine) {
   if (r.flow.defers_end(engine, node)) return; // the report must not overtake the engine's last messages
-  const bool may_know = admits_node(r, r.watchers.gate_of_ended(engine), purpose::read_exit_reason, node);
-  tell(r, node, may_know ? r.watchers.end_of(engine) : monitor_message{engine, errc::engine_down});
+  tell(r, node, report_of_end(r, node, engine));
 }
 
 void perform(router_parts& r, monitor_effects&& fx) {

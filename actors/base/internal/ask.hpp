@@ -4,6 +4,7 @@
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
 
 #include <pthread.h>
 
@@ -15,7 +16,8 @@ inline constexpr auto answer_timeout = std::chrono::seconds{30}; ///< the node's
 inline bool is_actor_thread() {
   static thread_local const bool is_worker = [] { // CAF names a worker before it runs anything
     char name[16] = {};
-    return pthread_getname_np(pthread_self(), name, sizeof name) == 0 && std::string_view{name} == "caf.worker";
+    if (pthread_getname_np(pthread_self(), name, sizeof name) != 0) return false;
+    return std::string_view{name} == "caf.worker" || std::string_view{name} == own_thread_name;
   }();
   return is_worker;
 }

@@ -9,6 +9,7 @@
 namespace hanse::internal {
 
 class handle_table;
+class session;
 
 class handle_scope {
 public:
@@ -25,6 +26,7 @@ public:
   bool knows_references = true; ///< false: actors are hosted as engines, so that the receiver can call them
   bool is_trial = false;        ///< handles are decoded as null
   bool wrote_reference = false;
+  session* in_session = nullptr;    ///< through which the message comes or goes
   const provenance* from = nullptr; ///< of the message that is decoded
   passed_handles passed;            ///< the lineages of the handles that were encoded
 
@@ -44,6 +46,7 @@ private:
 /// What a body needs from the node of the current scope. Without a scope, each of them fails.
 struct scoped_node {
   static caf::actor_system* system();
+  static std::size_t size_max(); ///< of a message's arguments; this one needs no scope
 
   /// `is_stream_end`: even an engine gets a reference, which only the receiver of the stream knows.
   static expected<actor_address> address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface,

@@ -6,11 +6,13 @@
 // and reports its end: an engine is watched by the router, and a reference is held by a message to its node.
 //
 // With hanse::remoting, each handle also keeps a representative of its node, which gives it its `node()`. That one ends
-// when the node restarts or is lost, and later handles get another one.
+// when the node restarts or is lost, and later handles get another one. A handle that sends through a session ends by
+// that session's word alone, because the router's reports could overtake the last messages in it.
 #pragma once
 
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/engine/internal/dial_notes.hpp"
 #include "hanse/actors/engine/internal/kept_rules.hpp"
 #include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
@@ -30,13 +32,31 @@ inline constexpr time_ms handle_sweep_ms = 1000;
 inline constexpr time_ms unreached_after_ms = 4000;
 inline constexpr std::size_t references_per_message_max = 4096;
 
+class session_table;
+
+/// How a handle has come to this node. One that has come in a message outside of any session sends its own messages
+/// that way, too, so that they keep their order with the answer.
+struct way_hint {
+  session* came_in = nullptr;
+  bool is_apart = false;
+
+  static way_hint of(session* of_message) { return {of_message, !of_message}; }
+};
+
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.
 class handle_table : public std::enable_shared_from_this<handle_table> {
 public:
   explicit handle_table(node_core& core);
+  ~handle_table();
+  handle_table(const handle_table&) = delete;
+  handle_table& operator=(const handle_table&) = delete;
 
   /// `service` gets a tick_atom when `sweep` is due.
-  void set_service(const caf::strong_actor_ptr& service) { service_ = caf::weak_actor_ptr{service.get()}; }
+  void set_service(const caf::strong_actor_ptr& service, const caf::strong_actor_ptr& gateway) {
+    service_ = caf::weak_actor_ptr{service.get()};
+    gateway_ = caf::weak_actor_ptr{gateway.get()};
+  }
+  caf::strong_actor_ptr gateway_of_references() const { return gateway_.lock(); }
 
   caf::actor_system& system() const noexcept { return system_; }
   node_services& services() const noexcept { return *services_; }
@@ -50,12 +70,12 @@ public:
   /// the handle leads through the receiver's gate, even on this node. Errors: `table_full`.
   expected<caf::strong_actor_ptr> handle_of(const actor_address& address, const engine_interface* interface,
                                             const identity& source, const remote_options& options = {},
-                                            const identity& peer = {}, lineage named = {});
+                                            const identity& peer = {}, lineage named = {}, way_hint hint = {});
 
   /// Returns the sender of a message that `who` has signed and `gateway` delivers for `receiver`.
   caf::strong_actor_ptr sender_of(std::optional<actor_address> address, const caller_info& who,
                                   const identity& receiver, const caf::weak_actor_ptr& gateway,
-                                  const provenance& from = {});
+                                  const provenance& from = {}, session* came_in = nullptr);
 
   /// Notes where an engine runs, for the handles that are made before the second sweep from now.
   void note_host(const identity& engine, const identity& node);
@@ -65,6 +85,9 @@ public:
 
   /// Notes that a local actor calls an engine or node that its program has chosen.
   void note_call(const actor_address& caller, const identity& callee);
+
+  /// Leaves out the namers that are part of this node's program or of its own system.
+  lineage without_own(lineage named) const;
 
   /// Returns the lineage of what follows from a message that was `named` and has reached `receiver`. Its hops begin
   /// anew if the receiver has called all its namers, because then the receiver has started the conversation itself.
@@ -112,6 +135,16 @@ public:
   void reached(const identity& at);
   void link_up(const identity& node);
 
+  // --- what sessions report ---
+
+  void session_began(session& s);
+  void engine_has_signed(const identity& engine, const std::shared_ptr<session>& s);
+  void note_bound(remote_actor& handle, compat::host_type* host); ///< it has found its session
+  /// Ends the handles of an engine that go through `s`. Returns whether the router need not watch the engine any more.
+  bool engine_is_down(const identity& engine, const session& s, const caf::error& reason, compat::host_type* host);
+  /// Ends all handles at the peer. Returns the engines and nodes that the router need not watch any more.
+  std::vector<identity> session_has_ended(const session& s, const caf::error& reason, compat::host_type* host);
+
   void sweep();
   void sweep_later();
 
@@ -125,6 +158,8 @@ public:
   piece_store pieces;
   kept_rules earlier_rules;
   remote_streams streams;
+  dial_notes dials;
+  std::unique_ptr<session_table> sessions; ///< null without hanse::remoting
 
 private:
   /// Anybody can name an engine as the sender of its message. Such a sender is equal only to itself.
@@ -155,17 +190,22 @@ private:
   using references_by_node = std::map<identity, std::vector<reference>>;
   using handles = std::vector<caf::strong_actor_ptr>;
 
-  lineage without_own(lineage named) const;
+  bool is_durable(const identity& source) const;
+  bool may_use_session(const actor_address& address, const remote_options& options, const way_hint& hint) const;
+  void give_way(remote_actor& handle, const entry& e, session* came_in);
+  void bind_engine(const identity& engine, session& s);
   bool make_room(const identity& peer, handles& dropped);
   caf::strong_actor_ptr add(const key& k, const usage& use, const remote_options& options, const identity& peer,
-                            caf::actor_id same_as = 0);
+                            way_hint hint, caf::actor_id same_as = 0);
   std::shared_ptr<remote_actor::course> course_between(const identity& source, const actor_address& receiver);
   void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
+  place& watch(const identity& at);
   bool drop_unused(entry& e, handles& dropped);
-  void sweep_entries(time_ms now, handles& dropped, handles& unreached);
+  void sweep_entries(time_ms now, handles& dropped, handles& unreached, handles& undecided);
   void sweep_pins(time_ms now, handles& dropped);
   template <class Predicate>
   handles take_ending(const identity& at, Predicate is_affected);
+  bool take_those_in(const session& s, const identity& at, handles& ending);
   void tell(call_kind kind, const references_by_node& refs);
   void tell_down(const identity& node, const reference& ref, const caf::error& reason, bool is_reliable = false);
   void identify(const key& k, entry& e, const identity& peer);
@@ -178,7 +218,7 @@ private:
   const router_actor router_;
   const std::shared_ptr<post_queue> posts_;
   const bool replaces_middleman_, shares_registry_;
-  caf::weak_actor_ptr service_;
+  caf::weak_actor_ptr service_, gateway_;
   std::atomic<std::uint64_t> epoch_;
   std::atomic<bool> is_closed_{false};
 
@@ -190,7 +230,8 @@ private:
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   std::map<std::pair<identity, actor_address>, std::weak_ptr<remote_actor::course>> courses_; ///< of reliable handles
-  std::map<identity, identity> hosts_, earlier_hosts_; ///< of `note_host`, since the last sweep and the one before
+  std::map<identity, identity> hosts_, earlier_hosts_;    ///< of `note_host`, since the last sweep and the one before
+  std::set<std::pair<identity, identity>> bound_engines_; ///< a peer, and an engine with handles in its session
   time_ms renewed_ms_;
   std::size_t wishes_for_room_ = 0; ///< since `make_room` has searched
   bool is_sweep_planned_ = false;

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/internal/session_way.hpp"
 
 #include <list>
 
@@ -54,6 +55,10 @@ public:
   /// Asks the reader's node to end a stream that lacks one of its messages up to `number`. See remote_streams.
   void check_stream(std::uint64_t reader_flow, std::uint64_t number);
 
+  /// Asks the receiver whether a session can reach it. If so, `done` gets its node.
+  void probe_for_session(std::function<void(const caf::error&, const identity& node, compat::host_type*)> done,
+                         compat::host_type* host);
+
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.
   void choose() noexcept { is_chosen_ = true; }
 
@@ -74,6 +79,10 @@ public:
   const bool ends_at_loss;
   const caf::actor_id serial; ///< unlike `id()`, which all representatives of one actor share
 
+  /// The handle_table sets it before it gives the handle out. None: its messages never go through a session.
+  std::optional<session_way> way;
+  session* in_session() const noexcept { return way ? way->in_session() : nullptr; }
+
   // The handle_table keeps these under its lock.
   identity charged_to;                  ///< the node whose message has made it
   std::size_t registry_attachments = 0; ///< of CAF's registry, which are no monitors
@@ -86,13 +95,14 @@ private:
     call_kind kind = call_kind::call;
     caf::strong_actor_ptr sender = {};
     caf::message content = {};
-    caf::mailbox_element_ptr request = {}; ///< without its content; null for a one-way message
-    callback done = {};                    ///< gets the outcome, unless it is a request
-    time_ms deadline_ms = 0;               ///< of a request; 0: none
-    bool stays_here = false;               ///< a barrier that only waits for the departure of earlier messages
-    std::optional<bool> is_reliable = {};  ///< none: as the handle's options say
-    std::uint64_t number_in_stream = 0;    ///< see remote_streams
-    bool is_in_stream = false;             ///< it is one of CAF's messages for streams, from either end
+    caf::mailbox_element_ptr request = {};     ///< without its content; null for a one-way message
+    callback done = {};                        ///< gets the outcome, unless it is a request
+    time_ms deadline_ms = 0;                   ///< of a request; 0: none
+    bool stays_here = false;                   ///< a barrier that only waits for the departure of earlier messages
+    std::optional<bool> is_reliable = {};      ///< none: as the handle's options say
+    std::uint64_t number_in_stream = 0;        ///< see remote_streams
+    bool is_in_stream = false;                 ///< it is one of CAF's messages for streams, from either end
+    std::shared_ptr<identity> session_at = {}; ///< of `probe_for_session`; its answer sets the node
   };
   /// An interface of the actor, and a post without kind and body from which its messages are made.
   struct binding {
@@ -132,6 +142,7 @@ private:
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
   bool send(outgoing&& message, compat::host_type* host);
+  bool send_now(outgoing&& message, compat::host_type* host);
   void send_in_turn(durable_engine& turn, outgoing message);
   bool transmit(outgoing&& message, compat::host_type* host);
   void await_departures(callback done);
@@ -143,12 +154,16 @@ private:
   void probe_first(outgoing message, compat::host_type* host);
   void send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host);
   bool post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host);
+  bool post_in_session(session& through, outgoing&& message, const plan& how, byte_view arguments,
+                       compat::host_type* host);
   std::shared_ptr<bytes> reporting_body(outgoing& message);
   caf::actor_id block_lane(const outgoing& message);
   void resume_lane(caf::actor_id key, compat::host_type* host);
   caf::actor_id lane_of(const outgoing& message) const;
 
   void settle(const answer& a, compat::host_type* host);
+  void finish(pending&& request, const answer& a, compat::host_type* host);
+  caf::error as_program_expects(caf::error why) const;
   expected<caf::message> read_answer(const pending& request, const answer& a);
   void report_loss(const caf::error& why, compat::host_type* host);
   void fail(outgoing message, caf::error why, compat::host_type* host,

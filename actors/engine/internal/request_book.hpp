@@ -18,6 +18,8 @@ struct open_request : open_call {
   std::string_view handler = {}; ///< its name in the engine's rules, which the actors in the answer inherit
   time_ms began_ms = 0;          ///< of its handler; 0: unknown
   bool is_only_copy = false;     ///< a one-way message that a durable engine has stored
+  std::shared_ptr<session> in_session =
+      {}; ///< through which it has come; its caller then waits for as long as that lasts
 };
 
 /// Thread-safe.

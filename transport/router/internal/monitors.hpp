@@ -33,6 +33,7 @@ public:
 
   bool watch(const identity& engine, time_ms now, monitor_effects& fx); ///< false: too many are watched
   void release_handle(const identity& engine, time_ms now) { table_.release_handle(engine, now); }
+  void unwatch(const identity& engine) { table_.unwatch(engine); }
   bool is_watched(const identity& engine) const { return table_.is_watched(engine); }
   bool was_reached(const identity& engine) const { return table_.was_reached(engine); } ///< by a link to its node
 

@@ -85,6 +85,7 @@ bool follow_lookups(router_parts& r); ///< returns whether anything has happened
 namespace watching {
 void take_monitor(router_parts& r, const inbound& in);
 void tell(router_parts& r, const identity& node, monitor_message m);
+monitor_message report_of_end(const router_parts& r, const identity& node, const identity& engine);
 void tell_end(router_parts& r, const identity& node, const identity& engine);
 void perform(router_parts& r, monitor_effects&& fx);
 } // namespace watching

@@ -1,0 +1,32 @@
+// Why the addresses that a program has given to `connect` cannot be dialled. The router only knows that it has no
+// advert of the engine, and its errors would say just that.
+#pragma once
+
+#include "hanse/crypto/identity.hpp"
+
+#include <caf/error.hpp>
+
+#include <map>
+#include <mutex>
+
+namespace hanse::internal {
+
+/// Thread-safe.
+class dial_notes {
+public:
+  void begin(const identity& engine, const identity& node);
+  void end(const identity& node); ///< it has a link
+
+  /// Returns true for the first failure since `begin`.
+  bool note_failure(const identity& node, const std::string& address, const error& why);
+
+  /// If an error says that the engine cannot be reached, returns it with the failure of the last dial.
+  caf::error explain(const identity& engine, caf::error why);
+
+private:
+  std::mutex mutex_; ///< guards the members below
+  std::map<identity, identity> hosts_;
+  std::map<identity, std::string> failures_; ///< by node; empty: none so far
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,164 @@
+// The session with one other node (protocols/unicast/internal/ordered_session.hpp), for the threads of all actors that
+// send through it. session_table.hpp reads what arrives, and ends sessions.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
+
+#include <condition_variable>
+
+namespace hanse::internal {
+
+class session;
+
+/// A node that has no bound on its memory keeps so much for the sessions of peers outside its own system.
+inline constexpr std::size_t foreign_session_bytes_max = std::size_t{2} << 30;
+inline constexpr std::size_t signers_per_session_max = 1024; ///< then both sides forget them, and they sign again
+
+/// What the sessions of one node share. Thread-safe. It takes no other lock while it has its own.
+class session_commons {
+public:
+  session_commons(services_ptr services, router_actor router, std::size_t memory_bytes);
+
+  /// Charges what waits in a session or a mailbox for a peer's sake. Error: `queue_full`, which ends its session.
+  expected<unit> charge(const identity& peer, bool is_own, std::size_t size);
+  void give_back(const identity& peer, std::size_t size);
+
+  /// The keys of this node, and of its engines that are not durable.
+  void add_key(const key_pair& key);
+  void remove_key(const identity& engine);
+  std::optional<key_pair> key_of(const identity& source);
+
+  /// Wakes the router, which then calls `take_ready`.
+  void note_ready(std::shared_ptr<session> ready, compat::host_type* host);
+  void wake_router(compat::host_type* host) const;
+  std::vector<std::shared_ptr<session>> take_ready();
+
+  const services_ptr services;
+  std::atomic<std::size_t> in_lines{0}; ///< the messages that wait in all waiting_lines
+
+private:
+  const router_actor router_;
+  const std::size_t memory_bytes_;
+  std::mutex mutex_; ///< guards the members below
+  quota<> shares_;
+  std::map<identity, key_pair> keys_;
+  std::vector<std::shared_ptr<session>> ready_;
+};
+
+/// Keeps what is sent to one node in order while a handle finds out whether it can use the session. Thread-safe.
+class waiting_line {
+public:
+  using work = std::function<void(compat::host_type*)>;
+
+  explicit waiting_line(std::shared_ptr<session_commons> commons) : commons_(std::move(commons)) {}
+
+  bool is_blocked() const noexcept { return blockers_ != 0; }
+  void block();
+  void resume(compat::host_type* host);
+  void in_turn(work next, compat::host_type* host); ///< runs it now, unless the line is blocked
+
+private:
+  const std::shared_ptr<session_commons> commons_;
+  std::atomic<std::size_t> blockers_{0};
+  std::mutex mutex_; ///< guards `waiting_`, and changes of `blockers_`
+  std::deque<work> waiting_;
+};
+
+/// Thread-safe. The functions that send fail with the reason for the session's end, or with `engine_down` if the
+/// engine `frame.from` has left this node.
+class session : public std::enable_shared_from_this<session> {
+public:
+  using parts = std::initializer_list<byte_view>;
+  using on_answer = std::function<void(answer, compat::host_type*)>;
+
+  session(std::shared_ptr<session_commons> commons, const identity& peer, std::shared_ptr<session> carrier,
+          std::shared_ptr<waiting_line> line, bool is_own);
+  ~session();
+  session(const session&) = delete;
+  session& operator=(const session&) = delete;
+
+  expected<unit> send(const session_frame& frame, parts more, compat::host_type* host);
+  expected<unit> send_in_burst(std::uint64_t key, const session_frame& frame, byte_view header, byte_view arguments,
+                               compat::host_type* host);
+  /// Unless this fails, `done` is called once, in the router's thread.
+  expected<unit> ask(session_frame frame, parts more, on_answer done, compat::host_type* host);
+
+  // These two go behind the messages that wait in `line`.
+  void tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host);
+  void send_answer(const envelope& answer, compat::host_type* host); ///< of a request that `open_request` has counted
+  void open_request() noexcept { ++open_requests_; }
+
+  /// Shows the peer that this engine runs here. Returns false if it does not, or is durable.
+  bool introduce(const identity& engine);
+  void silence(const identity& engine); ///< it has left this node
+
+  /// Refuses further frames, and lets the router end the session.
+  void break_off(const error& why);
+  bool has_ended() const noexcept { return has_ended_; }
+  bool is_busy(); ///< frames are unconfirmed, or the peer waits for answers
+  std::optional<time_ms> oldest_unconfirmed_ms();
+
+  // --- what the peer has said ---
+  bool has_signed(const identity& engine);
+  caf::node_id process(); ///< the `node()` of the peer's actor system; none before its hello
+  /// Waits for the peer's welcome, and returns the actor that spawns and finds actors there. Null if the peer does not
+  /// count this node as its own. Errors: `timed_out`, and the reason for the session's end.
+  expected<caf::strong_actor_ptr> await_desk(std::chrono::milliseconds timeout);
+
+  const identity peer;
+  const std::shared_ptr<session> carrier; ///< null unless the chunks go through another node
+  const std::shared_ptr<waiting_line> line;
+  std::atomic<bool> is_own;
+  std::atomic<bool> keeps_link{false}; ///< the node dials the peer only for this session's sake
+
+  // --- for the session_table ---
+  struct departure {
+    std::vector<std::pair<std::uint64_t, shared_bytes>> chunks; ///< with their tokens
+    error broken = {};
+  };
+  departure take_chunks(std::uint64_t& last_token);
+  void confirm(std::uint64_t token);
+  bool pause(std::uint64_t token); ///< until `resume`, because that chunk has found no room; false: it does already
+  void resume();
+  ordered_session::origin origin_of(const session_chunk& chunk);
+  expected<std::vector<session_frame>> receive(const session_chunk& chunk);
+  std::size_t incomplete_bytes();
+  on_answer take_request(std::uint64_t number); ///< empty if there is none
+  bool take_signer(const session_frame& frame);
+  void take_hello(caf::node_id process);
+  void take_welcome(caf::strong_actor_ptr desk);
+
+  struct remains {
+    session_chunk last_chunk;
+    std::map<std::uint64_t, on_answer> requests;
+    caf::strong_actor_ptr desk;
+  };
+  remains end(const error& why, const error& for_peer);
+
+private:
+  template <class Add>
+  expected<unit> add(const identity& source, std::size_t size, compat::host_type* host, Add write);
+  void send_in_turn(session_frame frame, compat::host_type* host);
+  expected<unit> sign_for(const identity& engine, time_ms now);
+  void announce(std::unique_lock<std::mutex>& guard, compat::host_type* host);
+
+  const std::shared_ptr<session_commons> commons_;
+  std::atomic<bool> has_ended_{false};
+  std::atomic<std::size_t> open_requests_{0};
+
+  std::mutex mutex_; ///< guards the members below
+  std::condition_variable is_welcomed_;
+  ordered_session machine_;
+  error broken_;
+  std::size_t charged_ = 0;
+  bool is_announced_ = false, is_paused_ = false;
+  std::map<std::uint64_t, on_answer> requests_;
+  std::uint64_t last_request_ = 0;
+  std::set<identity> own_signers_, peer_signers_;
+  std::size_t signatures_sent_ = 0, signatures_taken_ = 0;
+  caf::node_id process_;
+  std::optional<caf::strong_actor_ptr> desk_;
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,358 @@
+// The module that takes the place of CAF's middleman. See caf_module.hpp.
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/caf_module.hpp"
+#include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/actors/caf_private/internal/type_registration.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/session_table.hpp"
+#include "hanse/actors/remoting/internal/desk.hpp"
+#include "hanse/actors/remoting/internal/first_contact.hpp"
+#include "hanse/actors/remoting/internal/metrics_page.hpp"
+#include "hanse/actors/remoting/internal/node_monitors.hpp"
+#include "hanse/actors/remoting/internal/settings.hpp"
+
+#include <caf/actor_registry.hpp>
+#include <caf/blocking_actor.hpp>
+
+namespace hanse {
+namespace {
+
+/// CAF gives out only its own modules.
+struct loaded_remotings {
+  std::mutex mutex; ///< guards `all`
+  std::vector<remoting*> all;
+
+  static loaded_remotings& get() {
+    static loaded_remotings loaded;
+    return loaded;
+  }
+};
+
+/// A node of the actor system, with what it offers to its own peers.
+struct served_node {
+  std::shared_ptr<node_core> core;
+  std::shared_ptr<internal::port_table> ports;
+  caf::actor desk;
+};
+
+struct published_actor {
+  caf::node_id node;
+  caf::strong_actor_ptr actor;
+  remoting::signatures signatures;
+};
+
+caf::error as_caf_error(caf::sec code, const std::string& what, const error& why) {
+  return caf::make_error(code, what + ": " + to_string(why));
+}
+
+caf::result<void> result_of(const caf::expected<void>& done) {
+  return done ? caf::result<void>{} : caf::result<void>{done.error()};
+}
+
+/// Asks a desk, and waits for its answer.
+template <class... Results, class... Ts>
+caf::expected<std::tuple<Results...>> ask_desk(const caf::actor& desk, caf::timespan timeout, Ts&&... xs) {
+  caf::expected<std::tuple<Results...>> answer{caf::make_error(caf::sec::unexpected_response)};
+  const caf::scoped_actor self{desk->home_system(), true};
+  compat::request(self.ptr(), desk, timeout, std::forward<Ts>(xs)...)
+      .receive([&answer](Results&... results) { answer = std::tuple{std::move(results)...}; },
+               [&answer](caf::error& why) { answer = std::move(why); });
+  return answer;
+}
+
+} // namespace
+
+struct remoting::state {
+  explicit state(remoting& module) : module(module) {}
+
+  /// Returns the nodes that still run, the oldest first.
+  std::vector<served_node> running() {
+    std::vector<served_node> found;
+    const std::lock_guard guard{mutex};
+    std::erase_if(nodes, [](const entry& e) { return e.core.expired(); });
+    for (const auto& [weak, ports, desk] : nodes)
+      if (const auto core = weak.lock(); core && !core->posts->is_closed())
+        found.push_back({core, ports, caf::actor_cast<caf::actor>(desk)});
+    return found;
+  }
+
+  /// Returns the node that the functions of the middleman use.
+  expected<served_node> serving() {
+    if (const auto own = module.own_node(); !own && own.code() != errc::already_exists) return own.error();
+    auto all = running();
+    if (all.empty()) return error{errc::cancelled, "the node has stopped"};
+    if (!all.front().desk)
+      return error{errc::bad_config, "only the peers of an own system are reached by host and port. Give all of its "
+                                     "processes the same --hanse.own-peers=secret:TEXT"};
+    return std::move(all.front());
+  }
+
+  /// Returns null if no node of this system has one that still lives.
+  std::pair<served_node, caf::strong_actor_ptr> representative_of(const caf::node_id& node) {
+    for (const auto& own : running())
+      if (auto handle = own.core->handles->representative_of(node)) return {own, std::move(handle)};
+    return {};
+  }
+
+  expected<caf::actor> desk_of(const caf::node_id& node) {
+    const auto [own, representative] = representative_of(node);
+    if (!representative) return error{errc::unreachable, "the node has gone, or has restarted"};
+    return internal::desk_of(*own.core, internal::remote_actor::of(representative)->where.at);
+  }
+
+  caf::expected<published_actor> published_at(const std::string& host, std::uint16_t port) {
+    const auto find_desk = [&]() -> expected<caf::actor> {
+      HANSE_TRY(const auto own, serving());
+      HANSE_TRY(const auto peer, internal::identity_at(*own.core, host, port));
+      if (peer == own.core->services->self) return own.desk;
+      return internal::desk_of(*own.core, peer, internal::tls_address_of(host, port));
+    };
+    const auto ask = [&](bool& is_in_doubt) -> caf::expected<published_actor> {
+      const auto desk = find_desk();
+      if (!desk)
+        return as_caf_error(caf::sec::cannot_connect_to_node, "cannot connect to " + host + ':' + std::to_string(port),
+                            desk.error());
+      auto found = ask_desk<caf::strong_actor_ptr, signatures>(*desk, caf::infinite, caf::get_atom_v, port);
+      is_in_doubt = !found;
+      if (!found) return std::move(found.error());
+      return published_actor{desk->node(), std::move(std::get<0>(*found)), std::move(std::get<1>(*found))};
+    };
+    // The session may be one with the peer's last life, whose end this node has not noticed before.
+    bool is_in_doubt = false;
+    auto found = ask(is_in_doubt);
+    return is_in_doubt ? ask(is_in_doubt) : found;
+  }
+
+  caf::behavior like_middleman_actor(caf::event_based_actor* self);
+
+  struct entry {
+    std::weak_ptr<node_core> core;
+    std::shared_ptr<internal::port_table> ports;
+    caf::actor_addr desk;
+  };
+
+  remoting& module;
+  const std::shared_ptr<internal::node_monitors> monitors = std::make_shared<internal::node_monitors>();
+  std::unique_ptr<internal::metrics_page> metrics;
+  std::mutex start_mutex; ///< guards `own`
+  std::unique_ptr<node> own;
+  std::mutex mutex; ///< guards the members below
+  std::vector<entry> nodes;
+  caf::actor handle;
+};
+
+// --- the life of the module ---
+
+remoting::remoting(caf::actor_system& system) : system_(system), state_(std::make_unique<state>(*this)) {
+  auto& loaded = loaded_remotings::get();
+  const std::lock_guard guard{loaded.mutex};
+  init_global_meta_objects();
+  internal::stand_in_for_io_types();
+  loaded.all.push_back(this);
+}
+
+remoting::~remoting() {
+  auto& loaded = loaded_remotings::get();
+  const std::lock_guard guard{loaded.mutex};
+  std::erase(loaded.all, this);
+}
+
+remoting* remoting::of(const caf::actor_system& system) {
+  auto& loaded = loaded_remotings::get();
+  const std::lock_guard guard{loaded.mutex};
+  const auto found = std::ranges::find(loaded.all, &system, [](const remoting* r) { return &r->system_; });
+  return found == loaded.all.end() ? nullptr : *found;
+}
+
+remoting& middleman(caf::actor_system& system) {
+  auto* const loaded = remoting::of(system);
+  if (!loaded) throw std::logic_error{"this actor system has not loaded hanse::remoting; add it to CAF_MAIN"};
+  return *loaded;
+}
+
+void* remoting::subtype_ptr() {
+  throw std::logic_error{"this actor system has hanse::remoting in place of CAF's middleman; use "
+                         "hanse::middleman(system)"};
+}
+
+void remoting::add_module_options(caf::actor_system_config& config) {
+  caf_module::add_module_options(config);
+  internal::add_remoting_options(config);
+}
+
+void remoting::init(caf::actor_system_config&) {
+  internal::name_process(system_);
+}
+
+void remoting::start() {
+  const auto options = caf_module::options(system_);
+  const auto log = [level = options ? options->log : log_level::warning](log_level of_line, std::string_view event,
+                                                                         const log_fields& fields) {
+    if (of_line <= level) make_logfmt_sink(stderr)(of_line, event, fields);
+  };
+  for (const auto& name : internal::ignored_settings(system_))
+    log(log_level::warning, "setting_ignored", {{"name", name}});
+  if (auto page = internal::metrics_page::open(system_))
+    state_->metrics = *std::move(page);
+  else
+    log(log_level::error, "metrics_not_served", {{"reason", to_string(page.error())}});
+}
+
+/// CAF calls it when the program's actors have ended. It does not count those of the module's node.
+void remoting::stop() {
+  std::unique_lock guard{state_->mutex};
+  const auto handle = std::exchange(state_->handle, nullptr);
+  guard.unlock();
+  if (handle) {
+    const caf::scoped_actor self{system_, true};
+    self->send_exit(handle, caf::exit_reason::user_shutdown);
+    self->wait_for(handle);
+  }
+  state_->metrics.reset();
+  state_->own.reset();
+}
+
+std::uint16_t remoting::prometheus_scraping_port() const noexcept {
+  return state_->metrics ? state_->metrics->port() : 0;
+}
+
+// --- its nodes ---
+
+expected<node*> remoting::own_node() {
+  const std::lock_guard guard{state_->start_mutex};
+  if (state_->own) return state_->own.get();
+  if (!state_->running().empty())
+    return error{errc::already_exists, "the program has started a node itself; use that one"};
+  HANSE_TRY(auto options, caf_module::options(system_));
+  auto tuning = std::make_shared<node_tuning>();
+  tuning->environment.threads = std::make_shared<internal::own_threads>(system_, true);
+  options.tuning = std::move(tuning);
+  // node::start refuses to wait in a handler. Here that is safe, because the node needs none of CAF's workers.
+  auto started = std::async(std::launch::async, [&] { return node::start(system_, std::move(options)); }).get();
+  HANSE_TRY(state_->own, std::move(started));
+  return state_->own.get();
+}
+
+expected<unit> remoting::prepare(node_tuning& tuning) {
+  HANSE_CHECK(internal::apply_remoting_settings(system_, tuning));
+  if (auto& environment = tuning.environment; !environment.threads && !environment.run_actors)
+    environment.threads = std::make_shared<internal::own_threads>(system_, false);
+  return ok();
+}
+
+void remoting::add_node(const std::shared_ptr<node_core>& core) {
+  auto ports = std::make_shared<internal::port_table>();
+  auto& sessions = *core->handles->sessions;
+  const auto desk = sessions.has_own_system() ? internal::spawn_desk(*core, ports) : caf::actor{};
+  sessions.set_desk(caf::actor_cast<caf::strong_actor_ptr>(desk));
+  const std::lock_guard guard{state_->mutex};
+  state_->nodes.push_back({core, std::move(ports), desk.address()});
+}
+
+void remoting::monitor(const caf::node_id& node, const caf::actor_addr& observer) {
+  if (node != system_.node()) state_->monitors->add(node, state_->representative_of(node).second, observer);
+}
+
+void remoting::demonitor(const caf::node_id& node, const caf::actor_addr& observer) {
+  state_->monitors->remove(node, observer);
+}
+
+// --- the functions of the middleman ---
+
+caf::expected<std::uint16_t> remoting::open_port(const caf::strong_actor_ptr& actor, signatures interface,
+                                                 std::uint16_t port, const std::string& in) {
+  const auto own = state_->serving();
+  const auto actual = own ? own->ports->open(*own->core, in, port, {actor, std::move(interface), {}}) : own.error();
+  if (actual) return *actual;
+  return as_caf_error(caf::sec::cannot_open_port, "cannot open the port " + std::to_string(port), actual.error());
+}
+
+caf::expected<void> remoting::close(std::uint16_t port) {
+  for (const auto& own : state_->running())
+    if (own.ports->close(*own.core, [port](std::uint16_t number, const auto&) { return number == port; })) return {};
+  return caf::make_error(caf::sec::cannot_close_invalid_port);
+}
+
+caf::expected<void> remoting::unpublish(const caf::actor_addr& whom, std::uint16_t port) {
+  const auto is_meant = [&](std::uint16_t number, const internal::open_port& open) {
+    return open.actor && open.actor->address() == whom && (port == 0 || port == number);
+  };
+  for (const auto& own : state_->running())
+    if (own.ports->close(*own.core, is_meant)) return {};
+  return caf::make_error(caf::sec::no_actor_published_at_port);
+}
+
+caf::expected<caf::node_id> remoting::connect(const std::string& host, std::uint16_t port) {
+  auto found = state_->published_at(host, port);
+  if (!found) return std::move(found.error());
+  return std::move(found->node);
+}
+
+caf::expected<caf::strong_actor_ptr> remoting::find_published(const std::string& host, std::uint16_t port,
+                                                              const signatures& wanted) {
+  auto found = state_->published_at(host, port);
+  if (!found) return std::move(found.error());
+  const auto where = host + ':' + std::to_string(port);
+  if (!found->actor) return caf::make_error(caf::sec::no_actor_published_at_port, "no actor is published at " + where);
+  if (system_.assignable(found->signatures, wanted)) return std::move(found->actor);
+  return caf::make_error(caf::sec::unexpected_actor_messaging_interface,
+                         "the actor at " + where + " has the interface " + caf::deep_to_string(found->signatures) +
+                             ", and not " + caf::deep_to_string(wanted));
+}
+
+caf::strong_actor_ptr remoting::remote_lookup(const std::string& name, const caf::node_id& node) {
+  if (node == system_.node()) return system_.registry().get(name);
+  const auto desk = state_->desk_of(node);
+  if (!desk) return nullptr;
+  auto found = ask_desk<caf::strong_actor_ptr>(*desk, caf::infinite, caf::registry_lookup_atom_v, name);
+  return found ? std::get<0>(std::move(*found)) : nullptr;
+}
+
+caf::expected<caf::strong_actor_ptr> remoting::spawn_at(const caf::node_id& node, const std::string& name,
+                                                        caf::message arguments, const signatures& wanted,
+                                                        caf::timespan timeout) {
+  if (!node || name.empty()) return caf::make_error(caf::sec::invalid_argument);
+  if (node == system_.node()) return system_.spawn<caf::strong_actor_ptr>(name, arguments, nullptr, true, &wanted);
+  const auto desk = state_->desk_of(node);
+  if (!desk) return as_caf_error(caf::sec::no_route_to_receiving_node, "cannot spawn at that node", desk.error());
+  auto spawned = ask_desk<caf::strong_actor_ptr>(*desk, timeout, caf::spawn_atom_v, name, std::move(arguments), wanted);
+  if (!spawned) return std::move(spawned.error());
+  return std::get<0>(std::move(*spawned));
+}
+
+caf::actor remoting::actor_handle() {
+  const std::lock_guard guard{state_->mutex};
+  if (!state_->handle)
+    state_->handle = system_.spawn<caf::detached + caf::hidden>(
+        [this](caf::event_based_actor* self) { return state_->like_middleman_actor(self); });
+  return state_->handle;
+}
+
+/// The actor has a thread of its own, and waits there for one request after the other.
+caf::behavior remoting::state::like_middleman_actor(caf::event_based_actor* self) {
+  compat::ignore_stray_errors(self);
+  return {[this](caf::publish_atom, std::uint16_t port, const caf::strong_actor_ptr& actor, signatures& interface,
+                 const std::string& in, bool) -> caf::result<std::uint16_t> {
+            return module.open_port(actor, std::move(interface), port, in);
+          },
+          [this](caf::open_atom, std::uint16_t port, const std::string& in, bool) -> caf::result<std::uint16_t> {
+            return module.open_port(nullptr, {}, port, in);
+          },
+          [this](caf::connect_atom, const std::string& host,
+                 std::uint16_t port) -> caf::result<caf::node_id, caf::strong_actor_ptr, signatures> {
+            auto found = published_at(host, port);
+            if (!found) return std::move(found.error());
+            return {std::move(found->node), std::move(found->actor), std::move(found->signatures)};
+          },
+          [this](caf::unpublish_atom, const caf::actor_addr& whom, std::uint16_t port) -> caf::result<void> {
+            return result_of(module.unpublish(whom, port));
+          },
+          [this](caf::close_atom, std::uint16_t port) -> caf::result<void> { return result_of(module.close(port)); },
+          [this](caf::spawn_atom, const caf::node_id& node, const std::string& name, caf::message& arguments,
+                 const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {
+            return module.spawn_at(node, name, std::move(arguments), wanted, std::chrono::minutes{1});
+          },
+          [](caf::delete_atom, const std::string&, std::uint16_t) {}}; // it has no cache of connections to purge
+}
+
+} // namespace hanse

@@ -1,0 +1,228 @@
+// See internal/ordered_session.hpp.
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
+
+#include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/internal/envelope_parts.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+namespace hanse::internal {
+namespace {
+
+// These parts have fixed sizes, because they are written after what follows them.
+constexpr std::size_t chunk_head_size = 1 + 3 * 8;
+constexpr std::size_t frame_length_size = 4, frame_prefix_size = frame_length_size + 1; ///< the length, and the calls
+constexpr std::size_t session_burst_bytes_max = 64 * 1024;
+
+void put_big_endian(std::byte* at, std::size_t width, std::uint64_t value) {
+  for (auto i = width; i > 0; --i, value >>= 8) at[i - 1] = static_cast<std::byte>(value & 0xff);
+}
+
+std::uint64_t big_endian(byte_view field) {
+  std::uint64_t value = 0;
+  for (const auto byte : field) value = value << 8 | std::to_integer<std::uint64_t>(byte);
+  return value;
+}
+
+void put_chunk_head(bytes& wire, const session_chunk& chunk) {
+  wire[0] = static_cast<std::byte>(chunk.ends);
+  put_big_endian(&wire[1], 8, chunk.sender);
+  put_big_endian(&wire[9], 8, chunk.receiver);
+  put_big_endian(&wire[17], 8, chunk.offset);
+}
+
+constexpr auto session_frame_fields = [](auto& f, const auto& list) {
+  const auto or_nil = [](auto& id) { return [&id](auto& codec) { transfer_or_nil(codec, id); }; };
+  list(field(f.is, session_frame::kind::lost), f.number, or_nil(f.from), or_nil(f.to), f.protocol,
+       field(f.ttl_ms, ttl_max_ms), f.deadline_ms);
+};
+
+/// Returns the size of the frame that begins here, or 0 if that is not known yet.
+std::size_t size_of_frame(byte_view wire) {
+  return wire.size() < frame_length_size ? 0 : frame_prefix_size + big_endian(wire.first(frame_length_size));
+}
+
+expected<session_frame> decode_frame(const shared_bytes& wire) {
+  session_frame frame;
+  msgpack_reader in{wire.view().subspan(frame_prefix_size), SIZE_MAX};
+  transfer(in, frame, session_frame_fields);
+  if (!in.good()) return in.finish().error();
+  if (frame.is == session_frame::kind::tell) frame.number = big_endian(wire.view().subspan(frame_length_size, 1));
+  frame.body = wire.slice(in.rest());
+  return frame;
+}
+
+} // namespace
+
+session_chunk session_chunk::refusal(const error& why) const {
+  return {true, receiver, sender, 0, shared_bytes{encode(fault_body{why.code, why.detail, 0, {}})}};
+}
+
+bytes encode(const session_chunk& chunk) {
+  bytes wire(chunk_head_size);
+  put_chunk_head(wire, chunk);
+  append(wire, chunk.data.view());
+  return wire;
+}
+
+expected<session_chunk> decode_session_chunk(const shared_bytes& wire) {
+  const auto all = wire.view();
+  if (all.size() < chunk_head_size) return errc::truncated;
+  if (all[0] > std::byte{1}) return errc::bad_type;
+  return session_chunk{all[0] == std::byte{1}, big_endian(all.subspan(1, 8)), big_endian(all.subspan(9, 8)),
+                       big_endian(all.subspan(17, 8)), wire.slice(all.subspan(chunk_head_size))};
+}
+
+// --- sending ---
+
+/// Begins a chunk unless the last one can take so many bytes. So a frame that fits a chunk is read without a copy.
+bytes& ordered_session::chunk_with_room(std::size_t size, time_ms now) {
+  size = std::min(size, session_chunk_size);
+  if (chunks_.empty() || chunks_.back().is_sealed ||
+      chunks_.back().wire->size() + size > chunk_head_size + session_chunk_size) {
+    const bool is_busy = !chunks_.empty() && !chunks_.back().is_sealed;
+    auto& wire = *chunks_.emplace_back(outgoing{std::make_shared<bytes>(), now}).wire;
+    wire.reserve(chunk_head_size + (is_busy ? session_chunk_size : size));
+    wire.resize(chunk_head_size);
+  }
+  return *chunks_.back().wire;
+}
+
+void ordered_session::write(byte_view data, time_ms now) {
+  unconfirmed_bytes_ += data.size();
+  while (!data.empty()) {
+    auto& wire = chunk_with_room(1, now);
+    const auto size = std::min(data.size(), chunk_head_size + session_chunk_size - wire.size());
+    append(wire, data.first(size));
+    data = data.subspan(size);
+  }
+}
+
+void ordered_session::add(const session_frame& frame, std::initializer_list<byte_view> more, time_ms now) {
+  head_.assign(frame_prefix_size, std::byte{0});
+  auto out = msgpack_writer::appending_to(std::move(head_));
+  transfer(out, frame, session_frame_fields);
+  head_ = std::move(out).take();
+  auto size = head_.size() + frame.body.size();
+  for (const auto& part : more) size += part.size();
+  assert_that(size <= UINT32_MAX, "the length of a frame fits its field");
+  put_big_endian(head_.data(), frame_length_size, size - frame_prefix_size);
+  burst_ = {.frame_at = chunk_with_room(size, now).size()};
+  write(head_, now);
+  write(frame.body.view(), now);
+  for (const auto& part : more) write(part, now);
+}
+
+void ordered_session::begin_burst(std::uint64_t key, const session_frame& frame, byte_view header, byte_view arguments,
+                                  time_ms now) {
+  add(frame, {header, blob_head{arguments.size()}.view(), arguments}, now);
+  burst_.key = key;
+  burst_.header_at = burst_.frame_at + head_.size();
+  (*chunks_.back().wire)[burst_.frame_at + frame_length_size] = std::byte{1};
+}
+
+bool ordered_session::join_burst(std::uint64_t key, byte_view header, byte_view arguments) {
+  if (key != burst_.key) return false;
+  auto& wire = *chunks_.back().wire;
+  const blob_head blob{arguments.size()};
+  const auto added = blob.view().size() + arguments.size(), end = wire.size() + added;
+  const auto calls = std::to_integer<std::size_t>(wire[burst_.frame_at + frame_length_size]);
+  if (end > chunk_head_size + session_chunk_size || end - burst_.frame_at > session_burst_bytes_max ||
+      calls == calls_per_burst_max || !as_text(wire).substr(burst_.header_at).starts_with(as_text(header)))
+    return false;
+  append(wire, blob.view());
+  append(wire, arguments);
+  unconfirmed_bytes_ += added;
+  put_big_endian(&wire[burst_.frame_at], frame_length_size, end - burst_.frame_at - frame_prefix_size);
+  wire[burst_.frame_at + frame_length_size] = static_cast<std::byte>(calls + 1);
+  return true;
+}
+
+std::optional<shared_bytes> ordered_session::next_chunk(std::uint64_t token) {
+  if (under_way_ == chunks_.size() || under_way_ == session_chunks_under_way_max || bytes_under_way_ >= window_bytes_)
+    return std::nullopt;
+  auto& next = chunks_[under_way_++];
+  if (!std::exchange(next.is_sealed, true)) {
+    put_chunk_head(*next.wire, {false, own_, peer_, sealed_bytes_});
+    sealed_bytes_ += next.wire->size() - chunk_head_size;
+    if (under_way_ == chunks_.size()) burst_ = {};
+  }
+  next.token = token;
+  bytes_under_way_ += next.wire->size();
+  return shared_bytes::sharing(next.wire);
+}
+
+std::size_t ordered_session::place_of(std::uint64_t token) const {
+  std::size_t place = 0;
+  while (place < under_way_ && chunks_[place].token != token) ++place;
+  return place;
+}
+
+void ordered_session::confirm(std::uint64_t token) {
+  const auto place = place_of(token);
+  if (place == under_way_) return;
+  for (std::size_t i = 0; i <= place; ++i, --under_way_) {
+    bytes_under_way_ -= chunks_.front().wire->size();
+    unconfirmed_bytes_ -= chunks_.front().wire->size() - chunk_head_size;
+    chunks_.pop_front();
+  }
+  assert_that(!chunks_.empty() || unconfirmed_bytes_ == 0, "a session counts the bytes of its chunks");
+}
+
+bool ordered_session::send_again(std::uint64_t token) {
+  const auto place = place_of(token);
+  if (place == under_way_) return false;
+  while (under_way_ > place) bytes_under_way_ -= chunks_[--under_way_].wire->size();
+  return true;
+}
+
+std::optional<time_ms> ordered_session::oldest_ms() const {
+  return chunks_.empty() ? std::nullopt : std::optional{chunks_.front().since_ms};
+}
+
+session_chunk ordered_session::last_chunk(const error& why) const {
+  return session_chunk{.sender = peer_, .receiver = own_}.refusal(why);
+}
+
+void ordered_session::clear() {
+  chunks_.clear();
+  under_way_ = bytes_under_way_ = unconfirmed_bytes_ = 0;
+  burst_ = {};
+  incomplete_ = bytes{};
+}
+
+// --- receiving ---
+
+ordered_session::origin ordered_session::origin_of(const session_chunk& chunk) const {
+  if (chunk.receiver == own_ && (chunk.ends || peer_ == 0)) return origin::this_session;
+  if (chunk.receiver != 0 && chunk.receiver != own_) return origin::earlier_session;
+  if (peer_ != 0 && chunk.sender == peer_) return origin::this_session;
+  if (chunk.ends) return origin::earlier_session;
+  // If both sides begin at once, their halves make one session.
+  if (peer_ == 0) return chunk.offset == 0 ? origin::this_session : origin::earlier_session;
+  return origin::later_session;
+}
+
+expected<std::vector<session_frame>> ordered_session::receive(const session_chunk& chunk) {
+  if (chunk.sender == 0) return error{errc::bad_value, "a half of a session has no number"};
+  std::vector<session_frame> frames;
+  if (chunk.offset != received_bytes_) return frames;
+  peer_ = chunk.sender;
+  received_bytes_ += chunk.data.size();
+  for (auto rest = chunk.data.view(); !rest.empty();) {
+    if (const auto size = size_of_frame(rest); incomplete_.empty() && size != 0 && size <= rest.size()) {
+      HANSE_TRY(frames.emplace_back(), decode_frame(chunk.data.slice(rest.first(size))));
+      rest = rest.subspan(size);
+      continue;
+    }
+    const auto needed = std::max(size_of_frame(incomplete_), frame_length_size) - incomplete_.size();
+    const auto part = rest.first(std::min(needed, rest.size()));
+    append(incomplete_, part);
+    rest = rest.subspan(part.size());
+    if (incomplete_.size() != size_of_frame(incomplete_)) continue;
+    HANSE_TRY(frames.emplace_back(), decode_frame(shared_bytes{std::exchange(incomplete_, {})}));
+  }
+  return frames;
+}
+
+} // namespace hanse::internal
