@@ -54,8 +54,8 @@ struct only_behavior {
 class own_threads::pool {
 public:
   explicit pool(caf::actor_system& system)
-      : inward(system, [this](caf::resumable* job) { add(job); }),
-        system_(system), outward_(system, [this](caf::resumable* job) { give_to_workers(job); }) {}
+      : inward(system, [this](caf::resumable* job) { add(job); }), system_(system),
+        outward_(system, [this](caf::resumable* job) { give_to_workers(job); }) {}
 
   void work() {
     caf::detail::set_thread_name(own_thread_name);
@@ -116,7 +116,8 @@ private:
   bool is_stopped_ = false;
 };
 
-own_threads::own_threads(caf::actor_system& system, bool hidden) : hidden(hidden), pool_(std::make_shared<pool>(system)) {
+own_threads::own_threads(caf::actor_system& system, bool hidden)
+    : hidden(hidden), pool_(std::make_shared<pool>(system)) {
   for (auto count = std::clamp(std::thread::hardware_concurrency() / 2, 2U, 8U); count > 0; --count)
     pool_->threads.emplace_back([shared = pool_] { shared->work(); });
 }

@@ -191,8 +191,8 @@ expected<unit> session::ask(session_frame frame, parts more, on_answer done, com
 /// A frame fails only with its session, whose end the peer learns of.
 void session::send_in_turn(session_frame frame, compat::host_type* host) {
   if (!line->is_blocked()) return static_cast<void>(send(frame, {}, host));
-  line->in_turn([self = shared_from_this(), frame = std::move(frame)](auto* later) { (void)self->send(frame, {}, later); },
-                host);
+  line->in_turn(
+      [self = shared_from_this(), frame = std::move(frame)](auto* later) { (void)self->send(frame, {}, later); }, host);
 }
 
 void session::tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host) {
@@ -292,7 +292,8 @@ bool session::take_signer(const session_frame& frame) {
   if (frame.body.size() != signature.size()) return false;
   std::ranges::copy(frame.body.view(), signature.begin());
   const std::lock_guard guard{mutex_};
-  if (!verify_single(frame.from, statement_of_signer(peer, commons_->services->self, machine_.peer_number()), signature))
+  if (!verify_single(frame.from, statement_of_signer(peer, commons_->services->self, machine_.peer_number()),
+                     signature))
     return false;
   if (++signatures_taken_ % signers_per_session_max == 0) peer_signers_.clear();
   peer_signers_.insert(frame.from);
@@ -336,7 +337,8 @@ session::remains session::end(const error& why, const error& for_peer) {
   // Handles may keep this object for long, so it lets go of its memory now.
   machine_.clear();
   commons_->give_back(peer, std::exchange(charged_, 0));
-  return {machine_.last_chunk(for_peer), std::exchange(requests_, {}), std::exchange(desk_, std::nullopt).value_or(nullptr)};
+  return {machine_.last_chunk(for_peer), std::exchange(requests_, {}),
+          std::exchange(desk_, std::nullopt).value_or(nullptr)};
 }
 
 } // namespace hanse::internal

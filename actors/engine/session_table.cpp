@@ -37,6 +37,8 @@ public:
       table_->sessions->take(content.get_as<std::vector<inbound>>(0), host);
     else if (content.match_elements<std::vector<answer>>())
       table_->sessions->settle(content.get_as<std::vector<answer>>(0));
+    else if (content.match_elements<link_up_atom, identity>())
+      table_->sessions->knock(content.get_as<identity>(1));
     else if (content.match_elements<tick_atom>())
       for (const auto& s : table_->sessions->all()) s->resume();
     return true;
@@ -189,6 +191,13 @@ void session_table::send_chunk(const identity& peer, const session_ptr& carrier,
   if (token != 0) p.reply_to = service_.lock();
 }
 
+/// A node that was suspended has not noticed its absence. Any chunk makes a peer that has ended the session say so.
+void session_table::knock(const identity& peer) {
+  if (const auto s = find(peer))
+    (void)s->ask(
+        {.is = frame_kind::find}, {}, [](const answer&, auto*) {}, nullptr);
+}
+
 void session_table::settle(const std::vector<answer>& outcomes) {
   for (const auto& outcome : outcomes) {
     const auto sent = under_way_.extract(outcome.token);
@@ -197,7 +206,8 @@ void session_table::settle(const std::vector<answer>& outcomes) {
     if (!outcome.fault) {
       s->confirm(outcome.token);
     } else if (const auto& why = *outcome.fault; why.code != errc::queue_full && why.code != errc::table_full) {
-      s->break_off({errc::unreachable, "the session with its node has broken: " + to_string(error{why.code, why.detail})});
+      s->break_off(
+          {errc::unreachable, "the session with its node has broken: " + to_string(error{why.code, why.detail})});
     } else if (s->pause(outcome.token)) {
       commons->services->tick_later(service_, session_pause_ms);
     }
@@ -234,8 +244,7 @@ void session_table::take_chunk(const identity& peer, const session_ptr& carrier,
     s = of == origin::later_session && ordered_session::begins_session(*chunk) ? open(peer, carrier) : nullptr;
   if (!s) return send_chunk(peer, carrier, shared_bytes{encode(chunk->refusal(over))});
   const auto taken = take_frames(s, *chunk, host);
-  if (!taken)
-    end(s, taken.code() == errc::queue_full ? taken.error() : broken_by_peer(taken.error()), true, host);
+  if (!taken) end(s, taken.code() == errc::queue_full ? taken.error() : broken_by_peer(taken.error()), true, host);
 }
 
 /// The peer is charged for a message until its receiver has handled it. So a full mailbox costs memory, and no time.
@@ -252,7 +261,8 @@ expected<unit> session_table::take_frames(const session_ptr& s, const session_ch
   };
   auto done = ok();
   for (auto& frame : frames) {
-    if (!is_message(frame) || (!row.messages.empty() && row.messages.back().message.destination != (frame.to ? frame.to : self_)))
+    if (!is_message(frame) ||
+        (!row.messages.empty() && row.messages.back().message.destination != (frame.to ? frame.to : self_)))
       deliver();
     done = is_message(frame) ? take_message(s, std::move(frame), row, host) : take_word(s, frame, host);
     if (!done || s->has_ended()) break;
@@ -320,8 +330,9 @@ expected<unit> session_table::take_word(const session_ptr& s, const session_fram
   case frame_kind::welcome: {
     reference desk;
     if (frame.body.size() == desk.bytes.size()) std::ranges::copy(frame.body.view(), desk.bytes.begin());
-    auto handle = desk && s->is_own ? handles_.handle_of({s->peer, desk}, nullptr, self_, {}, s->peer, {}, {.came_in = s.get()})
-                                    : errc::permission_denied;
+    auto handle = desk && s->is_own
+                      ? handles_.handle_of({s->peer, desk}, nullptr, self_, {}, s->peer, {}, {.came_in = s.get()})
+                      : errc::permission_denied;
     s->take_welcome(handle ? std::move(*handle) : nullptr);
     return ok();
   }
@@ -437,7 +448,8 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
     sessions_.erase(s->peer);
   }
   const bool is_failure = why.code == errc::queue_full || why.code == errc::bad_value;
-  const error as_peer_sees_it{errc::unreachable, is_closed_ ? "its node has stopped" : "its node has taken this one for gone"};
+  const error as_peer_sees_it{errc::unreachable,
+                              is_closed_ ? "its node has stopped" : "its node has taken this one for gone"};
   const auto [last_chunk, requests, desk] = s->end(why, is_failure ? why : as_peer_sees_it);
   const auto book = std::exchange(books_[s->peer], {});
   books_.erase(s->peer);

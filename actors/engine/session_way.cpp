@@ -100,11 +100,9 @@ void session_way::in_turn(std::function<void(const caf::error&, compat::host_typ
     guard.unlock();
     send(why, later);
   };
-  shared_line_->in_turn(
-      [this, last_step = std::move(last_step)](compat::host_type* later) mutable {
-        own_line_.in_turn(std::move(last_step), later);
-      },
-      host);
+  shared_line_->in_turn([this, last_step = std::move(last_step)](
+                            compat::host_type* later) mutable { own_line_.in_turn(std::move(last_step), later); },
+                        host);
 }
 
 } // namespace hanse::internal

@@ -12,7 +12,8 @@ namespace {
 template <class Result, class... Ts>
 expected<Result> ask_transport(const node_core& core, Ts&&... xs) {
   caf::scoped_actor self{core.system, true};
-  return receive<Result>(core, self, compat::request(self.ptr(), core.transport, caf::infinite, std::forward<Ts>(xs)...));
+  return receive<Result>(core, self,
+                         compat::request(self.ptr(), core.transport, caf::infinite, std::forward<Ts>(xs)...));
 }
 
 } // namespace

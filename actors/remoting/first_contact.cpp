@@ -21,26 +21,27 @@ expected<identity> identity_at(const node_core& core, const std::string& host, s
     HANSE_TRY(const auto arrived, socket.read());
     for (byte_view input = arrived; !input.empty();)
       if (const auto taken = tls->receive(input, plaintext, output); !taken)
-        return error{taken.code(), "no Hanse node listens there, but perhaps CAF's middleman: " + to_string(taken.error())};
+        return error{taken.code(),
+                     "no Hanse node listens there, but perhaps CAF's middleman: " + to_string(taken.error())};
   }
   return tls->peer();
 }
 
 expected<caf::actor> desk_of(const node_core& core, const identity& peer, const std::string& address) {
-    const auto s = core.handles->sessions->open(peer);
-    if (!s) return error{errc::cancelled, "the node has stopped"};
-    if (!address.empty()) {
-      s->keeps_link = true;
-      compat::anon_send(core.router, keep_link_atom_v, peer, address);
-    }
-    const auto desk = s->await_desk(first_contact_timeout);
-    if (desk.code() == errc::timed_out) s->break_off(desk.error());
-    if (!desk) return desk.error();
-    if (*desk) return caf::actor_cast<caf::actor>(*desk);
-    return error{errc::permission_denied,
-                 (s->is_own ? "the node there does not count " + to_string(core.services->self)
-                            : "this node does not count " + to_string(peer)) +
-                     " among its own peers; give both the same secret, or each other's identity, in hanse.own-peers"};
+  const auto s = core.handles->sessions->open(peer);
+  if (!s) return error{errc::cancelled, "the node has stopped"};
+  if (!address.empty()) {
+    s->keeps_link = true;
+    compat::anon_send(core.router, keep_link_atom_v, peer, address);
+  }
+  const auto desk = s->await_desk(first_contact_timeout);
+  if (desk.code() == errc::timed_out) s->break_off(desk.error());
+  if (!desk) return desk.error();
+  if (*desk) return caf::actor_cast<caf::actor>(*desk);
+  return error{errc::permission_denied,
+               (s->is_own ? "the node there does not count " + to_string(core.services->self)
+                          : "this node does not count " + to_string(peer)) +
+                   " among its own peers; give both the same secret, or each other's identity, in hanse.own-peers"};
 }
 
 } // namespace hanse::internal

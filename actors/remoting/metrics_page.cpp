@@ -25,8 +25,9 @@ expected<std::string> read_scrape(const blocking_socket& client) {
 }
 
 std::string http_response(std::string_view status, std::string_view body) {
-  return "HTTP/1.1 " + std::string{status} + "\r\nContent-Type: text/plain\r\nConnection: close\r\nContent-Length: " +
-         std::to_string(body.size()) + "\r\n\r\n" + std::string{body};
+  return "HTTP/1.1 " + std::string{status} +
+         "\r\nContent-Type: text/plain\r\nConnection: close\r\nContent-Length: " + std::to_string(body.size()) +
+         "\r\n\r\n" + std::string{body};
 }
 
 } // namespace

@@ -16,9 +16,10 @@ void node_monitors::add(const caf::node_id& node, const caf::strong_actor_ptr& r
     known->second.push_back(observer);
     if (!is_new) return;
   }
-  if (!representative) return report_down(node, to_caf(error{errc::unreachable, "the node has gone, or has restarted"}));
-  compat::on_termination(representative,
-                         [self = shared_from_this(), node](const caf::error& reason) { self->report_down(node, reason); });
+  if (!representative)
+    return report_down(node, to_caf(error{errc::unreachable, "the node has gone, or has restarted"}));
+  compat::on_termination(
+      representative, [self = shared_from_this(), node](const caf::error& reason) { self->report_down(node, reason); });
 }
 
 void node_monitors::remove(const caf::node_id& node, const caf::actor_addr& observer) {

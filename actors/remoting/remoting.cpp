@@ -12,7 +12,7 @@
 #include "hanse/actors/remoting/internal/settings.hpp"
 
 #include <caf/actor_registry.hpp>
-#include <caf/blocking_actor.hpp>
+#include <pthread.h>
 
 namespace hanse {
 namespace {
@@ -228,7 +228,11 @@ expected<node*> remoting::own_node() {
   tuning->environment.threads = std::make_shared<internal::own_threads>(system_, true);
   options.tuning = std::move(tuning);
   // node::start refuses to wait in a handler. Here that is safe, because the node needs none of CAF's workers.
-  auto started = std::async(std::launch::async, [&] { return node::start(system_, std::move(options)); }).get();
+  const auto start = [&] {
+    pthread_setname_np(pthread_self(), "hanse.start"); // a thread inherits the name by which a worker is recognised
+    return node::start(system_, std::move(options));
+  };
+  auto started = std::async(std::launch::async, start).get();
   HANSE_TRY(state_->own, std::move(started));
   return state_->own.get();
 }

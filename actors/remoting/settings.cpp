@@ -8,7 +8,8 @@ namespace hanse::internal {
 void add_remoting_options(caf::actor_system_config& config) {
   if (config.custom_options().qualified_name_lookup("hanse", "own-peers")) return; // it was loaded before
   add_unchecked_option<std::vector<std::string>>(
-      config, "own-peers", "the peers of this program's own system: identities of nodes, secret:TEXT or secret-file:PATH");
+      config, "own-peers",
+      "the peers of this program's own system: identities of nodes, secret:TEXT or secret-file:PATH");
   const compat::string_view_type ignored{"ignored by hanse::remoting"};
   caf::config_option_adder{config.custom_options(), "caf.middleman"}
       .add<caf::timespan>("connection-timeout", "a connection breaks after so long a silence; 0: after a day")

@@ -1,86 +1,67 @@
 // A server that adds numbers, and its client, with Hanse in place of CAF's middleman. docs/guide/middleman.md explains
 // it.
 #include <hanse/actors/caf_module.hpp>
-#include <hanse/actors/system_config.hpp>
-#include <hanse/crypto/keys/key_file.hpp>
 
 #include <caf/scoped_actor.hpp>
 
 #include <iostream>
 
-// [interface]
-using tally =
-    caf::typed_actor<caf::result<void>(caf::add_atom, std::int64_t), caf::result<std::int64_t>(caf::get_atom)>;
-HANSE_PROTOCOL(tally, "tally/1.0")
-
-struct config : hanse::system_config<> {
-  config() {
-    load<hanse::remoting>(); // in place of caf::io::middleman
-    opt_group{custom_options_, "global"}
-        .add(key_file, "key", "serve with the key in this file")
-        .add(server, "server", "send the numbers of the input to this address");
-  }
-  std::string key_file, server;
-};
-// [interface]
-
 namespace {
 
-tally::behavior_type add_up() {
+struct config : caf::actor_system_config {
+  config() {
+    load<hanse::remoting>(); // CAF 0.18 reads the command line before CAF_MAIN loads its modules
+    opt_group{custom_options_, "global"}.add(port, "port", "send the numbers of the input to the server at this port");
+  }
+  std::uint16_t port = 0;
+};
+
+caf::behavior add_up() {
   const auto sum = std::make_shared<std::int64_t>();
   return {[sum](caf::add_atom, std::int64_t x) { *sum += x; }, [sum](caf::get_atom) { return *sum; }};
 }
 
-// [server]
-hanse::expected<hanse::unit> serve(hanse::node& node, const std::string& key_file) {
-  HANSE_TRY(const auto key, hanse::load_key_file(key_file));
-  HANSE_TRY(const auto engine, node.host(node.system().spawn(add_up), {.key = key}));
-  HANSE_TRY(const auto address, node.address_of(engine.id));
-  std::cout << address << std::endl;
-  std::cin.get(); // serves until its input ends
-  return hanse::ok();
+caf::error serve(caf::actor_system& system) {
+  const auto tally = system.spawn(add_up);
+  // [server]
+  const auto port = hanse::middleman(system).publish(tally, 0, "127.0.0.1");
+  // [server]
+  if (port) {
+    std::cout << "port " << *port << std::endl;
+    std::cin.get(); // serves until its input ends
+  }
+  caf::anon_send_exit(tally, caf::exit_reason::user_shutdown);
+  return port ? caf::error{} : port.error();
 }
-// [server]
 
-hanse::expected<hanse::unit> send_numbers(hanse::node& node, const std::string& address) {
-  // [connect]
-  HANSE_TRY(const auto server, node.connect<tally>(address));
-  const caf::scoped_actor self{node.system()};
-  self->monitor(server);
-  self->monitor(server.node());
-  // [connect]
+caf::error send_numbers(caf::actor_system& system, std::uint16_t port) {
+  // [client]
+  const auto tally = hanse::middleman(system).remote_actor("127.0.0.1", port);
+  // [client]
+  if (!tally) return tally.error();
+  const caf::scoped_actor self{system};
+  self->monitor(*tally);
 #if CAF_MAJOR_VERSION >= 1
-  for (std::int64_t x = 0; std::cin >> x;) self->mail(caf::add_atom_v, x).send(server);
-  self->mail(caf::get_atom_v).send(server);
+  for (std::int64_t x = 0; std::cin >> x;) self->mail(caf::add_atom_v, x).send(*tally);
+  self->mail(caf::get_atom_v).send(*tally);
 #else
-  for (std::int64_t x = 0; std::cin >> x;) self->send(server, caf::add_atom_v, x);
-  self->send(server, caf::get_atom_v);
+  for (std::int64_t x = 0; std::cin >> x;) self->send(*tally, caf::add_atom_v, x);
+  self->send(*tally, caf::get_atom_v);
 #endif
-  auto outcome = hanse::ok();
+  caf::error failure;
   self->receive([](std::int64_t sum) { std::cout << "the sum is " << sum << std::endl; },
-                [&outcome](const caf::down_msg& down) {
-                  outcome = hanse::error{hanse::errc::in_doubt, "numbers may be lost: " + to_string(down.reason)};
+                [&failure](const caf::down_msg& down) {
+                  failure = caf::make_error(caf::sec::request_receiver_down, to_string(down.reason));
                 });
-  if (!outcome)
-    self->receive([](const caf::node_down_msg&) { std::cerr << "the server's node is down\n"; },
-                  caf::after(std::chrono::seconds{5}) >> [] { std::cerr << "the server's node still runs\n"; });
-  return outcome;
+  return failure;
 }
-
-// [start]
-hanse::expected<hanse::unit> run(caf::actor_system& system, const config& given) {
-  HANSE_TRY(auto options, hanse::caf_module::options(system));
-  HANSE_TRY(const auto node, hanse::node::start(system, std::move(options)));
-  return given.server.empty() ? serve(*node, given.key_file) : send_numbers(*node, given.server);
-}
-// [start]
 
 } // namespace
 
 int caf_main(caf::actor_system& system, const config& given) {
-  const auto done = run(system, given);
-  if (!done) std::cerr << to_string(done.error()) << '\n';
-  return done ? 0 : 1;
+  const auto failure = given.port == 0 ? serve(system) : send_numbers(system, given.port);
+  if (failure) std::cerr << to_string(failure) << '\n';
+  return failure ? 1 : 0;
 }
 
 CAF_MAIN()

@@ -3,7 +3,7 @@ set_source_files_properties(registration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSI
 hanse_test(handles_test LABEL unit USES hanse::actors hanse::test
   SOURCES delivery_test.cpp differential_test.cpp gate_test.cpp identity_test.cpp losses_test.cpp registration.cpp values_test.cpp)
 set_tests_properties(handles_test PROPERTIES COST 50)
-hanse_test(sessions_test LABEL sim USES hanse::actors hanse::test SOURCES load_test.cpp)
+hanse_test(sessions_test LABEL sim USES hanse::actors hanse::test SOURCES load_test.cpp session_test.cpp)
 if(TARGET CAF::io)
   hanse_test(middleman_test LABEL sim USES hanse::actors hanse::test CAF::io SOURCES middleman_test.cpp registration.cpp)
 else()
@@ -11,8 +11,11 @@ else()
   set_tests_properties(middleman_test PROPERTIES LABELS sim SKIP_RETURN_CODE 77)
 endif()
 
+add_executable(by_address by_address.cpp)
+target_link_libraries(by_address PRIVATE hanse::actors hanse_build_options)
+hanse_compile_quickly(by_address)
 add_test(NAME handles_processes COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
-  ../../handles/processes.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:without_middleman>)
+  ../../handles/processes.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:by_address>)
 set_tests_properties(handles_processes PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
 
 if(NOT HANSE_TYPE_ID_START)
@@ -36,3 +39,11 @@ target_link_libraries(caf_1_service PRIVATE hanse::actors hanse_build_options)
 hanse_compile_quickly(caf_1_service)
 add_test(NAME handles_caf_1_service COMMAND caf_1_service)
 set_tests_properties(handles_caf_1_service PROPERTIES LABELS cluster TIMEOUT 120 SKIP_RETURN_CODE 77)
+
+add_executable(farm farm.cpp)
+target_link_libraries(farm PRIVATE hanse::actors hanse_build_options $<TARGET_NAME_IF_EXISTS:CAF::io>)
+target_compile_definitions(farm PRIVATE $<$<TARGET_EXISTS:CAF::io>:FARM_HAS_MIDDLEMAN>)
+hanse_compile_quickly(farm)
+add_test(NAME handles_farm COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../handles/farm.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:farm>)
+set_tests_properties(handles_farm PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)

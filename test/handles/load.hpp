@@ -61,27 +61,26 @@ protected:
       known.erase(whom);
       if (after_down) after_down();
     });
-    return {
-        [this](caf::put_atom, const std::string& from, std::int32_t n, const std::string& text) {
-          note(from, n, text);
-        },
-        [](caf::get_atom, std::int32_t n, std::int32_t size) -> caf::result<std::int32_t, std::string> {
-          return {n, text_of(size)};
-        },
-        [this](caf::idle_atom, std::int32_t ms) { work_for(std::chrono::milliseconds{ms}); },
-        [this](caf::join_atom, const std::string& whom) {
-          if (known[whom] != sender()) meet(whom, sender());
-        },
-        [this](caf::resolve_atom, const std::string& whom) { return known[whom]; },
-        [this](caf::ping_atom, std::int32_t left) {
-          note("chat", std::to_string(left));
-          if (left > 0) compat::send(this, sender(), caf::ping_atom_v, left - 1);
-        },
-        [this](caf::spawn_atom) { return caf::actor{spawn<hand>(name_, seen_)}; },
-        [this](caf::close_atom, std::int32_t size) {
-          put(sender(), size);
-          quit();
-        }};
+    return {[this](caf::put_atom, const std::string& from, std::int32_t n, const std::string& text) {
+              note(from, n, text);
+            },
+            [](caf::get_atom, std::int32_t n, std::int32_t size) -> caf::result<std::int32_t, std::string> {
+              return {n, text_of(size)};
+            },
+            [this](caf::idle_atom, std::int32_t ms) { work_for(std::chrono::milliseconds{ms}); },
+            [this](caf::join_atom, const std::string& whom) {
+              if (known[whom] != sender()) meet(whom, sender());
+            },
+            [this](caf::resolve_atom, const std::string& whom) { return known[whom]; },
+            [this](caf::ping_atom, std::int32_t left) {
+              note("chat", std::to_string(left));
+              if (left > 0) compat::send(this, sender(), caf::ping_atom_v, left - 1);
+            },
+            [this](caf::spawn_atom) { return caf::actor{spawn<hand>(name_, seen_)}; },
+            [this](caf::close_atom, std::int32_t size) {
+              put(sender(), size);
+              quit();
+            }};
   }
 
 private:
@@ -162,6 +161,13 @@ struct crew {
     w.run_for(1000);
   }
 
+  /// Lets no connection to the hub carry anything for so long.
+  void cut_hub_off(time_ms duration) {
+    w.cut_off("hub");
+    w.run_for(duration);
+    w.heal();
+  }
+
   bool saw(const std::string& book, const std::string& text) {
     return std::ranges::any_of((*seen)[book], [&text](const auto& line) { return line.find(text) != line.npos; });
   }
@@ -172,5 +178,9 @@ struct crew {
   std::map<std::string, caf::actor> hands;
   std::string address;
 };
+
+inline void share_secret(const std::string&, node_options&, node_tuning& tuning) {
+  tuning.own_peers = {"secret:known to the whole crew"};
+}
 
 } // namespace handles_test

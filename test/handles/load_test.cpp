@@ -49,16 +49,15 @@ void bear(crew& c, load what, seeded_random& random) {
     break;
   default:
     c.fetch(worker, "child", caf::spawn_atom_v);
-    c.in(worker, [=](hand& self) {
-      compat::send(&self, self.known["child"], caf::close_atom_v, large);
-    });
+    c.in(worker, [=](hand& self) { compat::send(&self, self.known["child"], caf::close_atom_v, large); });
   }
   c.w.run_for(100'000);
 }
 
 /// Returns a line for each book, with its length, its last entry, and a hash of all entries.
 std::string outcome_of(std::uint64_t seed, bool is_remote) {
-  crew c{seed, {is_remote}};
+  crew c{seed, {is_remote, share_secret}};
+  for (const auto* name : {"a", "b"}) c.w.network().set_nat(name, seed % 2 == 0);
   seeded_random random{seed};
   const auto kinds = static_cast<std::uint64_t>(load::kinds);
   bear(c, static_cast<load>(seed % kinds), random);
@@ -89,7 +88,7 @@ TEST_CASE("generated programs under load see the same through three nodes as on 
 }
 
 TEST_CASE("a hub that has stood still gets the down of each worker before its new registration") {
-  const auto first = setting("HANSE_SEED", test::seed()), end = first + setting("HANSE_PROGRAMS", 14);
+  const auto first = setting("HANSE_SEED", 1), end = first + setting("HANSE_PROGRAMS", 40);
   for (auto seed = first; seed < end; ++seed) {
     INFO("HANSE_SEED=", seed);
     crew c{seed, {}};

@@ -1,4 +1,4 @@
-"""Runs the example without_middleman as two processes, with a connection that breaks. Usage: processes.py HANSE EXAMPLE"""
+"""Runs by_address.cpp as two processes, with a connection that breaks. Usage: processes.py HANSE EXAMPLE"""
 import contextlib
 import socket
 import subprocess
@@ -73,6 +73,13 @@ class WithoutMiddleman(Case):
         said = self.client.communicate(timeout=60)[0]
         self.assertIn("numbers may be lost", said)
         self.assertIn("node is down", said)
+
+    def test_a_client_names_the_address_at_which_nobody_listens(self):
+        self.server.kill()
+        self.listener.shutdown(socket.SHUT_RDWR)
+        client = self.start(EXAMPLE, f"--server={self.address}", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        said = client.communicate(timeout=60)[0]
+        self.assertRegex(said, rf"numbers may be lost.*cannot connect to tls://127.0.0.1:{self.listener.getsockname()[1]}")
 
 
 class Options(Case):

@@ -19,7 +19,7 @@ ROWS = [["nodes", "domains", "callers", "topics", "content", "watching", "copies
         ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"]]
 ELSEWHERE = {"tutorial", "faulty-replicas", "nat", "objects", "sites"}  # tutorial.sh, test/consensus, nat.py, spread_test.py and sites.py follow these
 PASTED = "hticket1", "hdomain1", "hengine1", "urn:eris:", "hk1", "hg1"
-SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "tally --key": "hengine1"}  # and what they print when they serve
+SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port "}  # and what they print when they serve
 
 
 def shell_blocks(guide):
@@ -53,6 +53,8 @@ class Reader:
         for start in PASTED:
             if found := re.search(rf"\b{start}\w{{40,}}", said):
                 self.printed[start] = found[0]
+        if port := re.match(r"port (\d+)", said):
+            self.printed["PORT"] = port[1]
         if person := re.search(r"id new .* ([A-Z]+)\.key", line):
             self.env[person[1]] = self.printed["hk1"]
         if "node run" in line and "hticket1" in said:

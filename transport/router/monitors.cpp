@@ -15,6 +15,12 @@ bool monitors::watch(const identity& engine, time_ms now, monitor_effects& fx) {
   return true;
 }
 
+/// A session tells its peer of its end itself. A notice of the break could come later, and end the next session.
+void monitors::unwatch(const identity& engine) {
+  table_.unwatch(engine);
+  table_.forget_breaks(engine);
+}
+
 /// The node that hosts a watched engine, or the watched node itself. None if it is unknown.
 identity monitors::reporter_of(const identity& watched) const {
   if (const auto host = known_.host_of(watched)) return host;

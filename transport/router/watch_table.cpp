@@ -96,6 +96,10 @@ bool watch_table::take_break(const identity& node, std::uint64_t life) {
   return std::erase(breaks_, std::pair{node, life}) > 0;
 }
 
+void watch_table::forget_breaks(const identity& node) {
+  std::erase_if(breaks_, [&node](const auto& known) { return known.first == node; });
+}
+
 bool watch_table::add_watcher(const identity& engine, const account& node, time_ms now) {
   renew(engine, now);
   const auto i = watchers_.find(engine);

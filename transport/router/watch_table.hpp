@@ -74,6 +74,7 @@ public:
 
   // --- links ---
   bool take_break(const identity& node, std::uint64_t life); ///< whether it was watched and lost in this life
+  void forget_breaks(const identity& node);
   void lost(const identity& node, time_ms now) { lost_[node] = now; }
   bool found(const identity& node) { return lost_.erase(node) > 0; } ///< whether it was lost
   std::vector<identity> take_lost_nodes(time_ms now);                ///< lost for down_after_ms

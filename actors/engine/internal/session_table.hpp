@@ -53,6 +53,7 @@ public:
   // --- for the service ---
 
   void take(const std::vector<inbound>& chunks, compat::host_type* host);
+  void knock(const identity& peer); ///< it has a new link
   void settle(const std::vector<answer>& outcomes);
 
 private:

@@ -29,7 +29,9 @@ public:
   void seek(compat::host_type* host);
 
   /// Whether a message must go to `in_turn`, because it cannot leave now.
-  bool must_wait() const noexcept { return state_ < state::apart || shared_line_->is_blocked() || own_line_.is_blocked(); }
+  bool must_wait() const noexcept {
+    return state_ < state::apart || shared_line_->is_blocked() || own_line_.is_blocked();
+  }
 
   /// Calls `send` when the way is known, and earlier messages have left. Its error says that the way was not found.
   void in_turn(std::function<void(const caf::error&, compat::host_type*)> send, compat::host_type* host);

@@ -21,14 +21,17 @@ public:
   /// Returns at least one byte.
   expected<bytes> read() const {
     bytes arrived(4096);
-    HANSE_TRY(const auto size, when_ready(POLLIN, [&] { return recv(socket_.get(), arrived.data(), arrived.size(), MSG_DONTWAIT); }));
+    HANSE_TRY(const auto size,
+              when_ready(POLLIN, [&] { return recv(socket_.get(), arrived.data(), arrived.size(), MSG_DONTWAIT); }));
     arrived.resize(size);
     return arrived;
   }
 
   expected<unit> write(byte_view data) const {
     while (!data.empty()) {
-      HANSE_TRY(const auto size, when_ready(POLLOUT, [&] { return send(socket_.get(), data.data(), data.size(), MSG_DONTWAIT | MSG_NOSIGNAL); }));
+      HANSE_TRY(const auto size, when_ready(POLLOUT, [&] {
+                  return send(socket_.get(), data.data(), data.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+                }));
       data = data.subspan(size);
     }
     return ok();

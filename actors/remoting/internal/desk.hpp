@@ -13,7 +13,7 @@ namespace hanse::internal {
 struct open_port {
   caf::strong_actor_ptr actor; ///< null if none is published
   std::set<std::string> signatures;
-  std::string address;         ///< of its listener
+  std::string address; ///< of its listener
 };
 
 /// Thread-safe.

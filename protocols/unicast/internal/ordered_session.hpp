@@ -52,7 +52,7 @@ struct session_frame {
 };
 
 struct session_chunk {
-  bool ends = false; ///< the session; `data` is a fault_body with the reason
+  bool ends = false;                      ///< the session; `data` is a fault_body with the reason
   std::uint64_t sender = 0, receiver = 0; ///< the numbers of the halves; the receiver's is 0 until it is known
   std::uint64_t offset = 0;
   shared_bytes data = {};

@@ -1,7 +1,7 @@
 // When the monitor of an engine on another node fires. It does so in these cases, and in no others:
 //   its node reports its end                        `hear`
 //   its node has had no link for down_after_ms      `tend`
-//   its node has taken this one for gone            `hear`; only with hanse::remoting
+//   its node has taken this one for gone            `hear`; only with hanse::remoting, and no session
 //   a reliable call finds its end's advert            `engine_is_down`; only with hanse::remoting
 //   it is not durable, and has started anew         `hear`, `link_up`, `engine_moved` or `notice_new_adverts`
 //
@@ -33,7 +33,7 @@ public:
 
   bool watch(const identity& engine, time_ms now, monitor_effects& fx); ///< false: too many are watched
   void release_handle(const identity& engine, time_ms now) { table_.release_handle(engine, now); }
-  void unwatch(const identity& engine) { table_.unwatch(engine); }
+  void unwatch(const identity& engine); ///< a session has reported its end
   bool is_watched(const identity& engine) const { return table_.is_watched(engine); }
   bool was_reached(const identity& engine) const { return table_.was_reached(engine); } ///< by a link to its node
 

@@ -1,0 +1,199 @@
+// How sessions end, and what the peers of an own system may do that others may not.
+#include "handles/load.hpp"
+
+#include "hanse/actors/engine/internal/own_system.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
+
+namespace handles_test {
+namespace {
+
+constexpr std::int32_t megabyte = 1'000'000;
+
+auto bound_memory_of(std::string bounded) {
+  return [bounded = std::move(bounded)](const std::string& name, node_options& options, node_tuning&) {
+    if (name == bounded) options.limits.memory_bytes = 64 << 20;
+  };
+}
+
+/// Returns how many messages of `put` the book has before its first other entry, if they have no hole.
+std::size_t prefix_of(const std::vector<std::string>& book) {
+  std::size_t count = 0;
+  while (count < book.size() && book[count].starts_with(std::to_string(count) + ':')) ++count;
+  CHECK(book.size() == count + 1);
+  return count;
+}
+
+/// The workers cannot dial each other. Worker "a" gets the handle of "b" from the hub, and begins a chat.
+void chat_behind_nats(crew& c) {
+  for (const auto* name : {"a", "b"}) c.w.network().set_nat(name, true);
+  c.fetch("a", "b", caf::resolve_atom_v, std::string{"b"});
+  c.in("a", [](hand& self) { compat::send(&self, self.known["b"], caf::ping_atom_v, 600); });
+  c.w.run_for(200'000);
+}
+
+void without_links_between_workers(const std::string& name, node_options& options, node_tuning&) {
+  if (name != "hub") options.advertise = {"mem://nowhere"};
+}
+
+} // namespace
+
+TEST_CASE("a burst beyond a node's bound on memory ends the session for both sides, after a prefix") {
+  for (const auto* bounded : {"a", "hub"}) {
+    INFO("the bound is at ", bounded);
+    crew c{test::seed(), {.adjust = bound_memory_of(bounded)}};
+    c.in("a", [](hand& self) {
+      compat::send(&self, self.known["hub"], caf::idle_atom_v, 20'000);
+      for (int i = 0; i < 70; ++i) self.put(self.known["hub"], megabyte);
+    });
+    c.w.run_for(60'000);
+    CHECK(prefix_of((*c.seen)["hub from a"]) < 70);
+    CHECK(c.saw("hub from a", "bound on memory"));
+    CHECK(c.saw("a from hub", "bound on memory"));
+    CHECK_FALSE(c.saw("b from hub", "down"));
+    c.in("a", [&c](hand& self) {
+      c.enlist(self, "a");
+      self.ask("hub", megabyte);
+    });
+    c.w.run_for(10'000);
+    CHECK(c.saw("a from hub", ":1000000"));
+  }
+}
+
+TEST_CASE("a sender that waits with when_sent stays within the bound of a busy receiver") {
+  crew c{test::seed(), {.adjust = bound_memory_of("hub")}};
+  std::function<void(hand&, int)> send = [&send](hand& self, int left) {
+    self.put(self.known["hub"], megabyte);
+    if (left > 1) when_sent(&self, self.known["hub"], [&send, &self, left](const caf::error&) { send(self, left - 1); });
+  };
+  c.in("a", [&send](hand& self) {
+    compat::send(&self, self.known["hub"], caf::idle_atom_v, 60'000);
+    send(self, 70);
+  });
+  c.w.run_for(200'000);
+  CHECK((*c.seen)["hub from a"].size() == 70);
+  CHECK_FALSE(c.saw("a from hub", "down"));
+}
+
+TEST_CASE("a session carries a message above the limit of other handles") {
+  crew c{test::seed(), {}};
+  c.in("a", [](hand& self) { self.ask("hub", static_cast<std::int32_t>(message_size_max + 1)); });
+  c.w.run_for(200'000);
+  CHECK(c.saw("a from hub", "0:" + std::to_string(message_size_max + 1)));
+}
+
+TEST_CASE("whenever the hub is cut off, it gets a prefix, and either both sides see a down or all has arrived") {
+  for (std::uint64_t seed = test::seed(); seed < test::seed() + 20; ++seed) {
+    INFO("seed ", seed);
+    seeded_random random{seed};
+    crew c{seed, {}};
+    c.in("a", [&random](hand& self) {
+      for (int i = 0; i < 30; ++i) self.put(self.known["hub"], static_cast<std::int32_t>(random.below(400'000)));
+    });
+    c.w.run_for(random.below(100));
+    c.cut_hub_off(random.below(2) ? random.below(10'000) : 14'000 + random.below(60'000));
+    c.w.run_for(60'000);
+    const auto& book = (*c.seen)["hub from a"];
+    REQUIRE(c.saw("a from hub", "down") == c.saw("hub from a", "down"));
+    CHECK((c.saw("a from hub", "down") ? prefix_of(book) <= 30 : book.size() == 30));
+  }
+}
+
+TEST_CASE("a node that has slept for longer than any message lives hears that its session has ended") {
+  crew c{test::seed(), {}};
+  c.w.pause("a", true);
+  c.w.run_for(300'000);
+  REQUIRE(c.saw("hub from a", "down"));
+  c.w.pause("a", false);
+  c.w.run_for(20'000);
+  CHECK(c.saw("a from hub", "down"));
+}
+
+TEST_CASE("a node that stops delivers what waits, and its peers hear of it at once") {
+  crew c{test::seed(), {}};
+  c.in("a", [](hand& self) { self.put(self.known["hub"], 3 * megabyte); });
+  c.w.run_for(1);
+  c.w["a"].stop();
+  c.w.run_for(500);
+  CHECK(prefix_of((*c.seen)["hub from a"]) == 1);
+  CHECK(c.saw("hub from a", "has stopped"));
+}
+
+TEST_CASE("a stop takes five seconds at most, also if the peer stands still") {
+  crew c{test::seed(), {}};
+  c.w.pause("hub", true);
+  c.in("a", [](hand& self) { self.put(self.known["hub"], megabyte); });
+  c.w.run_for(1);
+  const auto began_ms = c.w.now_ms();
+  c.w["a"].stop();
+  CHECK(c.w.now_ms() - began_ms >= 5000);
+  CHECK(c.w.now_ms() - began_ms <= 5200);
+  c.w.pause("hub", false);
+}
+
+TEST_CASE("the peers of an own system talk through their server, without a limit, until it loses one of them") {
+  crew c{test::seed(), {.adjust = [](const std::string& name, node_options& options, node_tuning& tuning) {
+           share_secret(name, options, tuning);
+           without_links_between_workers(name, options, tuning);
+         }}};
+  chat_behind_nats(c);
+  CHECK((*c.seen)["b from chat"].size() == 301);
+  const auto* const way = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("a").known["b"]));
+  REQUIRE(way->in_session());
+  CHECK(way->in_session()->carrier);
+  SUBCASE("the other one") {
+    c.w.crash("b");
+  }
+  SUBCASE("itself") {
+    c.w.crash("hub");
+  }
+  c.w.run_for(30'000);
+  CHECK(c.saw("a from b", "down"));
+}
+
+TEST_CASE("peers that a server of another system has introduced neither talk through it nor reply without a limit") {
+  const auto with_stranger = [](const std::string& name, node_options& options, node_tuning& tuning) {
+    share_secret(name, options, tuning);
+    if (name == "hub") tuning.own_peers = {"secret:the secret of another crew"};
+  };
+  crew c{test::seed(), {.adjust = with_stranger}};
+  c.fetch("a", "b", caf::resolve_atom_v, std::string{"b"});
+  c.fetch("b", "a", caf::resolve_atom_v, std::string{"a"});
+  c.in("b", [](hand& self) { compat::send(&self, self.known["a"], caf::ping_atom_v, 600); });
+  c.w.run_for(200'000);
+  CHECK((*c.seen)["a from chat"].size() > 100);
+  CHECK((*c.seen)["a from chat"].size() <= 130);
+  const auto* const way = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("b").known["a"]));
+  CHECK((!way || !way->in_session() || !way->in_session()->carrier));
+}
+
+TEST_CASE("a peer of the own system may end a hosted actor, whether its key or a secret says so, and no other may") {
+  enum { nobody, by_key, by_secret, wrong_secret };
+  for (const auto trust : {nobody, by_key, by_secret, wrong_secret}) {
+    INFO("trust ", static_cast<int>(trust));
+    seeded_random random{test::seed()};
+    const auto key = key_pair::generate(random);
+    crew c{test::seed(), {.adjust = [&](const std::string& name, node_options& options, node_tuning& tuning) {
+             if (name == "a") options.key = key;
+             if (trust == by_key && name == "hub") tuning.own_peers = {to_string(key.identity())};
+             if (trust >= by_secret) share_secret(name, options, tuning);
+             if (trust == wrong_secret && name == "a") tuning.own_peers = {"secret:the secret of another crew"};
+           }}};
+    REQUIRE(c.w["a"].id() == key.identity());
+    c.in("a", [](hand& self) {
+      compat::ignore_stray_errors(&self);
+      self.send_exit(self.known["hub"], caf::exit_reason::user_shutdown);
+    });
+    c.w.run_for(5000);
+    CHECK(c.saw("b from hub", "user_shutdown") == (trust == by_key || trust == by_secret));
+  }
+}
+
+TEST_CASE("the setting of own peers refuses what it cannot use, and does not repeat a secret") {
+  for (const std::string entry : {"secret:short", "my secret without its prefix", "secret-file:/nowhere"}) {
+    const auto parsed = internal::own_system::parse({entry});
+    REQUIRE(parsed.code() == errc::bad_config);
+    CHECK(parsed.error().detail.find("prefix") == std::string::npos);
+  }
+}
+
+} // namespace handles_test
