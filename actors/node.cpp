@@ -471,6 +471,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
+  core.handles->names.add(core, options.name, id);
   if (auto* turn = durable_engine::current(); turn && how == hosting::returns_at_once)
     adopt_child(*turn, shared, id, options.name, engine, durable);
   else if (durable)

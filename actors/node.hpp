@@ -68,6 +68,16 @@ void init_global_meta_objects();
 /// Makes a network in memory. Nodes that share it in `node_options::memory` reach each other by mem:// addresses.
 std::shared_ptr<mem_network> make_mem_network();
 
+namespace internal {
+/// The peers of an engine. Simulated engines with the same peers share one list.
+struct peer_list {
+  explicit peer_list(std::map<std::string, identity> peers);
+
+  std::map<std::string, identity> by_name;
+  std::vector<std::string> names; ///< ascending
+};
+} // namespace internal
+
 struct engine_options {
   std::string name = {};                      ///< for people and commands, at most 64 bytes
   std::optional<key_pair> key = {};           ///< the engine's identity; none: a fresh one
@@ -86,6 +96,7 @@ struct engine_options {
   /// A request that could not be answered before its caller's deadline fails with `expired`, and is not handled. The
   /// state of an engine can choose this, too: `static constexpr bool refuses_late_requests = true;`
   bool refuses_late_requests = false;
+  std::shared_ptr<const internal::peer_list> shared_peers = {}; ///< the simulator sets it in place of `peers`
 };
 
 /// The answer of one member of a group. It has no signature to show to others; `certify` returns one.
@@ -227,9 +238,13 @@ public:
 
   const identity& self() const noexcept { return self_; }
   const identity& node() const noexcept;
+  const std::string& node_name() const noexcept;
 
   /// Other engines by name, as engine_options::peers or the configuration lists them.
   const std::map<std::string, identity>& peers() const noexcept;
+
+  /// The names of `peers` in ascending order, for choosing one by its number.
+  const std::vector<std::string>& peer_names() const noexcept;
 
   /// The node's clock, in milliseconds since the Unix epoch. It never goes back, and it is virtual in a simulation.
   time_ms now_ms() const;
@@ -263,6 +278,21 @@ public:
   Interface remote(const identity& destination, const remote_options& options = {}) const {
     return caf::actor_cast<Interface>(
         internal::remote_handle(*core_, interface_of<Interface>(), self_, destination, options));
+  }
+
+  /// Returns a handle to the engine with this name on the same node. An engine of the node's configuration need not
+  /// have started yet. Errors: `not_found`, `bad_value` (several engines have this name).
+  template <class Interface>
+  expected<Interface> local(const std::string& name, const remote_options& options = {}) const {
+    HANSE_TRY(const auto engine, local_called(name));
+    return remote<Interface>(engine, options);
+  }
+
+  /// Returns a handle to one of `peers`. In a scenario, their names are those of their nodes. Error: `not_found`.
+  template <class Interface>
+  expected<Interface> peer(const std::string& name, const remote_options& options = {}) const {
+    HANSE_TRY(const auto engine, peer_called(name));
+    return remote<Interface>(engine, options);
   }
 
   /// Sends a one-way message from the actor `self` to each of `peers`.
@@ -300,6 +330,8 @@ private:
   struct profile;
 
   expected<key_pair> key() const;
+  expected<identity> local_called(const std::string& name) const;
+  expected<identity> peer_called(const std::string& name) const;
   void pass_rules_on(engine_options& child, const engine_interface& interface) const;
 
   std::shared_ptr<node_core> core_;

@@ -34,6 +34,9 @@ public:
   virtual void engine_event(const identity& /*engine*/, std::string_view /*engine_name*/, std::string_view /*event*/,
                             const log_fields&) {}
 
+  /// An engine has begun to `discover` the engines on connected nodes.
+  virtual void discovers() {}
+
   /// The topics have been told whether this node is a member of a domain.
   virtual void topics_follow(const identity& /*domain*/, bool /*is_member*/) {}
 };

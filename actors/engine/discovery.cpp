@@ -2,6 +2,7 @@
 // again when something has changed. See engine_context::discover.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/base/node_observer.hpp"
 
 namespace hanse {
 
@@ -53,6 +54,7 @@ expected<unit> internal::discover(const node_core& core, std::string_view protoc
   HANSE_TRY(auto wanted, parse_protocol_id(protocol));
   auto d = std::make_shared<discovery>(
       discovery{core.router, std::move(wanted), domain, caf::actor_cast<caf::weak_actor_ptr>(self), std::move(tell)});
+  for (auto* observer : core.services->observers()) observer->discovers();
   auto follower = core.system.spawn(follow_engines, std::move(d));
   compat::anon_send(core.router, watch_routes_atom_v, caf::actor_cast<caf::strong_actor_ptr>(follower));
   compat::on_termination(self, [follower](const caf::error&) { // keeps it alive

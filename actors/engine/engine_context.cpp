@@ -63,9 +63,13 @@ void node_core::set_hosts(const identity& publisher, std::vector<identity> nodes
     hosts_.insert_or_assign(publisher, std::move(nodes));
 }
 
+internal::peer_list::peer_list(std::map<std::string, identity> peers) : by_name(std::move(peers)) {
+  for (const auto& [name, id] : by_name) names.push_back(name);
+}
+
 struct engine_context::profile {
   std::string name;
-  std::map<std::string, identity> peers;
+  std::shared_ptr<const internal::peer_list> peers;
   key_pair key;
   access_rules rules;
 };
@@ -73,7 +77,8 @@ struct engine_context::profile {
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
   auto rules = core_->handles->earlier_rules.complete(self_, {options.callers, options.handler_callers});
-  profile_ = std::make_shared<profile>(profile{options.name, options.peers, *options.key, std::move(rules)});
+  auto peers = options.shared_peers ? options.shared_peers : std::make_shared<internal::peer_list>(options.peers);
+  profile_ = std::make_shared<profile>(profile{options.name, std::move(peers), *options.key, std::move(rules)});
 }
 
 void engine_context::pass_rules_on(engine_options& child, const engine_interface& interface) const {
@@ -93,6 +98,10 @@ const identity& engine_context::node() const noexcept {
   return core_->services->self;
 }
 
+const std::string& engine_context::node_name() const noexcept {
+  return core_->advert.value.name;
+}
+
 std::uint8_t engine_context::level_of(const caller_info& who, const identity& domain) const {
   if (who.node) return core_->level_of(domain, who.node);
   auto level = core_->level_of(domain, who.id);
@@ -102,7 +111,21 @@ std::uint8_t engine_context::level_of(const caller_info& who, const identity& do
 
 const std::map<std::string, identity>& engine_context::peers() const noexcept {
   static const std::map<std::string, identity> none;
-  return profile_ ? profile_->peers : none;
+  return profile_ ? profile_->peers->by_name : none;
+}
+
+const std::vector<std::string>& engine_context::peer_names() const noexcept {
+  static const std::vector<std::string> none;
+  return profile_ ? profile_->peers->names : none;
+}
+
+expected<identity> engine_context::peer_called(const std::string& name) const {
+  if (const auto found = peers().find(name); found != peers().end()) return found->second;
+  return error{errc::not_found, "this engine has no peer called \"" + name + "\"; add it to the engine's \"peers\""};
+}
+
+expected<identity> engine_context::local_called(const std::string& name) const {
+  return core_->handles->names.find(*core_, name);
 }
 
 time_ms engine_context::now_ms() const {

@@ -10,6 +10,9 @@ inline constexpr std::size_t engine_types_max = 1024;
 namespace internal {
 /// Returns a body with the JSON value as its one argument. Error: `bad_config`.
 expected<bytes> body_of_json(std::string_view text);
+
+/// Returns the JSON text with 2000 in place of 2000.0.
+std::string with_whole_numbers(std::string_view text);
 } // namespace internal
 
 /// Reads a JSON object into a struct by the names in its `inspect`. A key may be missing if its field has a `.fallback`
@@ -18,6 +21,10 @@ template <class Parameters>
 expected<Parameters> read_parameters(std::string_view json) {
   HANSE_TRY(const auto body, internal::body_of_json(json));
   auto read = decode_body<Parameters>(body);
+  if (!read) {
+    HANSE_TRY(const auto with_integers, internal::body_of_json(internal::with_whole_numbers(json)));
+    read = decode_body<Parameters>(with_integers);
+  }
   if (!read) return error{errc::bad_config, "the parameters " + std::string{json} + ": " + read.error().detail};
   return std::get<0>(std::move(*read));
 }

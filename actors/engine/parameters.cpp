@@ -1,6 +1,7 @@
 // Turns the parameters of an engine into msgpack, which body_loader.cpp reads into a struct.
 #include "hanse/actors/engine/engine_registry.hpp"
 
+#include <cmath>
 #include <nlohmann/json.hpp>
 
 namespace hanse {
@@ -33,7 +34,21 @@ bool write_parameter(msgpack_writer& out, const nlohmann::json& value, std::size
   return true;
 }
 
+void make_whole(nlohmann::json& value) {
+  if (value.is_structured())
+    for (auto& inner : value) make_whole(inner);
+  if (!value.is_number_float()) return;
+  if (const auto number = value.get<double>(); number == std::floor(number) && std::abs(number) <= 0x1p53)
+    value = static_cast<std::int64_t>(number);
+}
+
 } // namespace
+
+std::string internal::with_whole_numbers(std::string_view text) {
+  auto value = nlohmann::json::parse(text, nullptr, false);
+  make_whole(value);
+  return value.dump();
+}
 
 expected<bytes> internal::body_of_json(std::string_view text) {
   const auto value = nlohmann::json::parse(text, nullptr, false);

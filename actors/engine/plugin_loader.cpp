@@ -26,6 +26,26 @@ struct {
   std::vector<loaded_plugin> all;
 } plugins;
 
+#ifdef __clang__
+constexpr const char* own_compiler = "Clang " HANSE_STAMP_TEXT(__clang_major__);
+#else
+constexpr const char* own_compiler = "GCC " HANSE_STAMP_TEXT(__GNUC__);
+#endif
+
+constexpr std::string_view clang_abi = "1002"; ///< Clang reports this version of the ABI, whichever it implements
+
+constexpr const char* sanitizer_advice =
+    "a plug-in with AddressSanitizer needs its compiler's runtime in LD_PRELOAD; see docs/reference/plugins.md";
+
+/// Returns whether a plug-in works although its stamp differs from the program's in this key.
+bool is_tolerated(std::string_view key, std::string_view theirs, std::string_view ours) {
+  // GCC and Clang lay out the types of one C++ library alike, and the loader refuses a name that they spell
+  // differently.
+  if (key == "compiler_abi")
+    return (theirs == clang_abi && ours.starts_with('1')) || (ours == clang_abi && theirs.starts_with('1'));
+  return key == "checks" && theirs == "address sanitizer" && ours == "none" && ::dlsym(RTLD_DEFAULT, "__asan_init");
+}
+
 /// Returns the value of `key` in a stamp, or "".
 std::string_view value_of(std::string_view stamp, std::string_view key) {
   while (!stamp.empty()) {
@@ -83,8 +103,13 @@ expected<const plugin_entry*> open(const fs::path& file) {
   auto* handle = ::dlopen(file.c_str(), RTLD_NOW | RTLD_LOCAL);
   if (!handle) {
     const char* why = ::dlerror();
-    return error{errc::bad_config, std::string{"it cannot be loaded: "} + (why ? why : "unknown") +
-                                       "; link it with what it uses, but not with Hanse or CAF (hanse_add_plugin)"};
+    const std::string cause = why ? why : "unknown";
+    const auto advice =
+        cause.find("__asan") != cause.npos
+            ? sanitizer_advice
+            : "link it with what it uses, but not with Hanse or CAF (hanse_add_plugin), and build it with " +
+                  std::string{own_compiler};
+    return error{errc::bad_config, "it cannot be loaded: " + cause + "; " + advice};
   }
   auto* entry = static_cast<const plugin_entry*>(::dlsym(handle, "hanse_plugin"));
   auto fine =
@@ -149,10 +174,13 @@ expected<unit> check_plugin_stamp(std::string_view stamp) {
   auto ours = program_stamp();
   for (auto& [key, name] : parts) {
     auto theirs = value_of(stamp, key);
-    if (theirs == value_of(ours, key)) continue;
+    if (theirs == value_of(ours, key) || is_tolerated(key, theirs, value_of(ours, key))) continue;
+    if (theirs == "address sanitizer" && value_of(ours, key) == "none")
+      return error{errc::bad_version, sanitizer_advice};
     std::ostringstream text;
     text << "it was built for " << name << ' ' << (theirs.empty() ? "(none)" : theirs) << ", this program for "
-         << value_of(ours, key) << "; build the plug-in again with what this program was built with";
+         << value_of(ours, key) << "; build the plug-in again with what this program was built with, whose compiler is "
+         << own_compiler;
     return error{errc::bad_version, text.str()};
   }
   return ok();

@@ -277,7 +277,10 @@ router_actor::behavior_type router_shell::make_behavior() {
         return answer_of(run([&] { return router_.known().decide(request); }));
       },
       [this](explain_atom, const route_request& request) {
-        return run([&] { return router_.known().explain(request); });
+        return run([&] {
+          router_.known().consult(request.destination);
+          return router_.known().explain(request);
+        });
       },
       [this](watch_routes_atom, const caf::strong_actor_ptr& follower) {
         followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));

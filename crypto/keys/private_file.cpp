@@ -2,6 +2,7 @@
 // so use them at start-up and in commands.
 #include "hanse/crypto/keys/private_file.hpp"
 
+#include "hanse/crypto/keys/internal/file_sync.hpp"
 #include "hanse/crypto/text.hpp"
 
 #include <algorithm>
@@ -48,7 +49,7 @@ expected<unit> write_all(int fd, byte_view data) {
     if (written < 0) return error{errc::io_error, system_error("write").detail};
     data = data.subspan(static_cast<std::size_t>(written));
   }
-  if (::fsync(fd) != 0) return error{errc::io_error, system_error("fsync").detail};
+  if (internal::sync_descriptor(fd) != 0) return error{errc::io_error, system_error("fsync").detail};
   return ok();
 }
 
@@ -116,7 +117,8 @@ expected<unit> sync_folder(const std::filesystem::path& path) {
   auto folder = path.parent_path();
   const descriptor dir{::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
   if (dir.get() < 0 && errno == EACCES) return ok(); // one may write into a folder that one may not read
-  if (dir.get() < 0 || (::fsync(dir.get()) != 0 && errno != EINVAL && errno != EOPNOTSUPP)) // many shares cannot
+  if (dir.get() < 0 ||
+      (internal::sync_descriptor(dir.get()) != 0 && errno != EINVAL && errno != EOPNOTSUPP)) // many shares cannot
     return error{errc::io_error, system_error("fsync").detail};
   return ok();
 }

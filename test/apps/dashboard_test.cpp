@@ -77,6 +77,13 @@ TEST_CASE("the dashboard accepts only requests that read") {
   CHECK(s.client.Head(s.root + "api/now")->status == 200);
 }
 
+TEST_CASE("the dashboard does not compress, although a browser offers it") {
+  served s;
+  const auto reply = s.get(s.root, {{"Accept-Encoding", "gzip, deflate, br"}});
+  CHECK(reply.status == 200);
+  CHECK(!reply.has_header("Content-Encoding"));
+}
+
 TEST_CASE("the dashboard listens only on loopback") {
   served s;
   httplib::Client other{"127.0.0.2", s.server.port};

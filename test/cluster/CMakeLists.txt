@@ -108,6 +108,20 @@ if(HANSE_UNOPTIMISED)
   set_tests_properties(cluster_processors PROPERTIES ENVIRONMENT HANSE_SEEDS=1)
 endif()
 
+hanse_add_plugin(teller_plugin SOURCES teller_plugin.cpp)
+target_link_libraries(teller_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(teller_plugin)
+if(HANSE_PYTHON3)
+  add_test(NAME cluster_research COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/research.py $<TARGET_FILE:hanse_program>
+    $<TARGET_FILE:teller_plugin> $<TARGET_FILE:rumour_plugin>)
+  set_tests_properties(cluster_research PROPERTIES LABELS cluster TIMEOUT 1200)
+endif()
+if(HANSE_PYTHON3 AND NOT HANSE_SANITIZE) # its plug-ins bring their own sanitizer
+  add_test(NAME cluster_debugging COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/debugging.py $<TARGET_FILE:hanse_program>
+    $<TARGET_FILE:teller_plugin> $<TARGET_PROPERTY:teller_plugin,INCLUDE_DIRECTORIES> COMMAND_EXPAND_LISTS)
+  set_tests_properties(cluster_debugging PROPERTIES LABELS cluster TIMEOUT 600)
+endif()
+
 add_library(odd_disk MODULE odd_disk.cpp)
 if(HANSE_PYTHON3)
   set(disks ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/disks.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:odd_disk>)

@@ -17,7 +17,8 @@ COLUMNS = {
                               "proofs,records,refused,removals,role_changes,sent,settled_ms,starts,topic_joins,writes",
     "plain/compare.csv": "variant,seed,figure,value",
     "steps/compare-faults.csv": "variant,seed,fault,place,from_s,to_s,n",
-    "steps/compare-runs.csv": "variant,seed,ok,advert_bytes,bytes,calls,calls_per_second,failures,faults:crash,messages,p50_ms,p99_ms,n",
+    "steps/compare-runs.csv": "variant,seed,ok,advert_bytes,bytes,calls,calls_per_second,failures,faults:crash,messages,p50_ms,p99_ms,n,"
+                              "own_messages",
     "steps/compare-series.csv": "variant,seed,time_s,advert_bytes_per_second,bytes_per_second,calls_per_second,failures_per_second,"
                                 "messages_per_second,p50_ms,p99_ms,n",
     "steps/compare.csv": "variant,seed,figure,value,n",

@@ -52,7 +52,8 @@ class FailedEngines(SimCase):
 
     def test_a_run_whose_engine_aborts_has_the_verdict_of_a_search_and_its_reports(self) -> None:
         report = self.run_scenario("sim", relays("aborts"), "--junit", "junit.xml", status=1)
-        self.assertEqual((report["verdict"], report["reason"]), ("failed", "the process died: Aborted"))
+        self.assertEqual(report["verdict"], "failed")
+        self.assertRegex(report["reason"], r"^the process died: Aborted, on the node front at \d+ ms, in the engine r$")
         for said in report["said"], Path("junit.xml").read_text(), self.sim("search", relays("aborts"), status=1):
             self.assertIn(report["reason"], said)
 

@@ -184,6 +184,22 @@ TEST_CASE("Jepsen's form has one call at a time for each process, and keeps keys
   CHECK((read_jepsen(text, history_keys::first_argument).value() == history));
 }
 
+TEST_CASE("Jepsen's logs are read in the forms of the console and of the file, among their other lines") {
+  const auto plain = read_jepsen("0 :invoke :write 5\n0 :ok :write 5\n").value();
+  for (const std::string start :
+       {"INFO  jepsen.util - ", "INFO [2026-03-04 10:00:00,123] jepsen worker 0 - jepsen.util ",
+        "2026-03-04 10:00:00,123{GMT}\tINFO\t[jepsen worker 0] jepsen.print: "}) {
+    INFO(start);
+    const auto log =
+        read_jepsen(start + "Relative time begins now\n" + start + "0\t:invoke\t:write\t5\n" +
+                    "\tat clojure.lang.AFn.run(AFn.java:22)\n" + start + "0\t:ok\t:write\t5\n{:valid? true}\n");
+    REQUIRE(log);
+    REQUIRE(log->size() == 1);
+    CHECK(log->front().arguments == plain.front().arguments);
+    CHECK(log->front().outcome == plain.front().outcome);
+  }
+}
+
 TEST_CASE("Jepsen's lists, tags and nemesis are read, and a damaged history is refused") {
   const auto history = read_jepsen(R"([#jepsen.history.Op{:process 3 :type :invoke :f :write :value :x} ; no answer
     {:process :nemesis, :type :info, :f :start, :value #{"n1" "n2"}}])");

@@ -11,8 +11,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 LAYERS = "crypto", "protocols", "transport", "domains", "actors", "apps"
 # The manual's examples and other projects have these names.
-FOREIGN = {"YOUR_BLOCKS", "bad_certificate", "caf_io", "certificate_unknown", "desk_engine", "my_engine", "order_number",
-           "remote_spawn", "test_count", "test_greeter", "test_greeter_faults", "third_party"}
+FOREIGN = {"ASAN_OPTIONS", "YOUR_BLOCKS", "bad_certificate", "caf_io", "certificate_unknown", "desk_engine", "detect_leaks",
+           "my_engine", "order_number", "remote_spawn", "test_count", "test_greeter", "test_greeter_faults", "third_party"}
 
 
 def files_in(*folders):

@@ -100,6 +100,7 @@ void directory::restored() {
 
 expected<route> directory::decide(route_request request) {
   request.now = scope_.now();
+  consult(request.destination);
   auto decided = routing_.decide(request, *this);
   if (!decided) return decided;
   store_.note_use(decided->destination);
@@ -116,6 +117,7 @@ expected<route> directory::route_of(const envelope& message) {
   const auto fits = [&](const route& r) {
     return r.by.carrier.empty() || message.body.size() <= traits_of(r.by.carrier)->payload_max;
   };
+  consult(to);
   flood_->note_use(to);
   const route_key key{to, wanted.domain};
   if (const auto i = usual ? routes_.find(key) : routes_.end(); i != routes_.end() && fits(i->second)) return i->second;
@@ -402,6 +404,21 @@ bool directory::admit(const bytes& wire, const identity& from) {
     advert = error{errc::clock_skew, "the version of an advert"};
   if (!advert) scope_.drop(advert.error());
   return advert && put(*std::move(advert), from ? advert_origin::learned : advert_origin::pinned, from);
+}
+
+/// The end of a known engine is left to its node to tell. Otherwise, that news would pass through a partition.
+void directory::take_found(const identity& subject) {
+  if (subject == scope_.self || local_.contains(subject)) return;
+  if (const auto* descriptor = group(subject))
+    for (const auto& entry : descriptor->members) take_found(entry.member);
+  const auto* found = options_.find_advert(subject);
+  if (!found) return;
+  const auto is_newer_than = [found](const auto* known) { return !known || known->value.version < version_of(*found); };
+  const auto* engine = std::get_if<signed_engine_advert>(found);
+  if (engine) take_found(engine->value.node);
+  if (engine && engine->value.protocols.empty() && store_.engine(subject)) return;
+  if (engine ? is_newer_than(store_.engine(subject)) : is_newer_than(store_.node(subject)))
+    (void)put(*found, advert_origin::pinned);
 }
 
 /// Checks the next adverts that wait, of each stranger in turn.

@@ -40,6 +40,9 @@ struct directory_options {
   bool has_disk = true;             ///< false: reliable messages need not wait for their marks
   internal::incarnation incarnation = {};
   time_ms created_ms = 0; ///< when the node has started without any data; 0: it had some
+  /// Returns the operator's advert of a node or an engine, or null. Simulated nodes share one table in this way, so
+  /// that each stores only the adverts that it uses.
+  std::function<const any_signed_advert*(const identity&)> find_advert = {};
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -156,6 +159,11 @@ public:
   /// check_waiting_ms.
   std::size_t learn(const std::vector<bytes>& wires, const identity& from);
 
+  /// Adds what directory_options::find_advert knows of `subject` and its node, if that is news.
+  void consult(const identity& subject) {
+    if (options_.find_advert) take_found(subject);
+  }
+
   /// Advertises this node, or an engine on it.
   void add_own(any_signed_advert advert);
   void remove_own(const identity& engine);
@@ -261,6 +269,7 @@ private:
   bool is_known(byte_view advert) const;
   bool may_have_had(byte_view advert, const identity& from, std::uint64_t latest_evicted) const;
   bool admit(const bytes& wire, const identity& from);
+  void take_found(const identity& subject);
   void check_waiting();
   void show_hidden();
   void learn_hidden(const bytes& wire, const identity& from);

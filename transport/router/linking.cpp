@@ -129,6 +129,7 @@ void link_up(router_parts& r, link_id id, const receiver& link, const link_peer&
   const auto& peer = far.node;
   auto& out = r.scope.out;
   if (is_banned(r, peer)) return out.close.push_back({id, {errc::untrusted, "banned"}, false});
+  r.known.consult(peer);
   auto judged = r.copies.judge_link(id, far, r.links.find(peer), r.now());
   show_adverts(r, std::move(judged.adverts), peer, link);
   if (judged.refusal.code != errc::none) return out.close.push_back({id, judged.refusal, false});

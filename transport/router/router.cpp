@@ -229,6 +229,7 @@ expected<unit> router::claim(const identity& destination, const std::string& pro
 bool router::watch(const identity& engine) {
   auto& r = *parts_;
   bool has_room = false;
+  r.known.consult(engine);
   internal::with_monitors(r, [&](auto& fx) { has_room = r.watched.watch(engine, r.now(), fx); });
   return has_room;
 }

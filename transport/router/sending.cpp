@@ -207,6 +207,7 @@ static void refuse_for_removed(router_parts& r, const post& p) {
 static void admit(router_parts& r, post&& p) {
   auto& e = p.message;
   e.sent_ms = r.now();
+  r.known.consult(p.next_hop ? p.next_hop : e.destination);
   if (p.traced && !e.trace) r.random.fill(e.trace.bytes);
   if (const auto fine = check_post(e); !fine) {
     r.scope.observer.dropped(&e, fine.error());

@@ -11,6 +11,7 @@
 
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/engine/internal/engine_names.hpp"
 #include "hanse/actors/engine/internal/kept_rules.hpp"
 #include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
@@ -124,6 +125,7 @@ public:
   outcome_notes outcomes;
   piece_store pieces;
   kept_rules earlier_rules;
+  engine_names names;
   remote_streams streams;
 
 private:

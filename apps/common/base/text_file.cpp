@@ -3,6 +3,7 @@
 
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/keys/internal/file_sync.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/crypto/text.hpp"
@@ -119,7 +120,7 @@ expected<std::string> read_text_tail(const fs::path& file, std::size_t bytes) {
 expected<unit> write_new_file(const fs::path& file, std::string_view content, unsigned mode) {
   HANSE_TRY(const auto fd, open_file(file, O_WRONLY | O_CREAT | O_EXCL, mode));
   auto written = write_all(fd.get(), as_byte_view(content), file);
-  if (written && ::fsync(fd.get()) != 0) written = io_failure(file, errno);
+  if (written && internal::sync_descriptor(fd.get()) != 0) written = io_failure(file, errno);
   if (written) written = sync_folder(file);
   if (!written) ::unlink(file.c_str());
   return written;
@@ -157,7 +158,7 @@ expected<unit> sync_tree(const fs::path& top) {
     HANSE_CHECK(sync_folder(top / "."));
   } else {
     HANSE_TRY(const auto fd, open_file(top));
-    if (::fsync(fd.get()) != 0) return io_failure(top, errno);
+    if (internal::sync_descriptor(fd.get()) != 0) return io_failure(top, errno);
   }
   return sync_folder(top);
 }

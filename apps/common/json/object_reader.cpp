@@ -4,6 +4,7 @@
 #include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <nlohmann/json.hpp>
 
 namespace hanse::app {
@@ -31,6 +32,13 @@ constexpr const char* variable_pattern = R"(^\$\{.+\}$)";
 constexpr const char* quantity_pattern = R"(^(\$\{.+\}|([0-9.]+ ?[A-Za-z]+ ?)+)$)";
 
 } // namespace
+
+std::optional<std::uint64_t> whole_number_of(const json& value) {
+  if (value.is_number_unsigned()) return value.get<std::uint64_t>();
+  const auto number = value.is_number_float() ? value.get<double>() : -1;
+  if (number < 0 || number > 0x1p53 || number != std::floor(number)) return std::nullopt; // a larger one was rounded
+  return static_cast<std::uint64_t>(number);
+}
 
 object_reader::object_reader(problem_list& problems, const json& value, std::string path)
     : problems_(problems), object_(&value), path_(std::move(path)) {
@@ -203,8 +211,8 @@ std::uint64_t object_reader::number(const std::string& key, std::uint64_t min, s
     note_schema(key, form);
   }
   if (!value) return fallback;
-  auto number = value->is_string() ? parse_quantity(value->get_ref<const std::string&>(), *unit) : std::nullopt;
-  if (value->is_number_unsigned()) number = value->get<std::uint64_t>();
+  const auto number =
+      value->is_string() ? parse_quantity(value->get_ref<const std::string&>(), *unit) : whole_number_of(*value);
   if (number && *number >= min && *number <= max) return *number;
   problem(key, "expected a whole number from " + std::to_string(min) + " to " + std::to_string(max) + ", found " +
                    describe(*value) + std::string{value->is_string() && !number ? unit_example(*unit) : ""});
@@ -250,7 +258,8 @@ void object_reader::texts_by_key(const std::string& key, std::map<std::string, s
     for (const auto& name : o.keys()) {
       const auto* found = o.find(name);
       if (!found) continue;
-      const auto& value = *found;
+      const auto whole = whole_number_of(*found);
+      const auto value = whole ? json(*whole) : *found;
       values[name] = value.is_string() ? value.get<std::string>() : value.dump();
       if (!value.is_string() && !value.is_number_integer() && !value.is_boolean())
         o.problem(name, "expected a string, a whole number, true or false, found " + describe(value));

@@ -10,6 +10,9 @@
 
 namespace hanse::app {
 
+/// Returns a whole number from 0, which may be written as 2000.0 or 2e3, or nothing for any other value.
+std::optional<std::uint64_t> whole_number_of(const nlohmann::json& value);
+
 /// Reads one object. A getter that finds a problem adds it to the list and returns the fallback, so that reading goes
 /// on. finish() reports the keys that no getter read.
 class object_reader {

@@ -161,14 +161,32 @@ expected<unit> read_event_maps(std::string_view text, event_pairing& events) {
   return ok();
 }
 
+/// Returns what follows the name of a logger of events in a line of a log. The name of the logger and the text around
+/// it depend on Jepsen's version, and on whether the line went to the console or to a file.
+std::optional<std::string_view> logged_operation(std::string_view line) {
+  for (const std::string_view logger : {" jepsen.util", " jepsen.print"})
+    for (const std::string_view separator : {" - ", ": ", " "})
+      if (const auto at = line.find(std::string{logger}.append(separator)); at != line.npos)
+        return line.substr(at + logger.size() + separator.size());
+  return std::nullopt;
+}
+
+/// Returns whether a text begins with the number of a process and a keyword. These loggers print other things, too.
+bool begins_like_event(std::string_view text) {
+  const auto number_end = text.find_first_not_of("0123456789");
+  const auto keyword = text.find_first_not_of(" \t", number_end);
+  return number_end > 0 && keyword != text.npos && text[keyword] == ':';
+}
+
 expected<unit> read_event_lines(std::string_view text, event_pairing& events) {
+  const bool is_log = logged_operation(text).has_value(); // then it also has results and stack traces
   for (std::size_t number = 1; !text.empty(); ++number) {
     auto line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), line.size() + 1));
-    if (const auto logger = line.find("jepsen.util - "); logger != line.npos)
-      line.remove_prefix(line.find('-', logger) + 1);
-    else if (line.find(" jepsen.") != line.npos)
-      continue; // another part of Jepsen wrote it
+    if (const auto logged = logged_operation(line); logged && begins_like_event(*logged))
+      line = *logged;
+    else if (is_log || line.find(" jepsen.") != line.npos)
+      continue;
     edn_reader in{line, number};
     if (in.at_end()) continue;
     HANSE_TRY(const auto process, in.next());

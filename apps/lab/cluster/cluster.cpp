@@ -18,8 +18,9 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 using namespace std::chrono_literals;
 
-constexpr auto request_max = 15s;         // for a request without a timeout of its own
-constexpr auto answer_grace = 1s;         // for a node to say how a request ended whose time is up
+constexpr std::int64_t request_timeout_max_ms = 3'600'000; // a node refuses more, and steps of large runs have more
+constexpr auto request_max = 15s;                          // for a request without a timeout of its own
+constexpr auto answer_grace = 1s;                          // for a node to say how a request ended whose time is up
 constexpr auto ticket_answer_max = 5s;    // longer: a node that is being paused delays the end of a fault
 constexpr std::size_t tail_bytes = 65536; // read from the end of a log
 
@@ -97,6 +98,12 @@ cluster::cluster(const scenario_file& plan, cluster_options options)
     entry.programs = take_programs(entry.config);
     if (processes_) journal.watch(n.name, entry.directory / "node.log");
   }
+  std::uint64_t first = 0;
+  for (const auto& group : plan.scenario.groups) {
+    groups_[group.name] = {first, first + group.count - 1};
+    first += group.count;
+  }
+  groups_["*"] = {0, first - 1};
 }
 
 cluster::~cluster() {
@@ -111,11 +118,36 @@ const cluster::node& cluster::find(const std::string& name) const {
 expected<unit> cluster::prepare(step_scope& scope) {
   for (const auto& n : nodes_) HANSE_CHECK(make_keys(n));
   if (processes_) HANSE_CHECK(give_orders(*this, scope));
+  if (options_.simulation && !has_step(plan_.steps, "move_engine")) HANSE_CHECK(share_peers(scope));
   node_configs configs;
   for (const auto& n : nodes_) {
     HANSE_TRY(configs[n.name], fill(n.config, scope));
   }
   return platform().prepare(std::move(configs), scope);
+}
+
+/// Takes each "peers" that is one variable out of the configurations. An engine that moves needs them in its record.
+expected<unit> cluster::share_peers(step_scope& scope) {
+  std::map<std::string, std::vector<std::pair<std::string, std::string>>> users; // by the variable
+  for (auto& n : nodes_) {
+    if (!n.config.contains("engines")) continue;
+    for (auto& engine : n.config["engines"]) {
+      const auto given = engine.value("peers", json{});
+      const auto text = given.is_string() ? given.get<std::string>() : "";
+      if (!text.starts_with("${peers:") || text.find('}') != text.size() - 1) continue;
+      users[text].emplace_back(n.name, engine.at("name"));
+      engine.erase("peers");
+    }
+  }
+  for (const auto& [variable, engines] : users) {
+    HANSE_TRY(const auto filled, fill(variable, scope));
+    std::map<std::string, identity> peers;
+    for (const auto& [name, text] : filled.items()) {
+      HANSE_TRY(peers[name], identity::parse(text.get<std::string>()));
+    }
+    options_.simulation->share_peers(engines, std::move(peers));
+  }
+  return ok();
 }
 
 /// Makes the node's directory and key. Also makes the keys of the engines that a configuration names, because their
@@ -251,10 +283,12 @@ expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& 
 control_result cluster::ask(const std::string& name, json request, step_scope& scope, int file) {
   scope.involve(name);
   auto limit = scope.left();
-  if (request.contains("timeout_ms"))
+  if (request.contains("timeout_ms")) {
+    request["timeout_ms"] = std::min(request["timeout_ms"].get<std::int64_t>(), request_timeout_max_ms);
     limit += answer_grace;
-  else if (file < 0)
+  } else if (file < 0) {
     limit = std::min<milliseconds>(limit, request_max);
+  }
   auto answer = platform().ask(name, std::move(request), limit, file, scope);
   if (answer || answer.error() == errc::cancelled) return answer;
   return error{answer.error().code, name + ": " + answer.error().detail};
@@ -293,8 +327,8 @@ expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope)
 expected<endpoint> cluster::choose(endpoint place, step_scope& scope) {
   if (!place.node.starts_with(sim::last_reporter_prefix)) {
     if (numbers_.contains(place.node)) return place;
-    const auto group = nodes_called(plan_.scenario, place.node);
-    return endpoint{group[random_below(group.size())], place.engine};
+    const auto [first, last] = groups_.at(place.node);
+    return endpoint{nodes_[first + random_below(last - first + 1)].name, place.engine};
   }
   const auto event = place.node.substr(sim::last_reporter_prefix.size());
   while (true) {

@@ -189,6 +189,7 @@ private:
 
   const node& find(const std::string& name) const;
   expected<unit> make_keys(const node& n);
+  expected<unit> share_peers(step_scope& scope);
   void learn_engines(const node& n, step_scope& scope);
   expected<program_launch> launch_of(const node& n, const engine_program& program, step_scope& scope);
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
@@ -201,6 +202,7 @@ private:
   std::unique_ptr<app::platform> processes_; ///< null in a simulation
   std::vector<node> nodes_;
   std::map<std::string, std::size_t> numbers_;            ///< of the nodes, by name
+  std::map<std::string, sim::range> groups_;              ///< the first and the last number of each, and of "*"
   std::atomic<std::uint64_t> next_number_ = 0;            ///< that ${number} gives
   named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
 };

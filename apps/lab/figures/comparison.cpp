@@ -10,16 +10,17 @@
 #include <nlohmann/json.hpp>
 #include <numeric>
 #include <set>
+#include <sstream>
 
 namespace hanse::app {
 namespace {
 
 /// The figures in the table, which also has those of events and faults. The CSV files have all figures.
-constexpr std::array main_figures{left_out_figure,    "calls",     "failures",     "calls_per_second", "p50_ms",
-                                  "p99_ms",           "delivered", "failed",       "message_p50_ms",   "message_p99_ms",
-                                  "events_delivered", "gaps",      "event_p50_ms", "event_p99_ms",     "payloads",
-                                  "payloads_lost",    "messages",  "bytes",        "advert_bytes",     "dials",
-                                  "settled_ms"};
+constexpr std::array main_figures{
+    left_out_figure, "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms",
+    "delivered",     "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",
+    "event_p50_ms",  "event_p99_ms", "payloads",       "payloads_lost",    "messages",         own_messages_figure,
+    "bytes",         "advert_bytes", "dials",          "settled_ms"};
 constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
                                  "p99_ms",           "messages_per_second", "bytes_per_second"};
 
@@ -50,12 +51,25 @@ mean_estimate estimate_mean(std::vector<double> values) {
   return e;
 }
 
-std::string figure_text(double value) {
-  return std::isnan(value) ? "" : decimal_text(value, std::abs(value) >= 1000 ? 0 : 1);
+/// A declared figure may be far below 1, so it keeps three significant digits.
+std::string figure_text(double value, bool is_declared = false) {
+  if (std::isnan(value)) return "";
+  const auto size = std::abs(value);
+  if (!is_declared || size == 0 || size >= 10) return decimal_text(value, size >= 1000 ? 0 : 1);
+  return decimal_text(value, std::min(12, 2 - static_cast<int>(std::floor(std::log10(size)))));
 }
 
-std::string estimate_text(const mean_estimate& e) {
-  return std::isnan(e.mean) ? "-" : figure_text(e.mean) + (e.has_interval ? " ± " + figure_text(e.half) : "");
+std::string estimate_text(const mean_estimate& e, bool is_declared) {
+  if (std::isnan(e.mean)) return "-";
+  const auto half = e.half > 1e-9 * std::abs(e.mean) ? e.half : 0; // equal values leave an error of rounding
+  return figure_text(e.mean, is_declared) + (e.has_interval ? " ± " + figure_text(half, is_declared) : "");
+}
+
+std::string precise_number(double value) {
+  std::ostringstream text;
+  text.precision(12);
+  if (!std::isnan(value)) text << value;
+  return std::move(text).str();
 }
 
 std::string csv_number(double value) {
@@ -137,6 +151,27 @@ std::set<std::string> names_in_runs(const comparison& c, auto member) {
   return names;
 }
 
+/// Returns the figures that the scenario of any variant declares.
+std::vector<figure_style> declared_in(const comparison& c) {
+  std::vector<figure_style> all;
+  for (const auto& variant : c.variants)
+    for (const auto& run : variant.runs)
+      for (const auto& style : run.declared)
+        if (std::ranges::count(all, style.name, &figure_style::name) == 0) all.push_back(style);
+  return all;
+}
+
+/// Returns their names, each followed by that of its theory if it has one.
+std::vector<std::string> declared_names(const comparison& c) {
+  const auto all = names_in_runs(c, &measured_run::figures);
+  std::vector<std::string> names;
+  for (const auto& style : declared_in(c)) {
+    names.push_back(style.name);
+    if (all.contains(theory_figure(style.name))) names.push_back(theory_figure(style.name));
+  }
+  return names;
+}
+
 /// Returns those of `main` that are among `all`, and then the names of events and faults.
 std::vector<std::string> names_to_show(const auto& main, const std::set<std::string>& all) {
   std::vector<std::string> names;
@@ -146,15 +181,18 @@ std::vector<std::string> names_to_show(const auto& main, const std::set<std::str
   return names;
 }
 
-/// Leaves out the figures that are 0 in all runs.
+/// Begins with the declared figures. Leaves out the others that are 0 in all runs.
 std::vector<std::string> figures_to_show(const comparison& c) {
   auto names = names_to_show(main_figures, names_in_runs(c, &measured_run::figures));
+  const auto declared = declared_names(c);
   std::erase_if(names, [&](const std::string& name) {
-    return std::ranges::all_of(c.variants, [&](const compared_variant& variant) {
-      return std::ranges::all_of(figures_of(variant, name),
-                                 [](double value) { return value == 0 || std::isnan(value); });
-    });
+    return std::ranges::count(declared, name) > 0 ||
+           std::ranges::all_of(c.variants, [&](const compared_variant& variant) {
+             return std::ranges::all_of(figures_of(variant, name),
+                                        [](double value) { return value == 0 || std::isnan(value); });
+           });
   });
+  names.insert(names.begin(), declared.begin(), declared.end());
   return names;
 }
 
@@ -187,7 +225,7 @@ std::string unit_of_figure(std::string_view name) {
                               : name.ends_with("_ms")                 ? "ms"
                               : name.ends_with("bytes")               ? "bytes"
                               : name == "calls" || name == "failures" ? "calls"
-                              : name == "messages"                    ? "messages"
+                              : name.ends_with("messages")            ? "messages"
                                                                       : "count";
   return counted == "ms" ? counted : counted + (is_rate ? " / s" : " / run");
 }
@@ -244,8 +282,21 @@ std::string plot_of_figures(const comparison& c) {
   p.has_few_points = true;
   if (!x)
     for (const auto& variant : c.variants) p.categories.push_back(variant.name);
-  for (const auto& name : figures_to_show(c))
-    p.panels.push_back({name, x ? lines_over(*x, c, name) : dots_of(c, name), unit_of_figure(name)});
+  const auto lines_of = [&](const std::string& name) { return x ? lines_over(*x, c, name) : dots_of(c, name); };
+  const auto declared = declared_in(c);
+  const auto names = declared_names(c);
+  for (const auto& style : declared) {
+    auto& panel = p.panels.emplace_back(plot_panel{style.name, lines_of(style.name), style.unit});
+    panel.has_log_x = x && style.log.starts_with('x');
+    panel.has_log_y = style.log.ends_with('y');
+    for (auto& line : panel.lines)
+      if (line.name.empty() && names.size() > declared.size()) line.name = "measured";
+    if (std::ranges::count(names, theory_figure(style.name)) == 0) continue;
+    for (auto& line : lines_of(theory_figure(style.name)))
+      panel.lines.push_back({"theory" + (x && !line.name.empty() ? ' ' + line.name : ""), std::move(line.points)});
+  }
+  if (declared.empty())
+    for (const auto& name : figures_to_show(c)) p.panels.push_back({name, lines_of(name), unit_of_figure(name)});
   return to_svg(p);
 }
 
@@ -282,14 +333,16 @@ text_table comparison::table() const {
   for (const auto& v : variants) headings.push_back(">" + v.name);
   for (std::size_t i = 1; i < variants.size(); ++i) headings.push_back(">difference of " + variants[i].name);
   text_table all{headings};
+  const auto declared = declared_names(*this);
   for (const auto& name : figures_to_show(*this)) {
+    const bool is_declared = std::ranges::count(declared, name) > 0;
     std::vector<std::string> row{name};
-    for (const auto& v : variants) row.push_back(estimate_text(estimate_mean(figures_of(v, name))));
+    for (const auto& v : variants) row.push_back(estimate_text(estimate_mean(figures_of(v, name)), is_declared));
     for (std::size_t i = 1; i < variants.size(); ++i) { // seed by seed, as both had the same network and faults
       auto differences = figures_of(variants[i], name);
       for (std::size_t j = 0; j < differences.size(); ++j) differences[j] -= figure_of(variants[0].runs[j], name);
       const auto e = estimate_mean(differences);
-      row.push_back(estimate_text(e) + (e.is_significant ? " *" : "  "));
+      row.push_back(estimate_text(e, is_declared) + (e.is_significant ? " *" : "  "));
     }
     all.add(std::move(row));
   }
@@ -312,7 +365,10 @@ nlohmann::json comparison::means() const {
 /// Scripts read columns by their places, so a new column goes behind all others. The names of the figures are sorted,
 /// so a new figure needs a place of its own there.
 std::map<std::string, std::string> comparison::files() const {
-  const auto figures = names_in_runs(*this, &measured_run::figures);
+  auto figures = names_in_runs(*this, &measured_run::figures);
+  auto later = declared_names(*this); // these follow the parameters
+  if (figures.contains(own_messages_figure)) later.insert(later.begin(), own_messages_figure);
+  for (const auto& name : later) figures.erase(name);
   const auto series = names_in_runs(*this, &measured_run::series);
   std::string values = "variant,seed,figure,value", runs = "variant,seed,ok", over_time = "variant,seed,time_s";
   std::string faults = "variant,seed,fault,place,from_s,to_s";
@@ -323,6 +379,10 @@ std::map<std::string, std::string> comparison::files() const {
   auto taken = figures;
   taken.insert(series.begin(), series.end());
   for (auto* heading : {&values, &runs, &over_time, &faults}) *heading += parameter_headings(*this, taken);
+  for (const auto& name : later) {
+    const bool is_parameter = std::ranges::count(parameters, name, &compared_parameter::name) > 0;
+    runs += ',' + csv_field(is_parameter ? "figure:" + name : name);
+  }
   const auto seconds = [](std::int64_t us) { return ',' + csv_number(static_cast<double>(us) / 1e6); };
   for (const auto& variant : variants)
     for (const auto& run : variant.runs) {
@@ -337,6 +397,11 @@ std::map<std::string, std::string> comparison::files() const {
         runs += ',' + csv_number(figure_of(run, name));
       }
       runs += of_variant;
+      for (const auto& name : later) {
+        const auto cell = ',' + precise_number(figure_of(run, name));
+        values += '\n' + key + ',' + name + cell + of_variant;
+        runs += cell;
+      }
       for (std::size_t i = 0; i < intervals_of(run); ++i) {
         over_time += '\n' + key + seconds(static_cast<std::int64_t>(i) * interval_ms * 1000);
         for (const auto& name : series) over_time += ',' + csv_number(series_value(run, name, i));

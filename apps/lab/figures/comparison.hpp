@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/common/base/text_table.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/record/verdict.hpp"
 
@@ -10,6 +11,15 @@
 namespace hanse::app {
 
 inline constexpr const char* left_out_figure = "parts_left_out"; ///< only an incomplete run has it
+inline constexpr const char* own_messages_figure = "own_messages";
+
+/// Returns the name under which the theory of a declared figure stands.
+inline std::string theory_figure(const std::string& name) {
+  return "theory:" + name;
+}
+
+/// Returns a percentile by nearest rank, as the step `load` does. Without values, it is not a number.
+double percentile_of(std::vector<double> values, double part);
 
 /// A latency is not a number if no call was answered. A figure that a run does not list is 0. A run without any figures
 /// has died, and counts in no mean.
@@ -20,11 +30,15 @@ struct measured_run {
   std::map<std::string, std::vector<double>> series = {}; ///< with a value for each interval since the work began
   std::vector<fault_span> faults = {};                    ///< in times since the work began
   verdict_kind kind = verdict_kind::passed;
-  std::vector<std::string> notes = {}; ///< those of the run's report
+  std::vector<std::string> notes = {};     ///< those of the run's report
+  std::vector<figure_style> declared = {}; ///< the figures of its scenario, in their order
 };
 
 /// Computes the figures of a run with steps, from the beginning of its work to its end.
 measured_run measure_run(const run_history& history, std::uint32_t interval_ms);
+
+/// Adds the figures that the scenario declares, and a note for each that has no value.
+void add_declared_figures(const scenario_file& plan, const run_history& history, measured_run& run);
 
 struct compared_variant {
   std::string name;

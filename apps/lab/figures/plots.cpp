@@ -46,14 +46,31 @@ struct plot_axis {
     for (int i = 0; i * step < end + step / 2; ++i) all.push_back(i * step);
     return all;
   }
-
-  std::string label(double value) const {
-    const auto scale = value == 0 ? 1 : end >= 1e9 ? 1e9 : end >= 1e6 ? 1e6 : end >= 1e4 ? 1e3 : 1;
-    std::ostringstream out;
-    out << value / scale << (scale == 1e9 ? "G" : scale == 1e6 ? "M" : scale == 1e3 ? "k" : "");
-    return std::move(out).str();
-  }
 };
+
+/// Returns the text at a tick, in the multiple that suits values up to `end`.
+std::string tick_label(double value, double end) {
+  const auto scale = value == 0 ? 1 : end >= 1e9 ? 1e9 : end >= 1e6 ? 1e6 : end >= 1e4 ? 1e3 : 1;
+  std::ostringstream out;
+  out << value / scale << (scale == 1e9 ? "G" : scale == 1e6 ? "M" : scale == 1e3 ? "k" : "");
+  return std::move(out).str();
+}
+
+/// Returns at least two powers of ten that enclose the positive values of a panel.
+std::vector<double> logarithmic_ticks(const plot_panel& panel) {
+  constexpr int steps_max = 6; // with more, their labels overlap
+  std::set<double> exponents;
+  for (const auto& line : panel.lines)
+    for (const auto& point : line.points)
+      if (point.second > 0) exponents.insert(std::log10(point.second));
+  if (exponents.empty()) exponents.insert(0);
+  const auto first = static_cast<int>(std::floor(*exponents.begin() + 1e-9));
+  const auto last = std::max(first + 1, static_cast<int>(std::ceil(*exponents.rbegin() - 1e-9)));
+  const auto step = (last - first + steps_max - 1) / steps_max;
+  std::vector<double> ticks;
+  for (auto exponent = first; exponent < last + step; exponent += step) ticks.push_back(std::pow(10, exponent));
+  return ticks;
+}
 
 double margin_at(const plot_line& line, std::size_t i) {
   return i < line.margins.size() ? line.margins[i] : 0;
@@ -74,10 +91,10 @@ public:
   }
 
   std::string svg() {
-    const std::size_t columns = plot_.has_few_points ? 3 : 1, count = plot_.panels.size();
-    const double width = plot_width / static_cast<double>(columns), height = count == 1             ? 340
-                                                                             : plot_.has_few_points ? 200
-                                                                                                    : 170;
+    const auto count = plot_.panels.size();
+    const auto columns = plot_.has_few_points ? std::clamp<std::size_t>(count, 1, 3) : 1;
+    const double width = plot_width / static_cast<double>(columns);
+    const double height = count == 1 ? 340 : !plot_.has_few_points ? 170 : count == 2 ? 280 : 200;
     text(plot_width / 2, 22, "middle' font-size='15", plot_.title);
     double y = plot_top - height;
     for (std::size_t i = 0; i < count; ++i) {
@@ -161,10 +178,14 @@ private:
     auto [x_from, x_to] = std::pair{0.0, x_axis.end};
     if (plot_.has_few_points && x_max > 0) x_to = 1.06 * x_max;
     if (!plot_.categories.empty()) std::tie(x_from, x_to) = std::pair{0.5, x_max + 0.5};
+    const auto x_least = x_values_.upper_bound(0);
+    const bool has_log_x = panel.has_log_x && x_least != x_values_.end();
+    if (has_log_x) std::tie(x_from, x_to) = std::pair{*x_least / 1.3, x_max * 1.3};
+    const auto y_ticks = panel.has_log_y ? logarithmic_ticks(panel) : y_axis.ticks();
     const auto left = x + panel_left, top = y + panel_above;
     const auto bottom = y + height - panel_below - (plot_.has_few_points ? plot_row : 0);
-    x_at_ = {left, width - panel_left - panel_right, x_from, x_to};
-    y_at_ = {bottom, top - bottom, 0, y_axis.end};
+    x_at_ = {left, width - panel_left - panel_right, x_from, x_to, has_log_x};
+    y_at_ = {bottom, top - bottom, y_ticks.front(), y_ticks.back(), panel.has_log_y};
     text(left, top - 10, "start' font-weight='bold", panel.y_name);
     if (!panel.unit.empty())
       out_ << "<text transform='translate(" << x + 20 << ' ' << (top + bottom) / 2
@@ -172,9 +193,9 @@ private:
     for (const auto& span : plot_.spans)
       box(x_at_(span.from), top, std::max(1.0, x_at_(span.to) - x_at_(span.from)), bottom - top,
           style_of(span_colours, span_names_, span.name), plot_.span_opacity);
-    for (const auto tick : y_axis.ticks()) {
-      stroke({{x_from, tick}, {x_to, tick}}, tick == 0 ? "black" : "#ddd", 1);
-      text(left - 6, y_at_(tick) + 4, "end", y_axis.label(tick));
+    for (const auto tick : y_ticks) {
+      stroke({{x_from, tick}, {x_to, tick}}, tick == y_at_.from ? "black" : "#ddd", 1);
+      text(left - 6, y_at_(tick) + 4, "end", tick_label(tick, y_at_.is_logarithmic ? tick : y_axis.end));
     }
     label_x_axis(x_axis, bottom);
     for (const auto& line : panel.lines) paint_line(line);
@@ -189,8 +210,9 @@ private:
     if (!plot_.categories.empty()) return;
     double free_from = 0;
     for (const auto tick : plot_.has_few_points ? std::vector(x_values_.begin(), x_values_.end()) : axis.ticks()) {
+      if (!x_at_.shows(tick)) continue;
       out_ << "<path d='M" << x_at_(tick) << ' ' << y << "v4' stroke='black'/>\n";
-      const auto label = axis.label(tick);
+      const auto label = tick_label(tick, x_at_.is_logarithmic ? tick : axis.end);
       const auto half = digit_width * static_cast<double>(label.size() + 1) / 2;
       if (x_at_(tick) - half < free_from) continue;
       text(x_at_(tick), y + plot_row, "middle", label);
@@ -203,7 +225,7 @@ private:
     const auto marked_every = plot_.has_few_points ? 1 : 1 + line.points.size() / markers_of_curve;
     for (std::size_t i = 0; i < line.points.size(); ++i) {
       points middle, band, below;
-      for (; i < line.points.size() && !std::isnan(line.points[i].second); ++i) {
+      for (; i < line.points.size() && x_at_.shows(line.points[i].first) && y_at_.shows(line.points[i].second); ++i) {
         const auto [x, y] = middle.emplace_back(line.points[i]);
         const auto high = band.emplace_back(x, y + margin_at(line, i)).second;
         const auto low = below.emplace_back(x, y - margin_at(line, i)).second;
@@ -223,8 +245,13 @@ private:
   /// Converts values to places in the picture. A value beyond the axis stays at its end.
   struct scale {
     double origin = 0, length = 1, from = 0, to = 1;
+    bool is_logarithmic = false;
+
+    bool shows(double value) const { return is_logarithmic ? value > 0 : !std::isnan(value); }
     double operator()(double value) const {
-      return origin + length * (std::clamp(value, from, to) - from) / (to - from);
+      value = std::clamp(value, from, to);
+      if (is_logarithmic) return origin + length * std::log(value / from) / std::log(to / from);
+      return origin + length * (value - from) / (to - from);
     }
   };
 

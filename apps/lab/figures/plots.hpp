@@ -13,11 +13,13 @@ struct plot_line {
   std::vector<double> margins = {};              ///< of each point, half the height of its confidence interval
 };
 
-/// One pair of axes, which begin at 0.
+/// One pair of axes. They begin at 0, unless they are logarithmic.
 struct plot_panel {
   std::string y_name;
   std::vector<plot_line> lines;
-  std::string unit = {}; ///< of the y axis
+  std::string unit = {};  ///< of the y axis
+  bool has_log_x = false; ///< only with few points
+  bool has_log_y = false; ///< then a value that is not positive leaves a gap
 };
 
 /// A stretch of the x axis that is shaded in all panels.
@@ -36,7 +38,7 @@ struct plot {
   bool has_few_points = false; ///< then each has a marker, a bar for its interval, and a tick on the x axis
 };
 
-/// Draws the panels one below the other, or three in a row if they have few points.
+/// Draws the panels one below the other, or up to three in a row if they have few points.
 std::string to_svg(const plot& p);
 
 /// Draws lines over one pair of axes.

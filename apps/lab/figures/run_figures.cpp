@@ -7,13 +7,6 @@
 namespace hanse::app {
 namespace {
 
-/// Returns a percentile by nearest rank, as the step `load` does.
-double percentile_of(std::vector<double> values, double part) {
-  if (values.empty()) return NAN;
-  std::ranges::sort(values);
-  return values[static_cast<std::size_t>(std::ceil(part * static_cast<double>(values.size()))) - 1];
-}
-
 class run_meter {
 public:
   run_meter(const run_history& history, std::uint32_t interval_ms)
@@ -26,6 +19,7 @@ public:
       spread("messages", sample.from_us, sample.to_us, static_cast<double>(sample.messages));
       spread("bytes", sample.from_us, sample.to_us, static_cast<double>(sample.bytes));
       spread("advert_bytes", sample.from_us, sample.to_us, static_cast<double>(sample.advert_bytes));
+      run_.figures[own_messages_figure] += static_cast<double>(sample.own_messages);
     }
     for (auto& [name, value] : run_.figures)
       if (name == "messages" || name == "bytes" || name == "advert_bytes") value = std::round(value);
@@ -91,6 +85,13 @@ private:
 };
 
 } // namespace
+
+double percentile_of(std::vector<double> values, double part) {
+  if (values.empty()) return NAN;
+  std::ranges::sort(values);
+  const auto rank = std::ceil(part * static_cast<double>(values.size()) - 1e-9); // 0.07 * 100 is slightly above 7
+  return values[static_cast<std::size_t>(std::max(rank, 1.0)) - 1];
+}
 
 measured_run measure_run(const run_history& history, std::uint32_t interval_ms) {
   return run_meter{history, interval_ms}.measure();

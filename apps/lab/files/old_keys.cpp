@@ -21,10 +21,10 @@ void upgrade_link_shape(json& link) {
   };
   scale("loss_percent", "loss_permille", 10);
   scale("rate_mbit", "bytes_per_second", 125'000);
-  const auto latency = link.value("latency_ms", json(0U)), jitter = link.value("jitter_ms", json{});
-  if (!latency.is_number_unsigned() || !jitter.is_number_unsigned() || jitter > latency) return;
-  const auto middle = latency.get<std::uint64_t>(), spread = jitter.get<std::uint64_t>();
-  link["latency_ms"] = json::array({middle - spread, middle + spread});
+  const auto middle = whole_number_of(link.value("latency_ms", json(0U)));
+  const auto spread = whole_number_of(link.value("jitter_ms", json{}));
+  if (!middle || !spread || *spread > *middle) return;
+  link["latency_ms"] = json::array({*middle - *spread, *middle + *spread});
   link.erase("jitter_ms");
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/common/json/object_reader.hpp"
+#include "hanse/lab/files/declared_figure.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/verdict.hpp"
 
@@ -56,6 +57,9 @@ inline bool has_step(const std::vector<scenario_step>& steps, std::string_view k
   return std::ranges::any_of(steps, [&](const auto& step) { return step.kind == kind || has_step(step.steps, kind); });
 }
 
+/// Returns whether a step of this kind only sets things up.
+bool is_set_up_step(const std::string& kind);
+
 /// The network of the nodes: loopback, network namespaces, or namespaces only if they can be created.
 enum class network_kind { loopback, namespaces, automatic };
 
@@ -100,6 +104,9 @@ struct scenario_file {
   std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
   std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
+  std::vector<declared_figure> figures = {};
+  std::filesystem::path site_file = {}; ///< where the file of `sites` was found
+  bool links_on_use = false; ///< simulated nodes share their adverts, and get a link for free when they first need it
 };
 
 /// Returns the problem of a run in which an engine has ended with an error.

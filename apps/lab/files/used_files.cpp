@@ -179,6 +179,7 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
       if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
   }
   finder.add_judges(plan.steps);
+  if (!plan.site_file.empty()) HANSE_CHECK(finder.add_named(plan.site_file));
   for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
   finder.add_imports();
   return std::move(finder.found);

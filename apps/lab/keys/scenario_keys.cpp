@@ -64,7 +64,10 @@ public:
 
   template <class T>
   void key(const std::string& key, const std::vector<T>& items) {
-    const auto most = std::same_as<T, topic_rule> ? topics_max : std::is_class_v<T> ? rules_max : times_max;
+    const auto most = std::same_as<T, topic_rule>  ? topics_max
+                      : std::same_as<T, link_rule> ? link_rules_max
+                      : std::is_class_v<T>         ? rules_max
+                                                   : times_max;
     if (items.size() > most)
       return problem(key,
                      "expected at most " + std::to_string(most) + " entries, found " + std::to_string(items.size()));
@@ -96,8 +99,25 @@ private:
       problem("name", "\"" + name + "\" exists twice");
   }
 
-  void check(const node_group& g) { check_single(scenario_.groups, g.name); }
-  void check(const link_rule&) {}
+  void check(const node_group& g) {
+    check_single(scenario_.groups, g.name);
+    if (g.site.empty()) return;
+    if (g.region != cloud_region{}) return problem("site", "this and \"region\" exclude each other");
+    if (!scenario_.sites) return problem("site", "expected \"sites\" in the scenario, with a file of latencies");
+    if (std::ranges::count(scenario_.sites->names, g.site) == 0)
+      problem("site", "the file of \"sites\" has no site \"" + g.site + '"');
+  }
+
+  void check(const link_rule& l) {
+    if (l.path.latency_min == l.path.latency_max && l.path.least_us() > l.path.most_us())
+      problem("latency_ms", "expected a minimum that is no larger than the maximum");
+  }
+
+  void check(const site_matrix& m) {
+    if (m.names.empty() || m.one_way_us.size() != m.names.size() * m.names.size())
+      problem("one_way_ms", "expected a latency for each pair of sites");
+  }
+
   void check(const computing_costs&) {}
 
   void check(const period& p) {

@@ -15,10 +15,12 @@ template <class U, class T>
 concept some = std::same_as<std::remove_const_t<U>, T>;
 
 inline constexpr std::uint32_t per_minute_max = 60'000; ///< one per millisecond
+inline constexpr time_ms latency_max_ms = 60'000;
 
 // A visitor has these functions:
 //   number(key, value, least, most)
 //   range(key, from, to, least, most)   [from, to], or one number for both
+//   latency(key, path)                  optional: a range that may have fractions
 //   name(key, text)                     a name that this part defines or refers to
 //   group(key, text)                    the name of a group of nodes, or "*" for all
 //   key(key, value)                     text, flag, enumeration value, list, or another part
@@ -27,10 +29,19 @@ void visit_keys(auto& v, some<node_group> auto& g) {
   v.name("name", g.name);
   v.number("count", g.count, 1, nodes_max);
   v.key("region", g.region);
+  v.key("site", g.site);
+}
+
+void visit_keys(auto& v, some<site_matrix> auto& m) {
+  v.key("round_trip_ms", m.round_trip_ms);
+  v.key("one_way_ms", m.one_way_ms);
 }
 
 void visit_keys(auto& v, some<sim_path> auto& p) {
-  v.range("latency_ms", p.latency_min, p.latency_max, 0, 60'000);
+  if constexpr (requires { v.latency("", p); })
+    v.latency("latency_ms", p);
+  else
+    v.range("latency_ms", p.latency_min, p.latency_max, 0, latency_max_ms);
   v.number("loss_permille", p.loss_permille, 0, 1000);
   v.number("bytes_per_second", p.bytes_per_second, 0, std::uint64_t{1} << 40);
   v.number("spike_permille", p.spike_permille, 0, 1000);
@@ -41,6 +52,7 @@ void visit_keys(auto& v, some<sim_path> auto& p) {
 void visit_keys(auto& v, some<link_rule> auto& l) {
   v.group("from", l.from);
   v.group("to", l.to);
+  v.key("keep", l.keeps);
   visit_keys(v, l.path);
 }
 
@@ -141,6 +153,7 @@ void visit_keys(auto& v, some<scenario> auto& s) {
   v.key("gossip", s.gossip);
   v.key("signatures", s.signatures);
   v.key("links", s.links);
+  v.key("sites", s.sites);
   v.key("domain", s.domain);
   v.key("topics", s.topics);
   v.key("workload", s.workload);

@@ -18,22 +18,47 @@ endpoint_id other(endpoint_id endpoint) noexcept {
 } // namespace
 
 sim_network::sim_network(std::uint64_t seed, sim_path everywhere, time_ms reset_after_ms)
-    : random_(seed), everywhere_(everywhere), reset_after_ms_(reset_after_ms), streams_(1) {}
+    : random_(seed), everywhere_(everywhere), reset_after_us_(1000 * reset_after_ms),
+      has_fractions_(everywhere.has_fraction()), streams_(1) {}
 
 void sim_network::set_path(const std::string& from, const std::string& to, const sim_path& path) {
   paths_[{from, to}] = path;
+  has_fractions_ |= path.has_fraction();
 }
 
-const sim_path& sim_network::path_of(const path_key& path) const {
-  const auto it = paths_.find(path);
-  return it == paths_.end() ? everywhere_ : it->second;
+void sim_network::set_paths_to(const std::string& to, const std::optional<sim_path>& path) {
+  paths_to_.erase(to);
+  if (!path) return;
+  paths_to_.emplace(to, *path);
+  has_fractions_ |= path->has_fraction();
 }
 
-time_ms sim_network::latency(const sim_path& path) {
-  const auto spread = path.latency_max > path.latency_min ? path.latency_max - path.latency_min : 0;
-  time_ms out = path.latency_min + random_.below(spread + 1);
-  if (path.spike_permille > 0 && random_.below(1000) < path.spike_permille) out += path.spike_ms;
+void sim_network::find_paths_by(path_finder finder, bool has_fractions) {
+  finder_ = std::move(finder);
+  has_fractions_ |= has_fractions;
+}
+
+sim_network::micros sim_network::exact(time_ms now) const noexcept {
+  return has_fractions_ && present_ / 1000 == now ? present_ : 1000 * now;
+}
+
+sim_path sim_network::path_of(const path_key& path) const {
+  if (const auto own = paths_.find(path); own != paths_.end()) return own->second;
+  if (const auto shared = paths_to_.find(path.second); shared != paths_to_.end()) return shared->second;
+  return finder_ ? finder_(path.first, path.second).value_or(everywhere_) : everywhere_;
+}
+
+sim_network::micros sim_network::latency(const sim_path& path) {
+  const micros step = path.has_fraction() ? 1 : 1000;
+  const auto spread = path.most_us() > path.least_us() ? path.most_us() - path.least_us() : 0;
+  auto out = path.least_us() + step * random_.below(spread / step + 1);
+  if (path.spike_permille > 0 && random_.below(1000) < path.spike_permille) out += 1000 * path.spike_ms;
   return out;
+}
+
+time_ms sim_network::draw_round_trip(const std::string& from, const std::string& to) {
+  const auto there = latency(path_of({from, to}));
+  return (there + latency(path_of({to, from})) + 500) / 1000;
 }
 
 void sim_network::listen(const std::string& host) {
@@ -61,29 +86,39 @@ std::size_t sim_network::open_streams() const noexcept {
 }
 
 endpoint_id sim_network::connect(const std::string& from, const std::string& to, time_ms now) {
+  return open(from, to, false, exact(now));
+}
+
+endpoint_id sim_network::connect_at_once(const std::string& from, const std::string& to, time_ms now) {
+  return open(from, to, true, exact(now));
+}
+
+endpoint_id sim_network::open(const std::string& from, const std::string& to, bool at_once, micros now) {
   const endpoint_id end = 2 * streams_.size();
   auto& s = *streams_.emplace_back(std::make_unique<stream>());
   s.ways[0].path = {from, to};
   s.ways[1].path = {to, from};
   ends_of_[from].push_back(end);
   ends_of_[to].push_back(other(end));
-  put(end, item_kind::syn, {}, now);
+  s.opens_at_once = at_once;
+  at_once ? put_at_once(end, item_kind::syn, {}, now) : put(end, item_kind::syn, {}, now);
   return end;
 }
 
 /// Returns when data has left its sender and entered its receiver. All streams of a host share its bandwidth.
-time_ms sim_network::transmit(const path_key& path, std::size_t size, time_ms now) {
+sim_network::micros sim_network::transmit(const path_key& path, std::size_t size, micros now) {
   const auto rate = path_of(path).bytes_per_second;
   if (rate == 0) return now;
   const auto duration = 1'000'000 * size / rate;
   auto &sent = sent_until_us_[path.first], &received = received_until_us_[path.second];
-  sent = std::max(sent, now * 1000) + duration;
-  received = std::max(received, now * 1000) + duration;
-  return std::max(sent, received) / 1000;
+  sent = std::max(sent, now) + duration;
+  received = std::max(received, now) + duration;
+  const auto done = std::max(sent, received);
+  return has_fractions_ ? done : done - done % 1000;
 }
 
 // Sends an item after all earlier ones in this direction.
-void sim_network::put(endpoint_id sender, item_kind what, bytes data, time_ms now) {
+void sim_network::put(endpoint_id sender, item_kind what, bytes data, micros now) {
   auto& way = find(sender)->ways[side_of(sender)];
   if (way.unsent.empty() && path_of(way.path).bytes_per_second == 0) return depart(sender, what, std::move(data), now);
   way.unsent_bytes += data.size();
@@ -91,8 +126,13 @@ void sim_network::put(endpoint_id sender, item_kind what, bytes data, time_ms no
   send_segments(sender, now);
 }
 
+void sim_network::put_at_once(endpoint_id sender, item_kind what, bytes data, micros now) {
+  if (!find(sender)->ways[side_of(sender)].unsent.empty()) return put(sender, what, std::move(data), now);
+  travel(sender, {what, now, std::move(data)});
+}
+
 // A segment leaves when the one before it has, so that other streams get their turn in between.
-void sim_network::send_segments(endpoint_id sender, time_ms now) {
+void sim_network::send_segments(endpoint_id sender, micros now) {
   if (!find(sender)) return;
   auto& way = find(sender)->ways[side_of(sender)];
   const auto rate = path_of(way.path).bytes_per_second;
@@ -125,31 +165,43 @@ bool sim_network::is_full(endpoint_id endpoint, std::function<void()> has_room) 
   return true;
 }
 
-void sim_network::depart(endpoint_id sender, item_kind what, bytes data, time_ms now) {
+void sim_network::depart(endpoint_id sender, item_kind what, bytes data, micros now) {
   auto& way = find(sender)->ways[side_of(sender)];
-  const auto& path = path_of(way.path);
-  time_ms repeating_ms = 0;
-  while (repeating_ms <= reset_after_ms_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
-    repeating_ms = 2 * repeating_ms + first_repeat_ms;
-  if (repeating_ms > reset_after_ms_) agenda_.at(now + reset_after_ms_, [this, sender] { reset(sender, now_); });
+  const auto path = path_of(way.path);
+  micros repeating_us = 0;
+  while (repeating_us <= reset_after_us_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
+    repeating_us = 2 * repeating_us + 1000 * first_repeat_ms;
+  if (repeating_us > reset_after_us_) agenda_.at(now + reset_after_us_, [this, sender] { break_stream(sender, now_); });
   way.free_at = transmit(way.path, data.size(), now);
-  const auto at = std::max(way.free_at + repeating_ms + latency(path), way.last_at);
-  way.last_at = at;
-  way.under_way.push_back({what, at, std::move(data)});
-  if (!way.blocked_since) agenda_.at(at, [this, sender] { run_way(sender); });
+  travel(sender, {what, way.free_at + repeating_us + latency(path), std::move(data)});
+}
+
+// Lets an item arrive at its time, or else right after the one before it.
+void sim_network::travel(endpoint_id sender, item what) {
+  auto& way = find(sender)->ways[side_of(sender)];
+  way.last_at = what.at = std::max(what.at, way.last_at);
+  way.under_way.push_back(std::move(what));
+  if (!way.blocked_since) agenda_.at(way.last_at, [this, sender] { run_way(sender); });
+}
+
+expected<unit> sim_network::send_at_once(endpoint_id endpoint, byte_view data, time_ms now) {
+  const stream* s = find(endpoint);
+  if (!s || !s->open[side_of(endpoint)]) return errc::link_closed;
+  if (!data.empty()) put_at_once(endpoint, item_kind::data, to_bytes(data), exact(now));
+  return ok();
 }
 
 expected<unit> sim_network::send(endpoint_id endpoint, byte_view data, time_ms now) {
   stream* s = find(endpoint);
   if (!s || !s->open[side_of(endpoint)]) return errc::link_closed;
   if (data.empty()) return ok();
-  const auto& path = path_of(s->ways[side_of(endpoint)].path);
+  const auto path = path_of(s->ways[side_of(endpoint)].path);
   if (data.size() > 1 && path.split_permille > 0 && random_.below(1000) < path.split_permille) {
     const auto cut = 1 + random_.below(data.size() - 1);
-    put(endpoint, item_kind::data, to_bytes(data.first(cut)), now);
+    put(endpoint, item_kind::data, to_bytes(data.first(cut)), exact(now));
     data = data.subspan(cut);
   }
-  put(endpoint, item_kind::data, to_bytes(data), now);
+  put(endpoint, item_kind::data, to_bytes(data), exact(now));
   return ok();
 }
 
@@ -157,10 +209,14 @@ void sim_network::close(endpoint_id endpoint, time_ms now) {
   stream* s = find(endpoint);
   if (!s || !s->open[side_of(endpoint)]) return;
   s->open[side_of(endpoint)] = false;
-  put(endpoint, item_kind::fin, {}, now);
+  put(endpoint, item_kind::fin, {}, exact(now));
 }
 
 void sim_network::reset(endpoint_id endpoint, time_ms now) {
+  break_stream(endpoint, exact(now));
+}
+
+void sim_network::break_stream(endpoint_id endpoint, micros now) {
   const error why{errc::link_closed, "reset"};
   end_at(endpoint, why, now);
   end_at(other(endpoint), why, now);
@@ -176,27 +232,27 @@ std::vector<endpoint_id> sim_network::crash(const std::string& host, time_ms now
       auto& way = s->ways[side_of(end)];
       way.unsent.remove_if([](const item& i) { return i.what == item_kind::data; });
       way.unsent_bytes = way.first_sent = 0;
-      put(end, item_kind::rst, {}, now);
+      put(end, item_kind::rst, {}, exact(now));
     }
   return ends;
 }
 
 void sim_network::send_datagram(const std::string& from, const std::string& to, byte_view data, time_ms now) {
   const path_key path{from, to};
-  const auto& conditions = path_of(path);
+  const auto conditions = path_of(path);
   const auto happens = [&](std::uint32_t permille) { return permille > 0 && random_.below(1000) < permille; };
   const int copies = happens(conditions.duplicate_permille) ? 2 : 1;
-  const auto sent = transmit(path, data.size(), now);
+  const auto sent = transmit(path, data.size(), exact(now));
   for (int i = 0; i < copies; ++i) {
     if (happens(conditions.loss_permille)) continue;
     agenda_.at(sent + latency(conditions), [this, path, copy = to_bytes(data)]() mutable {
       if (blocked(path, now_) || behind_nat_.contains(path.second)) return; // lost
-      pending_.push_back({sim_event::kind::datagram, now_, 0, path.second, path.first, std::move(copy), {}});
+      pending_.push_back({sim_event::kind::datagram, now_ / 1000, 0, path.second, path.first, std::move(copy), {}});
     });
   }
 }
 
-bool sim_network::blocked(const path_key& path, time_ms now) const {
+bool sim_network::blocked(const path_key& path, micros now) const {
   const auto it = blocks_.find(path);
   return it != blocks_.end() && it->second > now;
 }
@@ -212,24 +268,25 @@ void sim_network::partition(const std::set<std::string>& a, const std::set<std::
 
 void sim_network::clog(const std::string& from, const std::string& to, time_ms until, time_ms now) {
   auto& end = blocks_[{from, to}];
-  end = std::max(end, until);
-  agenda_.at(std::max(until, now), [this] { release(now_); });
+  const auto until_us = 1000 * std::min(until, UINT64_MAX / 1000);
+  end = std::max(end, until_us);
+  agenda_.at(std::max(until_us, exact(now)), [this] { release(now_); });
 }
 
 void sim_network::heal(time_ms now) {
   blocks_.clear();
-  release(now);
+  release(exact(now));
 }
 
 // Resumes delivery on paths that are not blocked any more.
-void sim_network::release(time_ms now) {
+void sim_network::release(micros now) {
   std::erase_if(blocks_, [&](const auto& block) { return block.second <= now; });
   for (endpoint_id end = 0; end < 2 * streams_.size(); ++end) {
     if (!find(end)) continue;
     auto& way = find(end)->ways[side_of(end)];
     if (!way.blocked_since || blocked(way.path, now)) continue;
     way.blocked_since.reset();
-    time_ms at = now + latency(path_of(way.path));
+    auto at = now + latency(path_of(way.path));
     for (auto& i : way.under_way) {
       at = i.at = std::max(i.at, at);
       agenda_.at(at, [this, end] { run_way(end); });
@@ -240,11 +297,17 @@ void sim_network::release(time_ms now) {
 }
 
 time_ms sim_network::next_event_time() const noexcept {
-  return pending_.empty() ? agenda_.next() : std::min(agenda_.next(), pending_.front().at);
+  const auto next = next_event_us();
+  return next == UINT64_MAX ? next : next / 1000 + (next % 1000 > 0 ? 1 : 0);
 }
 
-std::vector<sim_event> sim_network::advance(time_ms now) {
-  while (agenda_.next() <= now) {
+std::uint64_t sim_network::next_event_us() const noexcept {
+  return pending_.empty() ? agenda_.next() : std::min(agenda_.next(), 1000 * pending_.front().at);
+}
+
+std::vector<sim_event> sim_network::advance_us(std::uint64_t now_us) {
+  present_ = now_us;
+  while (agenda_.next() <= now_us) {
     now_ = agenda_.next();
     agenda_.take()();
   }
@@ -260,7 +323,7 @@ void sim_network::run_way(endpoint_id sender) {
     if (blocked(way.path, now_)) {
       if (way.blocked_since) return;
       way.blocked_since = now_;
-      return agenda_.at(now_ + reset_after_ms_, [this, sender] { check_reset(sender); });
+      return agenda_.at(now_ + reset_after_us_, [this, sender] { check_reset(sender); });
     }
     item next = std::move(way.under_way.front());
     way.under_way.pop_front();
@@ -274,7 +337,7 @@ void sim_network::deliver(endpoint_id sender, item what) {
   const auto& from = s.ways[side_of(sender)].path.first;
   const auto& to = s.ways[side_of(sender)].path.second;
   const auto tell = [&](sim_event::kind kind) {
-    pending_.push_back({kind, now_, receiver, to, from, std::move(what.bytes), {}});
+    pending_.push_back({kind, now_ / 1000, receiver, to, from, std::move(what.bytes), {}});
   };
   if (s.is_forgotten) {
     if (side_of(sender) == 0) end_at(sender, {errc::link_closed, "reset"}, now_);
@@ -284,13 +347,14 @@ void sim_network::deliver(endpoint_id sender, item what) {
   switch (what.what) {
   case item_kind::syn:
     if (behind_nat_.contains(to))
-      return agenda_.at(now_ + sim_connect_timeout_ms, [this, sender] {
+      return agenda_.at(now_ + 1000 * sim_connect_timeout_ms, [this, sender] {
         end_at(sender, {errc::unreachable, "connect: no answer"}, now_);
         streams_[sender / 2].reset();
       });
     if (!listeners_.contains(to)) return put(receiver, item_kind::refused, {}, now_);
     s.open[side_of(receiver)] = true;
     tell(sim_event::kind::accepted);
+    if (s.opens_at_once) return put_at_once(receiver, item_kind::accepted, {}, now_);
     return put(receiver, item_kind::accepted, {}, now_);
   case item_kind::accepted:
     if (s.open[side_of(receiver)]) tell(sim_event::kind::connected);
@@ -311,11 +375,11 @@ void sim_network::deliver(endpoint_id sender, item what) {
   if (!s.open[0] && !s.open[1]) streams_[sender / 2].reset();
 }
 
-void sim_network::end_at(endpoint_id endpoint, const error& why, time_ms now) {
+void sim_network::end_at(endpoint_id endpoint, const error& why, micros now) {
   stream* s = find(endpoint);
   if (!s || !std::exchange(s->open[side_of(endpoint)], false)) return;
   const auto& [host, far] = s->ways[side_of(endpoint)].path;
-  pending_.push_back({sim_event::kind::closed, now, endpoint, host, far, {}, why});
+  pending_.push_back({sim_event::kind::closed, now / 1000, endpoint, host, far, {}, why});
 }
 
 // Resets a stream whose data has been held back for too long.
@@ -323,7 +387,7 @@ void sim_network::check_reset(endpoint_id sender) {
   stream* s = find(sender);
   if (!s) return;
   const auto& since = s->ways[side_of(sender)].blocked_since;
-  if (since && *since + reset_after_ms_ <= now_) reset(sender, now_);
+  if (since && *since + reset_after_us_ <= now_) break_stream(sender, now_);
 }
 
 } // namespace hanse

@@ -32,6 +32,21 @@ struct sim_path {
   std::uint32_t duplicate_permille = 0; ///< datagrams only
   std::uint32_t split_permille = 0;     ///< share of stream chunks that arrive in two pieces
   std::uint64_t bytes_per_second = 0;   ///< of all that a host sends, and of all that it receives; 0: unlimited
+  std::uint32_t min_fraction_us = 0;    ///< is added to `latency_min`
+  std::uint32_t max_fraction_us = 0;    ///< is added to `latency_max`
+
+  std::uint64_t least_us() const noexcept { return 1000 * latency_min + min_fraction_us; }
+  std::uint64_t most_us() const noexcept { return 1000 * latency_max + max_fraction_us; }
+  bool has_fraction() const noexcept { return min_fraction_us > 0 || max_fraction_us > 0; }
+
+  void set_latency_us(std::uint64_t least, std::uint64_t most) noexcept {
+    latency_min = least / 1000;
+    latency_max = most / 1000;
+    min_fraction_us = static_cast<std::uint32_t>(least % 1000);
+    max_fraction_us = static_cast<std::uint32_t>(most % 1000);
+  }
+
+  friend bool operator==(const sim_path&, const sim_path&) = default;
 };
 
 /// On a path with a limited rate, a stream is full while this many bytes wait to be sent, as a node's socket is.
@@ -68,6 +83,20 @@ public:
   /// Changes the path from one host to another, in this direction only, for data sent from now on.
   void set_path(const std::string& from, const std::string& to, const sim_path& path);
 
+  /// Changes all paths to a host for which `set_path` was not called. Without `path`, they are as before.
+  void set_paths_to(const std::string& to, const std::optional<sim_path>& path);
+
+  /// Takes all other paths from a function, which need not store one for each pair of hosts. `has_fractions` says
+  /// whether any of their latencies has a fraction of a millisecond.
+  using path_finder = std::function<std::optional<sim_path>(const std::string& from, const std::string& to)>;
+  void find_paths_by(path_finder finder, bool has_fractions);
+
+  /// Returns whether a latency has had a fraction of a millisecond. If not, all happens at whole milliseconds.
+  bool has_fractions() const noexcept { return has_fractions_; }
+
+  /// Returns the time of a round trip, drawn at random.
+  time_ms draw_round_trip(const std::string& from, const std::string& to);
+
   void listen(const std::string& host);
 
   /// Puts a host behind a NAT, or takes it out. Datagrams and new streams to it are lost. Their dials fail after
@@ -80,6 +109,11 @@ public:
 
   /// Opens a stream. The dialling end gets `connected`, or `closed` (`unreachable`) if nobody listens there.
   endpoint_id connect(const std::string& from, const std::string& to, time_ms now);
+
+  /// These work like `connect` and `send`, but without latency, loss or bandwidth. A blocked path still holds them up,
+  /// and no data overtakes earlier data.
+  endpoint_id connect_at_once(const std::string& from, const std::string& to, time_ms now);
+  expected<unit> send_at_once(endpoint_id endpoint, byte_view data, time_ms now);
 
   /// Errors: `link_closed` when this end is closed.
   expected<unit> send(endpoint_id endpoint, byte_view data, time_ms now);
@@ -111,15 +145,20 @@ public:
   time_ms next_event_time() const noexcept;
 
   /// Returns everything that happened up to `now`, in order. Precondition: `now` never decreases.
-  std::vector<sim_event> advance(time_ms now);
+  std::vector<sim_event> advance(time_ms now) { return advance_us(1000 * std::min(now, UINT64_MAX / 1000)); }
+
+  /// The same two in microseconds. Calls within the millisecond of `now_us` then count as made at that time.
+  std::uint64_t next_event_us() const noexcept;
+  std::vector<sim_event> advance_us(std::uint64_t now_us);
 
   std::size_t open_streams() const noexcept;
 
 private:
+  using micros = std::uint64_t;
   enum class item_kind : std::uint8_t { syn, accepted, refused, data, fin, rst };
   struct item {
     item_kind what{};
-    time_ms at = 0;
+    micros at = 0;
     hanse::bytes bytes;
   };
   using path_key = std::pair<std::string, std::string>; // from, to
@@ -128,43 +167,53 @@ private:
     std::list<item> unsent, under_way;
     std::size_t unsent_bytes = 0;
     std::size_t first_sent = 0; // bytes of the first unsent item that have left
-    time_ms free_at = 0;        // when the last segment has left
+    micros free_at = 0;         // when the last segment has left
     bool will_go_on = false;    // the agenda has a call of `send_segments`
     std::function<void()> has_room;
-    time_ms last_at = 0;                  // of the latest item: a stream keeps its order
-    std::optional<time_ms> blocked_since; // when the first item was held up
+    micros last_at = 0;                  // of the latest item: a stream keeps its order
+    std::optional<micros> blocked_since; // when the first item was held up
   };
   struct stream {
     std::array<direction, 2> ways; // [0] from the dialling end, [1] from the accepting one
     std::array<bool, 2> open{true, false};
     bool is_forgotten = false; // by the NAT of the dialling end
+    bool opens_at_once = false;
   };
 
-  const sim_path& path_of(const path_key& path) const;
-  time_ms latency(const sim_path& path);
-  time_ms transmit(const path_key& path, std::size_t size, time_ms now);
-  bool blocked(const path_key& path, time_ms now) const;
+  micros exact(time_ms now) const noexcept;
+  sim_path path_of(const path_key& path) const;
+  endpoint_id open(const std::string& from, const std::string& to, bool at_once, micros now);
+  void put_at_once(endpoint_id sender, item_kind what, bytes data, micros now);
+  void travel(endpoint_id sender, item what);
+  void break_stream(endpoint_id endpoint, micros now);
+  micros latency(const sim_path& path);
+  micros transmit(const path_key& path, std::size_t size, micros now);
+  bool blocked(const path_key& path, micros now) const;
   stream* find(endpoint_id endpoint);
-  void put(endpoint_id sender, item_kind what, bytes data, time_ms now);
-  void send_segments(endpoint_id sender, time_ms now);
-  void depart(endpoint_id sender, item_kind what, bytes data, time_ms now);
+  void put(endpoint_id sender, item_kind what, bytes data, micros now);
+  void send_segments(endpoint_id sender, micros now);
+  void depart(endpoint_id sender, item_kind what, bytes data, micros now);
   void run_way(endpoint_id sender);
   void deliver(endpoint_id sender, item what);
-  void end_at(endpoint_id endpoint, const error& why, time_ms now);
+  void end_at(endpoint_id endpoint, const error& why, micros now);
   void check_reset(endpoint_id sender);
-  void release(time_ms now);
+  void release(micros now);
 
   seeded_random random_;
   sim_path everywhere_;
-  time_ms reset_after_ms_;
+  micros reset_after_us_;
   std::map<path_key, sim_path> paths_;
+  std::map<std::string, sim_path> paths_to_;
+  path_finder finder_;
+  bool has_fractions_ = false;
+  micros present_ = 0;                                                     // of the last `advance`
   std::map<std::string, std::uint64_t> sent_until_us_, received_until_us_; // by host, if the bandwidth is limited
-  std::map<path_key, time_ms> blocks_; // time at which each block ends; UINT64_MAX: with heal()
+  std::map<path_key, micros> blocks_; // time at which each block ends; UINT64_MAX: with heal()
   std::set<std::string> listeners_, behind_nat_;
   std::vector<std::unique_ptr<stream>> streams_; // stream i has the ends 2i (dialling) and 2i + 1; null if it is over
   std::map<std::string, std::vector<endpoint_id>> ends_of_; // by host; a crash removes those that are over
   sim::agenda agenda_;
-  time_ms now_ = 0;                // time of the agenda entry that is running
+  micros now_ = 0;                 // time of the agenda entry that is running
   std::vector<sim_event> pending_; // returned by the next `advance`
 };
 

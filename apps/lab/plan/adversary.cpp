@@ -45,8 +45,7 @@ public:
   recording_adversary(const scenario& s, delayed_performer crash) {
     for (std::size_t group = 0; group < s.groups.size(); ++group)
       means_.group_of.resize(means_.group_of.size() + s.groups[group].count, group);
-    auto latency_ms = path_for_all(s).latency_max;
-    for (const auto& link : special_links(s)) latency_ms = std::max(latency_ms, link.path.latency_max);
+    const auto latency_ms = std::max(path_for_all(s).latency_max, link_table{s}.longest_latency_ms());
     means_.wave_ms = 2 * (latency_ms + slowest_commit_ms);
     means_.duration_ms = s.duration_ms;
     means_.usual = {reply_handler};

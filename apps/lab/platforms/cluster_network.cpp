@@ -60,10 +60,10 @@ void remove_leftovers() {
 }
 
 expected<unit> set_netem(const std::string& network, const std::string& port, const sim_path& p) {
-  const auto half_ms = [](time_ms twice) { return " " + std::to_string(500 * twice) + "us"; };
+  const auto half_of = [](std::uint64_t us) { return " " + std::to_string(us / 2) + "us"; };
   auto command = "qdisc replace dev " + port + " root netem limit " + std::to_string(packets_max(p));
-  if (p.latency_max > 0) command += " delay" + half_ms(p.latency_min + p.latency_max);
-  if (p.latency_max > p.latency_min) command += half_ms(p.latency_max - p.latency_min);
+  if (p.most_us() > 0) command += " delay" + half_of(p.least_us() + p.most_us());
+  if (p.most_us() > p.least_us()) command += half_of(p.most_us() - p.least_us());
   if (p.loss_permille > 0)
     command += " loss " + std::to_string(p.loss_permille / 10) + "." + std::to_string(p.loss_permille % 10) + "%";
   // The rate is always given, because a change keeps the old rate, unlike all other settings (seen with Linux 6.1).
@@ -150,7 +150,7 @@ expected<unit> cluster_network::choose_links(const scenario_file& plan, bool kee
     emulated_ = std::make_unique<emulated_links>();
     return ok();
   }
-  unshaped_ = is_directed ? R"(netem knows no regions and no "from")"
+  unshaped_ = is_directed ? R"(netem knows no regions, no sites and no "from")"
                           : "this kernel has no netem (modprobe sch_netem; " + probe.error().detail + ")";
   unshaped_ += ", and to emulate links ";
   unshaped_ +=
@@ -177,14 +177,12 @@ expected<unit> cluster_network::make_links() {
 }
 
 expected<unit> cluster_network::shape_links(const sim::scenario& s) {
-  for (const auto& m : members_) HANSE_CHECK(shape(m.name, path_for_all(s, {0, 0})));
-  for (const auto& rule : special_links(s))
-    for (const auto to : nodes_of(s, rule.to)) {
-      if (rule.from == "*")
-        HANSE_CHECK(shape(members_[to].name, rule.path));
-      else
-        for (const auto from : nodes_of(s, rule.from)) emulated_->shape(from, to, rule.path);
-    }
+  const sim::link_table table{s, {0, 0}};
+  for (std::uint32_t to = 0; to < members_.size(); ++to) {
+    HANSE_CHECK(shape(members_[to].name, table.between(to, to))); // with netem, no path depends on its sender
+    for (std::uint32_t from = 0; emulated_ && from < members_.size(); ++from)
+      emulated_->shape(from, to, table.between(from, to));
+  }
   return ok();
 }
 

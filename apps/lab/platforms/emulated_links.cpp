@@ -137,7 +137,7 @@ void emulated_links::receive(link& l, std::vector<char>& buffer) {
       at = std::max(at, l.free) + std::chrono::microseconds{1'000'000 * n / static_cast<ssize_t>(p.bytes_per_second)};
       l.free = at;
     }
-    at += std::chrono::microseconds{std::uniform_int_distribution{1000 * p.latency_min, 1000 * p.latency_max}(random_)};
+    at += std::chrono::microseconds{std::uniform_int_distribution{p.least_us(), p.most_us()}(random_)};
     way.last = std::max(at, way.last);
     l.waiting.emplace(way.last, std::vector(buffer.begin(), buffer.begin() + n));
   }

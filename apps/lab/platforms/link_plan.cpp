@@ -44,12 +44,10 @@ link_plan::node_set link_plan::shape(const std::string& node, const sim_path& pa
 
 link_plan::node_set link_plan::undo_shapes() {
   const std::lock_guard lock{mutex_};
-  paths_.assign(names_.size(), std::vector(names_.size(), sim::path_for_all(scenario_, {0, 0})));
-  for (const auto& rule : sim::special_links(scenario_)) {
-    const auto senders = sim::nodes_of(scenario_, rule.from);
-    for (const auto to : sim::nodes_of(scenario_, rule.to))
-      for (const auto from : senders) paths_[to][from] = rule.path;
-  }
+  const sim::link_table table{scenario_, {0, 0}};
+  paths_.assign(names_.size(), {});
+  for (std::uint32_t to = 0; to < names_.size(); ++to)
+    for (std::uint32_t from = 0; from < names_.size(); ++from) paths_[to].push_back(table.between(from, to));
   return change_all();
 }
 
@@ -71,7 +69,7 @@ link_plan::node_set link_plan::identify(const std::string& node, const std::stri
 
 nlohmann::json link_plan::way(std::size_t from, std::size_t to) const {
   const auto& p = paths_[to][from];
-  return {{"latency_ms", {p.latency_min, p.latency_max}},
+  return {{"latency_ms", {static_cast<double>(p.least_us()) / 1000, static_cast<double>(p.most_us()) / 1000}},
           {"loss_permille", p.loss_permille},
           {"bytes_per_second", p.bytes_per_second},
           {"spike_permille", p.spike_permille},

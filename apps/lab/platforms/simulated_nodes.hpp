@@ -36,8 +36,13 @@ public:
   virtual void set_nat(const std::string& node, bool is_behind) = 0;
   virtual void forget_mappings(const std::string& node) = 0;
 
-  /// Tells each node of all others and their engines, without a link. It dials when it has a message.
-  virtual void introduce_all() = 0;
+  /// Gives engines these `peers` from their next start on. `engines` has the names of their nodes and their own. They
+  /// share one list, whereas a list in each configuration would grow with the square of the nodes.
+  virtual void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
+                           std::map<std::string, identity> peers) = 0;
+
+  /// Returns what all nodes of a measured run have sent so far. The bytes include those of adverts.
+  virtual traffic_sample sent() = 0;
 
   /// Lets these members enter the scenario's domain now, and waits until they agree. Errors: `timed_out`, `cancelled`.
   virtual expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) = 0;

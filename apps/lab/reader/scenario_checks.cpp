@@ -85,9 +85,13 @@ std::string step_key(std::string path) {
   return path.substr(0, path.find_first_of(".["));
 }
 
-bool starts_with_engine(const scenario_file& f, const endpoint& e) {
-  const auto engines = std::ranges::find(f.nodes, e.node, &scenario_node::name)->config.value("engines", json::array());
-  return std::ranges::any_of(engines, [&](const json& engine) { return engine.value("name", "") == e.engine; });
+/// Returns "NODE/ENGINE" for each engine of each configuration.
+std::set<std::string> configured_engines(const scenario_file& f) {
+  std::set<std::string> all;
+  for (const auto& node : f.nodes)
+    for (const auto& engine : node.config.value("engines", json::array()))
+      all.insert(endpoint{node.name, engine.value("name", "")}.text());
+  return all;
 }
 
 /// Returns the key that a scenario lacks to try an invariant, or nothing.
@@ -216,6 +220,7 @@ void check_late_variables(problem_list& problems, json root, const scenario_name
     const auto is_known = std::ranges::find(known, name) != known.end();
     return is_known ? "" : std::string{"no "} + what + " is called \"" + name + "\"" + suggestion(name, known);
   };
+  const auto configured = configured_engines(f);
   const auto problem_of = [&](const std::string& variable, const std::string& path) -> std::string {
     const auto key = step_key(path), name = variable.substr(variable.find(':') + 1);
     if (key == "name" || key == "description" || (variable == "file" && key == "command")) return "";
@@ -239,7 +244,7 @@ void check_late_variables(problem_list& problems, json root, const scenario_name
     if (!at_start) return place.engine.empty() ? "" : unknown("engine", names.engines, place.engine);
     for (const auto& node : group) {
       f.named_at_start.insert(endpoint{node, place.engine}.text());
-      if (!place.engine.empty() && !starts_with_engine(f, {node, place.engine}))
+      if (!place.engine.empty() && !configured.contains(endpoint{node, place.engine}.text()))
         return node + " starts without an engine \"" + place.engine + "\"";
     }
     return "";

@@ -7,12 +7,14 @@
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/lab/files/engine_program.hpp"
+#include "hanse/lab/files/site_file.hpp"
 #include "hanse/lab/keys/scenario_keys.hpp"
 #include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/reader/scenario_checks.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
 #include <algorithm>
+#include <cmath>
 
 namespace hanse::app {
 
@@ -56,12 +58,19 @@ std::optional<std::vector<std::uint64_t>> quantities_in(const json& list, std::s
   if (!list.is_array()) return std::nullopt;
   std::vector<std::uint64_t> numbers;
   for (const auto& item : list) {
-    auto number = item.is_string() ? parse_quantity(item.get<std::string>(), unit_of_key(key)) : std::nullopt;
-    if (item.is_number_unsigned()) number = item.get<std::uint64_t>();
+    const auto number =
+        item.is_string() ? parse_quantity(item.get<std::string>(), unit_of_key(key)) : whole_number_of(item);
     if (!number) return std::nullopt;
     numbers.push_back(*number);
   }
   return numbers;
+}
+
+/// Returns a latency in microseconds, or nothing if the value is none.
+std::optional<std::uint64_t> latency_us_of(const json& ms) {
+  auto us = ms.is_string() ? parse_quantity(ms.get<std::string>(), number_unit::microseconds) : std::nullopt;
+  if (ms.is_number() && ms >= 0 && ms <= sim::latency_max_ms) us = std::llround(1000 * ms.get<double>());
+  return us && *us <= 1000 * sim::latency_max_ms ? us : std::nullopt;
 }
 
 /// Reads the keys of one part of a scenario. See scenario_keys.hpp.
@@ -72,12 +81,27 @@ struct key_reader {
   void number(const char* key, Number& value, std::uint64_t least, std::uint64_t most) {
     value = static_cast<Number>(in.number(key, least, most, value));
   }
-  void range(const char* key, std::uint64_t& from, std::uint64_t& to, std::uint64_t least, std::uint64_t most) {
+  const json* find_range(const char* key, const char* type, const sim::range& fallback, const sim::range& allowed) {
     const auto* found = in.find(key);
-    json form{{"type", json::array({"integer", "string"})}, {"minimum", least}, {"maximum", most}};
-    form.update({{"items", form}, {"maxItems", 2}, {"default", json::array({from, to})}});
-    form["type"] = json::array({"integer", "array", "string"});
+    json form{{"type", json::array({type, "string"})}, {"minimum", allowed.min}, {"maximum", allowed.max}};
+    form.update({{"items", form}, {"maxItems", 2}, {"default", json::array({fallback.min, fallback.max})}});
+    form["type"] = json::array({type, "array", "string"});
     in.note_schema(key, form);
+    return found;
+  }
+  void latency(const char* key, sim_path& path) {
+    const auto* found = find_range(key, "number", {path.latency_min, path.latency_max}, {0, sim::latency_max_ms});
+    if (!found) return;
+    const auto both = found->is_array() ? *found : json::array({*found, *found});
+    const auto least = both.size() == 2 ? latency_us_of(both[0]) : std::nullopt;
+    const auto most = both.size() == 2 ? latency_us_of(both[1]) : std::nullopt;
+    if (least && most) return path.set_latency_us(*least, *most);
+    in.problem(key, "expected a number from 0 to " + std::to_string(sim::latency_max_ms) +
+                        ", or two of them, [least, most]; found " + describe(*found) +
+                        std::string{unit_example(unit_of_key(key))});
+  }
+  void range(const char* key, std::uint64_t& from, std::uint64_t& to, std::uint64_t least, std::uint64_t most) {
+    const auto* found = find_range(key, "integer", {from, to}, {least, most});
     if (!found) return;
     const auto both = quantities_in(found->is_array() ? *found : json::array({*found, *found}), key);
     if (!both || both->size() != 2)
@@ -144,6 +168,8 @@ struct key_reader {
     if constexpr (std::same_as<T, sim::fault_rule>) in.require("do", joined(all_words<sim::fault_kind>()));
     if constexpr (std::same_as<T, sim::node_group>) read_node_settings(in); // which read_nodes uses
     sim::visit_keys(keys, part);
+    if constexpr (std::same_as<T, sim::link_rule>)
+      for (auto& key : in.keys()) part.given.insert(std::move(key));
     if constexpr (std::same_as<T, sim::fault_rule>)
       if (!part.on.empty() && !in.has("permille")) part.permille = 1000;
   }
@@ -156,6 +182,10 @@ struct key_writer {
   void number(const char* key, std::uint64_t value, std::uint64_t, std::uint64_t) { out[key] = value; }
   void range(const char* key, std::uint64_t from, std::uint64_t to, std::uint64_t, std::uint64_t) {
     out[key] = ordered_json::array({from, to});
+  }
+  void latency(const char* key, const sim_path& p) {
+    if (!p.has_fraction()) return range(key, p.latency_min, p.latency_max, 0, 0);
+    out[key] = ordered_json::array({static_cast<double>(p.least_us()) / 1000, static_cast<double>(p.most_us()) / 1000});
   }
   void name(const char* key, const std::string& value) { out[key] = value; }
   void group(const char* key, const std::string& value) { out[key] = value; }
@@ -177,6 +207,10 @@ struct key_writer {
     } else if constexpr (requires(key_writer & keys) { sim::visit_keys(keys, value); }) {
       key_writer keys;
       sim::visit_keys(keys, value);
+      if constexpr (std::same_as<T, sim::link_rule>)
+        for (const auto all = keys.out; const auto& [key, unused] : all.items())
+          if (value.keeps && !value.given.contains(key) && key != "from" && key != "to" && key != "keep")
+            keys.out.erase(key);
       return std::move(keys.out);
     } else {
       return value;
@@ -252,7 +286,10 @@ void read_position(object_reader& in, sim::action& a) {
   for (const auto& [field, value] : where.items()) {
     const auto pair = value.is_array() ? value : json::array({value, value});
     auto& test = a.aim.where.emplace_back(sim::field_test{field});
-    if (pair.size() == 2 && pair[0].is_number_unsigned() && pair[1].is_number_unsigned())
+    const auto is_number = [&value = value](const json& end) { // a single 2.0 may be meant for a field of that type
+      return value.is_array() ? whole_number_of(end).has_value() : end.is_number_unsigned();
+    };
+    if (pair.size() == 2 && is_number(pair[0]) && is_number(pair[1]))
       test.numbers = {pair[0].get<std::uint64_t>(), pair[1].get<std::uint64_t>()};
     else
       test.value = read_field_value(in, "where", value);
@@ -415,7 +452,7 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
   auto name = names.nodes.begin();
   auto group = f.scenario.groups.begin();
   in.each("nodes", [&](object_reader& n) {
-    for (const auto* key : {"name", "count", "region"}) (void)n.find(key); // read already
+    for (const auto* key : {"name", "count", "region", "site"}) (void)n.find(key); // read already
     auto [overrides, engines] = read_node_settings(n);
     check_programs(n, names.is_simulated);
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
@@ -438,6 +475,29 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       f.nodes.push_back({*name, std::move(config)});
     }
   });
+}
+
+/// Reads the file of `sites`, from the current directory or else from that of the scenario.
+void read_sites(object_reader& in, scenario_file& f) {
+  auto& sites = *f.scenario.sites;
+  if (sites.round_trip_ms.empty() == sites.one_way_ms.empty())
+    return in.problem("sites", R"(expected a CSV file in either "round_trip_ms" or "one_way_ms")");
+  f.site_file = sites.round_trip_ms + sites.one_way_ms;
+  if (std::error_code ignored; !std::filesystem::exists(f.site_file, ignored))
+    f.site_file = in.problems().document().file().parent_path() / f.site_file;
+  if (const auto read = read_site_file(f.site_file, !sites.round_trip_ms.empty(), sites); !read)
+    in.problem("sites", read.error().detail);
+}
+
+/// Notes the first rules of `links` that lose a latency. Released files rely on that, so it is no problem.
+void note_reset_latencies(scenario_file& f) {
+  constexpr std::size_t notes_max = 3;
+  const sim::link_table table{f.scenario};
+  std::size_t notes = 0;
+  for (const auto rule : table.resetting_rules())
+    if (++notes <= notes_max)
+      f.notes.push_back("links[" + std::to_string(rule) + R"(] has no "latency_ms", and so resets the latency to )" +
+                        R"(1 to 10 ms; with "keep": true, it changes only what it names)");
 }
 
 /// Reads the part that the simulator and processes share, without the schedule.
@@ -490,7 +550,8 @@ bool has_simulable_config(const json& root) {
 /// Released files with steps or engines rely on these, and the others on those of sim::scenario.
 void resemble_processes(const json& root, sim::scenario& s) {
   if (!root.contains("crash_within_ms")) s.crash_within_ms = 0;
-  if (std::ranges::none_of(s.links, [](const auto& link) { return link.from == "*" && link.to == "*"; }))
+  const auto replaces_all = [](const sim::link_rule& l) { return l.from == "*" && l.to == "*" && !l.keeps; };
+  if (std::ranges::none_of(s.links, replaces_all))
     s.links.insert(s.links.begin(), {.path = {.latency_min = 0, .latency_max = 1}});
 }
 
@@ -516,7 +577,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
   } else {
     in.require("steps", "a list of objects, or a \"workload\"");
     f.steps = read_own_steps();
-    link_peers(in, f);
+    link_peers(in, f, names);
   }
   f.used_engines = names.used_engines;
   f.shapes_links = names.shapes_links;
@@ -601,7 +662,7 @@ sim_path read_path(object_reader& in) {
   sim_path path{0, 0};
   key_reader keys{in};
   sim::visit_keys(keys, path);
-  if (path.latency_min > path.latency_max) in.problem("latency_ms", "expected [least, most]");
+  if (path.least_us() > path.most_us()) in.problem("latency_ms", "expected [least, most]");
   return path;
 }
 
@@ -636,6 +697,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   scenario_file f;
   f.scenario.name = file.stem().string();
   read_common(in, f);
+  if (problems.empty() && f.scenario.sites) read_sites(in, f);
   if (problems.empty())
     for (const auto& problem : sim::problems_of(f.scenario)) { // "faults[2].permille: expected …"
       const auto colon = problem.find(": ");
@@ -656,13 +718,17 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
                    "--nodes: the scenario has " + std::to_string(f.scenario.groups.size()) + " groups"};
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
     f.is_plain = names.is_simulated && !uses_program(document.root());
+    f.figures = read_figures(in, f.scenario.node_count());
+    if (f.is_plain && !f.figures.empty())
+      in.problem("figures", "declared figures need a scenario with steps or engines");
+    note_reset_latencies(f);
     const auto has_programs = !f.is_plain || has_simulable_config(document.root());
     if (names.is_simulated && !f.is_plain) resemble_processes(document.root(), f.scenario);
     read_cluster(in, f, names, has_programs);
     if (has_programs && problems.empty()) check_late_variables(problems, document.root(), names, f);
     check_rules(problems, document.root(), f);
   }
-  for (const auto* key : {"steps", "schedule", "defaults"}) (void)in.find(key);
+  for (const auto* key : {"steps", "schedule", "defaults", "figures"}) (void)in.find(key);
   in.finish();
   if (!problems.empty()) return problems.to_error();
   f.notes.insert(f.notes.end(), names.notes.begin(), names.notes.end());
@@ -696,6 +762,7 @@ void read_every_key(object_reader& in) {
   scenario_names names;
   read_common(in, f);
   in.object("defaults", read_node_settings);
+  (void)read_figures(in, 1);
   in.each("steps", [&](object_reader& step) { (void)read_step(step, names); });
   in.note_schema("set", {{"type", "object"}});
   in.note_schema("schedule", {{"type", "array"}});

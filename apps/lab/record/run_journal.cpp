@@ -29,6 +29,16 @@ void run_journal::work_begins() {
   history_.traffic.clear();
 }
 
+void run_journal::set_up_ends() {
+  std::unique_lock lock{mutex_};
+  if (history_.set_up_ended_us || history_.work_began_us) return;
+  history_.set_up_ended_us = now_us();
+  lock.unlock();
+  if (before_work) before_work();
+  lock.lock();
+  history_.traffic.clear();
+}
+
 std::int64_t run_journal::work_began_us() const {
   std::lock_guard lock{mutex_};
   return history_.work_began_us.value_or(0);
@@ -117,6 +127,18 @@ void run_journal::add(const call_sample& call) {
 void run_journal::add(const traffic_sample& traffic) {
   std::lock_guard lock{mutex_};
   history_.traffic.push_back(traffic);
+}
+
+void run_journal::add(protocol_sample sent) {
+  std::lock_guard lock{mutex_};
+  auto& all = history_.protocols;
+  for (auto i = all.rbegin(); i != all.rend() && i->from_us == sent.from_us && i->to_us == sent.to_us; ++i) {
+    if (i->protocol != sent.protocol) continue;
+    i->messages += sent.messages;
+    i->bytes += sent.bytes;
+    return;
+  }
+  all.push_back(std::move(sent));
 }
 
 void run_journal::count_checked(const std::string& kind, std::uint64_t count) {

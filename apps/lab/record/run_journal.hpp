@@ -37,11 +37,19 @@ struct fault_span {
   std::optional<std::int64_t> calm_since_us() const { return stays && !to_us ? from_us : to_us; }
 };
 
-/// What one node has sent between two looks at its counters.
+/// What nodes have sent between two looks at their counters.
 struct traffic_sample {
   std::int64_t from_us = 0, to_us = 0;
   std::uint64_t messages = 0, bytes = 0; ///< without adverts
   std::uint64_t advert_bytes = 0;
+  std::uint64_t own_messages = 0; ///< by which nodes watch engines, acknowledge and look up; they are not in `messages`
+};
+
+/// The same for one protocol. In a simulation, it has the messages of one moment.
+struct protocol_sample {
+  std::int64_t from_us = 0, to_us = 0;
+  std::string protocol;
+  std::uint64_t messages = 0, bytes = 0; ///< the bytes of their arguments
 };
 
 using shared_text = std::shared_ptr<const std::string>;
@@ -87,12 +95,14 @@ struct trace_moment {
 
 struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
+  std::optional<std::int64_t> set_up_ended_us;
   std::int64_t ended_us = 0;
   std::int64_t loads_ended_us = 0; ///< the end of the time over which the rate of calls counts
   std::vector<fault_span> faults;
-  std::vector<sim::action> event_faults; ///< those that events have set off, as a schedule that repeats them
-  std::vector<call_sample> calls;        ///< only in a measured run
-  std::vector<traffic_sample> traffic;   ///< the same
+  std::vector<sim::action> event_faults;  ///< those that events have set off, as a schedule that repeats them
+  std::vector<call_sample> calls;         ///< only in a measured run
+  std::vector<traffic_sample> traffic;    ///< the same
+  std::vector<protocol_sample> protocols; ///< the same, but with the set-up
   std::vector<reported_event> events;
   std::vector<std::string> call_lines;     ///< each attempt as in the `history` of a load; only for Python
   std::deque<trace_moment> moments;        ///< only in a traced run
@@ -132,6 +142,7 @@ public:
   void add(const sim::action& event_fault);
   void add(const call_sample& call);
   void add(const traffic_sample& traffic);
+  void add(protocol_sample sent);
   void add(trace_moment moment); ///< does nothing unless the run is traced
   void count_checked(const std::string& kind, std::uint64_t count);
   void note_unjudged(std::string text);
@@ -146,6 +157,7 @@ public:
 
   /// The first call sets the time from which figures count, and drops the traffic so far.
   void work_begins();
+  void set_up_ends(); ///< the first call drops the traffic, too, because a run may have no load and no fault
   std::function<void()> before_work; ///< lets a measured run take the last sample of its set-up
   std::int64_t work_began_us() const;
   void load_ends(steady_time end); ///< see run_history::loads_ended_us

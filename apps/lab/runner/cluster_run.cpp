@@ -5,6 +5,7 @@
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/runner/traffic_meter.hpp"
 
 #include <algorithm>
 #include <fstream>
@@ -271,57 +272,6 @@ void blame_lost_host(platform& machines, run_report& report) {
   report.logs.clear();
 }
 
-/// Notes what the nodes send. A node that crashes takes its last counts with it.
-class traffic_meter {
-public:
-  traffic_meter(cluster& nodes, milliseconds interval, const stop_event& abort)
-      : nodes_(nodes), interval_(interval), abort_(abort) {}
-
-  /// Takes a sample twice in each interval, and once after `ended`.
-  void sample_until(const stop_event& ended) {
-    const auto begin = steady_now();
-    for (auto [round, is_last] = std::pair{0, false}; !is_last; ++round) {
-      is_last = ended.wait_until(begin + round * interval_ / 2);
-      sample();
-    }
-  }
-
-  /// Notes what each node has sent since the last sample. The first one only reads the counters.
-  void sample() {
-    const std::lock_guard lock{mutex_};
-    const auto last_us = std::exchange(sampled_us_, nodes_.journal.now_us());
-    for (const auto& n : nodes_.nodes()) {
-      if (!n.running || n.paused) continue;
-      step_scope scope{steady_now() + interval_, abort_};
-      const auto answer = nodes_.ask(n.name, {{"command", "counters"}}, scope);
-      if (!answer || nodes_.summary_of(n.name).starts != n.starts) continue;
-      const auto sent = [&](const char* what) {
-        return answer->value(what, nlohmann::json::object()).value("sent", std::uint64_t{0});
-      };
-      const traffic_sample start{0, last_us.value_or(0)};
-      auto& before = totals_.try_emplace({n.name, n.starts}, start).first->second;
-      traffic_sample now{0, nodes_.journal.now_us(), sent("messages"), sent("bytes"), sent("advert_bytes")};
-      if (now.bytes < before.bytes || now.messages < before.messages) before = start;
-      // An advert is counted before its link writes it. What the link has not written yet is left to the next sample.
-      const auto bytes = now.bytes - before.bytes;
-      const auto advert_bytes = std::min(bytes, now.advert_bytes - std::min(now.advert_bytes, before.advert_bytes));
-      now.advert_bytes = last_us ? before.advert_bytes + advert_bytes : now.advert_bytes;
-      if (last_us)
-        nodes_.journal.add(traffic_sample{before.to_us, now.to_us, now.messages - before.messages, bytes - advert_bytes,
-                                          advert_bytes});
-      before = now;
-    }
-  }
-
-private:
-  cluster& nodes_;
-  const milliseconds interval_;
-  const stop_event& abort_;
-  task_mutex mutex_; ///< guards the members below
-  std::optional<std::int64_t> sampled_us_;
-  std::map<std::pair<std::string, std::uint32_t>, traffic_sample> totals_; ///< by node and incarnation
-};
-
 } // namespace
 
 std::string undone_turns_in_words(const sim::counts& by_reason) {
@@ -492,6 +442,7 @@ expected<unit> cluster_run::run_steps() {
     const auto& kind = plan_.steps[i].kind;
     if (!doubt && !kind.starts_with("check_") && kind != "join" && kind != "wait") break;
     HANSE_CHECK(check_backgrounds());
+    if (!is_set_up_step(kind)) cluster_.journal.set_up_ends();
     const auto done = run_step(plan_.steps[i], records_[i + 1]);
     if (!done && records_[i + 1].why.kind != verdict_kind::no_evidence) return done;
     if (!done) doubt = done;

@@ -16,7 +16,8 @@ namespace hanse::sim {
 inline constexpr std::uint32_t nodes_max = 10'000;           ///< of one simulation
 inline constexpr time_ms duration_max_ms = 24 * 3600 * 1000; ///< virtual
 inline constexpr time_ms sleep_max_ms = 400 * 24 * 3'600'000ULL;
-inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, links, workloads and faults
+inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, workloads and faults
+inline constexpr std::size_t link_rules_max = 65'536;  ///< one for each pair of groups
 inline constexpr std::size_t actions_max = 10'000'000; ///< of one schedule
 inline constexpr std::uint64_t registers_max = 8;      ///< how many registers workloads write
 
@@ -54,6 +55,14 @@ struct node_group {
   std::string name;
   std::uint32_t count = 1;
   cloud_region region{};
+  std::string site = {}; ///< of the scenario's `sites`; without it and a region, its nodes take all sites in turn
+};
+
+/// Measured latencies between sites.
+struct site_matrix {
+  std::string round_trip_ms = {}, one_way_ms = {}; ///< the CSV file, under the key that says what it measures
+  std::vector<std::string> names = {};
+  std::vector<std::uint32_t> one_way_us = {}; ///< by the sender's site, and then by the receiver's
 };
 
 /// Conditions of the paths from the nodes of one group to those of another. "*" is every group. Later rules win.
@@ -61,6 +70,8 @@ struct link_rule {
   std::string from = "*";
   std::string to = "*";
   sim_path path;
+  bool keeps = false;               ///< it changes only the properties in `given`, and otherwise replaces all
+  std::set<std::string> given = {}; ///< the keys that the rule has in its file
 };
 
 /// What a rule of the workload makes nodes do.
@@ -274,6 +285,7 @@ struct scenario {
   time_ms crash_within_ms = 5000; ///< a crash waits at most this long for one of the next commits of its node
   std::uint32_t workers = 0;      ///< of each node; a slow or stuck engine occupies one; 0: as many as it needs
   limit_sizes limits = limit_sizes::usual;
+  std::optional<site_matrix> sites = {};
 
   std::uint32_t node_count() const noexcept;
 };

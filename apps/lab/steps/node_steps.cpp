@@ -231,12 +231,14 @@ step_action run_command(step_reader& r) {
 scenario_step link_contacts(const scenario_file& f) {
   scenario_step step{"exchange tickets", "add"};
   step.timeout *= patience_for(f.nodes.size());
+  if (f.links_on_use) {
+    step.run = [count = f.nodes.size()](step_work&) -> step_result {
+      return step_outcome{count, std::to_string(count) + " nodes know each other, and link at their first message"};
+    };
+    return step;
+  }
   step.run = [s = f.scenario, seed = f.seed.value_or(1)](step_work& w) -> step_result {
     const auto names = sim::node_names(s);
-    if (s.contacts == 0 && names.size() > processes_max) { // a mesh would have too many links
-      w.nodes.simulation()->introduce_all();
-      return step_outcome{names.size(), std::to_string(names.size()) + " nodes know each other"};
-    }
     node_pairs pairs;
     for (std::uint32_t i = 0; i < names.size(); ++i)
       for (const auto contact : sim::contacts_of(s, seed, i))

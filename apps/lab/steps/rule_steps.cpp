@@ -15,8 +15,6 @@ using nlohmann::json;
 namespace {
 
 constexpr const char* domain_name = sim::domain_rule::name;
-const std::set<std::string> set_up_steps{"add",          "domain_create",   "domain_join",  "shape_link", "shape_disk",
-                                         "spawn_engine", "topic_subscribe", "topic_create", "nat"};
 
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {
@@ -57,6 +55,32 @@ step_result judge_work(step_work& w) {
   return step_outcome{1, sim::counts_text(checked)};
 }
 
+/// Returns whether a node's configuration may make it behave differently without a link to each other node.
+bool depends_on_links(const scenario_node& node) {
+  static const std::set<std::string> neutral{"name",    "key_file", "data_dir", "allow_private", "testing",
+                                             "engines", "plugins",  "log",      "limits"};
+  for (const auto& [key, value] : node.config.items())
+    if (!neutral.contains(key) && (key != "listen" || value != json::array({loopback_listen}))) return true;
+  const auto is_program = [](const json& engine) { return engine.contains("command"); }; // it finds engines by name
+  return std::ranges::any_of(node.config.value("engines", json::array()), is_program);
+}
+
+/// Returns whether the scenario tests, lists or uses links themselves, and not only what they carry.
+bool needs_mesh(object_reader& in, const scenario_file& f) {
+  const auto* steps = in.find("steps");
+  for (const auto* kind :
+       {"add", "assert", "wait_until", "inject", "nat", "forget_mappings", "domain_create", "move_engine"})
+    if (steps && has_step(*steps, kind)) return true;
+  return f.is_judged || f.scenario.limits == sim::limit_sizes::tiny || std::ranges::any_of(f.nodes, depends_on_links);
+}
+
+/// Puts the step that links the nodes before all others.
+void link_first(object_reader& in, scenario_file& f, const scenario_names& names) {
+  const bool is_too_large = f.nodes.size() > processes_max; // for a mesh
+  f.links_on_use = names.is_simulated && f.scenario.contacts == 0 && (is_too_large || !needs_mesh(in, f));
+  f.steps.insert(f.steps.begin(), link_contacts(f));
+}
+
 class rule_reader {
 public:
   rule_reader(object_reader& in, scenario_file& f, scenario_names& names)
@@ -68,7 +92,7 @@ public:
       if (const auto what = rules_.faults[i].what; what == sim::fault_kind::partition || what == sim::fault_kind::clog)
         require_network("faults[" + std::to_string(i) + "].do", to_string(what));
     if (!in_.problems().empty()) return;
-    if (!file_.nodes.empty() && !has_own_links()) file_.steps.push_back(link_contacts(file_));
+    if (!file_.nodes.empty() && !has_own_links()) link_first(in_, file_, names_);
     file_.actions = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     if (rules_.domain && !file_.is_judged) add_domain();
     const auto schedule = read_schedule();
@@ -84,7 +108,7 @@ public:
     auto own = read_own_steps();
     auto rest = own.begin();
     if (is_beside) {
-      for (; rest != own.end() && set_up_steps.contains(rest->kind); ++rest) file_.steps.push_back(*rest);
+      for (; rest != own.end() && is_set_up_step(rest->kind); ++rest) file_.steps.push_back(*rest);
       file_.steps.push_back({schedule->name, "background", 0, schedule->timeout, {}, {*schedule}});
       for (; rest != own.end(); ++rest) file_.steps.push_back(*rest);
       for (auto& step : file_.steps) // it waits for the schedule, too
@@ -326,7 +350,14 @@ private:
 
 } // namespace
 
-void link_peers(object_reader& in, scenario_file& f) {
+bool is_set_up_step(const std::string& kind) {
+  static const std::set<std::string> kinds{"add",        "domain_create", "domain_join",     "shape_link",
+                                           "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create",
+                                           "nat"};
+  return kinds.contains(kind);
+}
+
+void link_peers(object_reader& in, scenario_file& f, const scenario_names& names) {
   const auto has_peers = [](const scenario_node& n) {
     return std::ranges::any_of(n.config.value("engines", json::array()), [](const json& engine) {
       return engine.contains("peers") || engine.contains("maelstrom");
@@ -336,7 +367,7 @@ void link_peers(object_reader& in, scenario_file& f) {
   if (!steps || has_step(*steps, "add")) return;
   const bool is_baseline = in.has("faults") && !has_step(*steps, "domain_join"); // its list of faults is empty
   if (!is_baseline && std::ranges::count_if(f.nodes, has_peers) < 2) return;
-  f.steps.insert(f.steps.begin(), link_contacts(f));
+  link_first(in, f, names);
 }
 
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,

@@ -109,7 +109,7 @@ void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps);
 
 /// Puts a step that links all nodes before the others, if engines have peers and no step links their nodes.
-void link_peers(object_reader& in, scenario_file& f);
+void link_peers(object_reader& in, scenario_file& f, const scenario_names& names);
 
 /// Returns the step that links each node to its `contacts`.
 scenario_step link_contacts(const scenario_file& f);

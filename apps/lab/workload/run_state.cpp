@@ -62,7 +62,8 @@ bool run_state::has_only_hindered_engines() const {
     return kind && hits_engines(*kind);
   };
   return what.limits == limit_sizes::usual && what.workers != 1 && !what.computing && what.contacts == 0 &&
-         std::ranges::all_of(what.links, is_quick) && std::ranges::all_of(faults.happened(), is_of_engines) &&
+         !what.sites && std::ranges::all_of(what.links, is_quick) &&
+         std::ranges::all_of(faults.happened(), is_of_engines) &&
          std::ranges::all_of(nodes, [](const auto& n) { return n->honest(); });
 }
 

@@ -278,7 +278,7 @@ std::uint64_t simulated_run::version_known(std::uint32_t node, std::uint32_t of)
 /// adverts up, a node tells only of itself. Returns a difference, or an empty string.
 std::string simulated_run::adverts_apart() const {
   if (const auto reached = world_.reached_limits(); reached.contains("known_nodes")) return {}; // it forgets adverts
-  const bool is_large = run_.what.contacts > 0 && run_.nodes.size() > limit_settings{}.flooded_nodes;
+  const bool is_large = (run_.what.contacts > 0 || run_.is_guest) && run_.nodes.size() > limit_settings{}.flooded_nodes;
   const bool floods = run_.what.gossip && !is_large;
   for (const auto& node : run_.nodes) {
     if (!node->honest()) continue;

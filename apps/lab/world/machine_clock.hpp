@@ -6,7 +6,8 @@
 
 namespace hanse::test {
 
-/// Counts how often the time of any simulation in this process has advanced. It stands still while an actor hangs.
+/// Counts how often any simulation in this process has advanced its time, or has set up or ended a node. It stands
+/// still while an actor hangs.
 inline std::atomic<std::uint64_t> time_advances;
 
 /// All times are in microseconds. `now` is the time of the simulation, and it never decreases.

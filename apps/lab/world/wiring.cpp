@@ -111,7 +111,8 @@ caf::strong_actor_ptr wiring::make_wire(caf::actor_system& system, endpoint_id e
 // --- streams ---
 
 void wiring::dial(const std::string& from, const std::string& to, const link_actor& link) {
-  ends_.emplace(network_.connect(from, to, now_), stream_end{from, to, caf::actor_cast<caf::weak_actor_ptr>(link)});
+  const auto end = are_links_free_ ? network_.connect_at_once(from, to, now_) : network_.connect(from, to, now_);
+  ends_.emplace(end, stream_end{from, to, caf::actor_cast<caf::weak_actor_ptr>(link)});
 }
 
 std::string wiring::source_of(const caf::strong_actor_ptr& far) const {
@@ -126,9 +127,9 @@ void wiring::post(const std::string& from, const std::string& to, bytes sealed, 
            [this, from, to, sealed = std::move(sealed)] { network_.send_datagram(from, to, sealed, now_); });
 }
 
-void wiring::advance(time_ms now) {
+void wiring::advance(time_ms now, std::uint64_t fraction_us) {
   now_ = now;
-  for (auto& e : network_.advance(now)) arrive(std::move(e));
+  for (auto& e : network_.advance_us(1000 * now + fraction_us)) arrive(std::move(e));
   while (late_.next() <= now) late_.take()();
 }
 
@@ -199,28 +200,63 @@ void wiring::send(endpoint_id endpoint, byte_view data) {
   (void)network_.send(endpoint, data, now_); // the link hears that its stream has ended
 }
 
+void wiring::send_free(endpoint_id endpoint, byte_view data) {
+  counts_.bytes += data.size();
+  (void)network_.send_at_once(endpoint, data, now_);
+}
+
+/// Returns whether a frame is among those with which a free link begins.
+bool wiring::is_free(stream_end& end, frame_kind kind) const {
+  if (!are_links_free_ || end.is_in_use) return false;
+  const bool is_first_ping = kind == frame_kind::ping && !std::exchange(end.has_pinged, true);
+  end.is_in_use = !is_first_ping && kind != frame_kind::hello && kind != frame_kind::adverts;
+  return !end.is_in_use;
+}
+
+/// The node measures its link by this pong, so it takes a round trip. It must not hold up the messages meanwhile.
+void wiring::answer_first_ping(endpoint_id endpoint, const stream_end& end, byte_view payload) {
+  bytes frame;
+  append_frame(frame, frame_kind::pong, payload);
+  counts_.bytes += frame.size();
+  counts_.free_bytes += frame.size();
+  late_.at(now_ + network_.draw_round_trip(end.there, end.here),
+           [this, endpoint, frame = std::move(frame)] { (void)network_.send_at_once(endpoint, frame, now_); });
+}
+
 void wiring::write(endpoint_id endpoint, byte_view data) {
   const auto found = ends_.find(endpoint);
   if (found == ends_.end()) return;
   auto& end = found->second;
-  if (!std::exchange(end.has_greeted, true)) return send(endpoint, data); // the handshake of the session
+  if (!std::exchange(end.has_greeted, true)) { // the handshake of the session
+    if (are_links_free_) counts_.free_bytes += data.size();
+    return are_links_free_ ? send_free(endpoint, data) : send(endpoint, data);
+  }
   std::copy_n(data.data(), data.size(), end.output.prepare(data.size()).data());
   end.output.commit(data.size());
-  bytes out;
-  out.reserve(data.size());
+  const auto free_before = counts_.free_bytes;
+  bytes free, charged;
+  charged.reserve(data.size());
   for (auto next = end.output.next(); next && *next; next = end.output.next()) {
     const auto [kind, payload] = **next;
     if (kind == frame_kind::hello) open_.emplace(end.here, end.there, endpoint);
     if (kind == frame_kind::bye) open_.erase({end.here, end.there, endpoint});
+    if (are_links_free_ && kind == frame_kind::pong && !std::exchange(end.has_ponged, true)) {
+      answer_first_ping(endpoint, end, payload);
+      continue;
+    }
+    auto& out = is_free(end, kind) ? free : charged;
     if (kind != frame_kind::data && kind != frame_kind::adverts) {
       append_frame(out, kind, payload);
+      if (&out == &free) counts_.free_bytes += frame_header_size + payload.size();
     } else if (!rewrite) {
       pass(end, kind, payload, out);
     } else if (auto changed = to_bytes(payload); rewrite(end.here, end.there, kind, changed)) {
       pass(end, kind, changed, out);
     }
   }
-  send(endpoint, out);
+  if (counts_.free_bytes - free_before == data.size()) ++counts_.free_writes;
+  if (!free.empty()) send_free(endpoint, free);
+  send(endpoint, charged);
 }
 
 /// Appends a frame to `out`, unless a fault loses, repeats or delays it.

@@ -56,6 +56,7 @@ struct wire_counts {
   std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
   std::map<sim::action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
   std::set<std::string> hit_aims = {};            ///< see sim::aim_name
+  std::uint64_t free_bytes = 0, free_writes = 0;  ///< of the hellos and first pings of free links
 };
 
 class wiring final : public mem_wires {
@@ -78,12 +79,16 @@ public:
   /// Gets each payload that a fault loses.
   std::function<void(const std::string& from, const std::string& to, byte_view payload)> on_loss;
 
+  /// Lets links come up in no time from now on, as if they had been made beforehand. Their messages take the usual
+  /// time.
+  void make_links_free() { are_links_free_ = true; }
+
   const wire_counts& counts() const noexcept { return counts_; }
 
   // --- for the world ---
 
   time_ms next_event_time() const noexcept { return std::min(network_.next_event_time(), late_.next()); }
-  void advance(time_ms now);
+  void advance(time_ms now, std::uint64_t fraction_us = 0);
   void crash(const std::string& node);
 
   void dial(const std::string& from, const std::string& to, const link_actor& link) override;
@@ -100,6 +105,8 @@ private:
     std::vector<sim_event> early = {}; ///< what has arrived until then
     bool has_greeted = false;
     frame_reader output = frame_reader{frame_size_max};
+    bool is_in_use = false;                      ///< it has sent more than a free link begins with
+    bool has_pinged = false, has_ponged = false; ///< only on a free link
   };
 
   caf::strong_actor_ptr make_wire(caf::actor_system& system, endpoint_id endpoint);
@@ -107,6 +114,9 @@ private:
   void accept(const sim_event& e);
   void accepted(endpoint_id endpoint, const caf::strong_actor_ptr& link);
   void write(endpoint_id endpoint, byte_view data);
+  bool is_free(stream_end& end, frame_kind kind) const;
+  void answer_first_ping(endpoint_id endpoint, const stream_end& end, byte_view payload);
+  void send_free(endpoint_id endpoint, byte_view data);
   void pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out);
   std::vector<time_ms> draw_delays(const stream_end& end, byte_view payload);
   void send(endpoint_id endpoint, byte_view data);
@@ -117,6 +127,7 @@ private:
   sim_network& network_;
   mem_network& memory_;
   time_ms now_ = 0;
+  bool are_links_free_ = false;
   std::unordered_map<endpoint_id, stream_end> ends_;
   std::set<std::tuple<std::string, std::string, endpoint_id>> open_; ///< ends between their hello and their bye
   std::map<std::string, std::uint64_t> crashes_;                     ///< by node; a crash ends its late payloads

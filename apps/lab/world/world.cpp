@@ -71,6 +71,8 @@ class world::tap final : public node_observer {
 public:
   tap(world& w, std::string name) : world_(w), name_(std::move(name)) {}
 
+  const std::string& name() const noexcept { return name_; }
+
   bool shows_messages = false;
   std::uint32_t starts = 0;
   const router* machine = nullptr; ///< of the node's present life, like the next two
@@ -494,8 +496,9 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
     if (depth_ == 1) next = std::min(next, agenda_.next());
     if (const auto timer = system_.next_timer_us(); timer != UINT64_MAX) next = std::min(next, (timer + 999) / 1000);
     const auto now = system_.now_us();
-    system_.advance_us(next * 1000 > now ? next * 1000 - now : 1);
-    wires_->advance(now_ms());
+    const auto next_us = std::min(next * 1000, net_.next_event_us());
+    system_.advance_us(next_us > now ? next_us - now : 1);
+    wires_->advance(now_ms(), now_us() % 1000);
     while (commits_.next() <= now_ms()) commits_.take()();
     while (depth_ == 1 && agenda_.next() <= now_ms()) {
       spawn_for(caller); // otherwise its actors would crash with the node that happened to run last
@@ -524,10 +527,12 @@ void world::step() {
     return system_.set_aside(job, disk_group + number);
   ++steps_;
   spawn_for(number);
+  const auto outer = std::exchange(running_, actor);
   if (cpu)
     cpu->run(now_ms(), [&] { system_.run(job); });
   else
     system_.run(job);
+  running_ = outer;
   check_invariants();
 }
 
@@ -740,6 +745,23 @@ void world::observe(std::function<void(const sighting&)> observer) {
   wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
     for (const auto& message : messages_in(payload)) observer_({sighting::kind::lost, from, to, message});
   };
+}
+
+std::string_view world::running_node() const noexcept {
+  const auto* of = lives_[spawned_.back().second].of;
+  return of && of->observer ? std::string_view{of->observer->name()} : std::string_view{};
+}
+
+std::string world::running_engine() const {
+  const auto* of = lives_[spawned_.back().second].of;
+  const auto is_running = [this](const receiver& r) {
+    const auto actor = r.as<caf::strong_actor_ptr>();
+    return actor && actor->id() == running_;
+  };
+  if (const auto* machine = running_ != 0 && of ? of->observer->machine : nullptr)
+    for (const auto& e : machine->engines().all())
+      if (is_running(e.engine) || is_running(e.gateway)) return e.name.empty() ? to_short_string(e.id) : e.name;
+  return {};
 }
 
 void world::note(const std::string& line) {

@@ -133,9 +133,10 @@ public:
   // --- time ---
 
   time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
-  time_ms wall_ms() const noexcept;                                   ///< since 1970, on a node whose clock is right
-  bool is_idle() const noexcept { return system_.jobs() == 0; }       ///< no actor has work until time passes
-  std::uint64_t steps() const noexcept { return steps_; }             ///< how many messages its actors have handled
+  std::uint64_t now_us() const noexcept { return system_.now_us(); }
+  time_ms wall_ms() const noexcept;                             ///< since 1970, on a node whose clock is right
+  bool is_idle() const noexcept { return system_.jobs() == 0; } ///< no actor has work until time passes
+  std::uint64_t steps() const noexcept { return steps_; }       ///< how many messages its actors have handled
   void run_for(time_ms duration);
   bool run_until(const std::function<bool()>& done, time_ms timeout_ms = 60'000);
   void after(time_ms delay, std::function<void()> action); ///< while the world runs
@@ -244,6 +245,10 @@ public:
   /// Shows the messages of nodes that start from now on to `observer`. It must not call the world.
   void observe(std::function<void(const sighting&)> observer);
 
+  /// These return the names of the node and the engine whose code runs now, for the report of a crash. Empty: none.
+  std::string_view running_node() const noexcept;
+  std::string running_engine() const;
+
   /// Adds a line to the trace, which is the same for the same seed.
   void note(const std::string& line);
   const std::vector<std::string>& trace() const noexcept { return trace_; }
@@ -315,6 +320,7 @@ private:
   std::uint32_t workers_ = 0;
   std::uint32_t depth_ = 0;
   std::uint64_t steps_ = 0;
+  caf::actor_id running_ = 0; ///< 0 between steps
   time_ms slept_ms_ = 0;
   bool has_own_clocks_ = false;
   kept_faults kept_faults_;

@@ -9,7 +9,7 @@
 #include "hanse/program/runtime/hosting/engine_start.hpp"
 #include "hanse/program/runtime/node/configured_options.hpp"
 #include "hanse/program/runtime/node/runtime_health.hpp"
-#include "hanse/program/runtime/simulation/advert_meter.hpp"
+#include "hanse/program/runtime/simulation/sent_meter.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <thread>
@@ -32,16 +32,20 @@ log_sink with_short_values(const log_sink& sink) {
   };
 }
 
-/// Adds the bytes of adverts to the answer of the command "counters", which keeps the meter alive.
-void meter_adverts(node_options& options, control_backend& backend) {
-  const auto meter = std::make_shared<advert_meter>();
+/// Adds what experiments need to the answer of the command "counters", which keeps the meter alive.
+void meter_traffic(node_options& options, control_backend& backend) {
+  const auto meter = std::make_shared<sent_meter>();
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
   tuning->environment.observers.push_back(meter.get());
   options.tuning = std::move(tuning);
   auto& answer = backend.commands.at("counters").answer;
   answer = [meter, plain = answer](control_request& request) {
     auto counters = plain(request);
-    if (counters) (*counters)["advert_bytes"]["sent"] = meter->sent_bytes();
+    if (!counters) return counters;
+    (*counters)["advert_bytes"]["sent"] = meter->advert_bytes();
+    (*counters)["own_messages"]["sent"] = meter->own_messages();
+    for (const auto& [name, sent] : meter->protocols())
+      (*counters)["protocols"][name] = {{"messages", sent.messages}, {"bytes", sent.bytes}};
     return counters;
   };
 }
@@ -64,11 +68,12 @@ runtime_config::runtime_config() {
 }
 
 runtime_backend::runtime_backend(node_config config, node_secrets secrets, end_handler on_end,
-                                 caf::actor_system* shared)
+                                 caf::actor_system* shared, simulated_engines* simulated)
     : config_(std::move(config)), key_(std::move(secrets.key)), life_(std::move(on_end)),
       system_(shared ? *shared : own_system_.emplace(caf_config_.emplace())),
       engine_keys_(config_.data_path() / "engines", std::move(secrets.passphrase)),
       engines_(config_.data_path() / "engines", engine_keys_) {
+  engines_.lock()->simulated = simulated;
   add_commands();
 }
 
@@ -123,10 +128,12 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
     life_.request_end(why);
   };
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
-  HANSE_TRY(options.sink, config_.log_file.empty() ? options.sink : log_.open(config_.log_file));
+  if (const auto& file = config_.log_file; !file.empty()) {
+    HANSE_TRY(options.sink, simulate ? log_.open_for_each_line(file) : log_.open(file));
+  }
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
   if (simulate) simulate(options);
-  if (simulate || config_.control.testing) meter_adverts(options, *this);
+  if (simulate || config_.control.testing) meter_traffic(options, *this);
   if (config_.control.has_agent) {
     HANSE_TRY(agent_, lab_agent::make(config_, options));
     commands["agent"].answer = [this](control_request& r) { return agent_->answer(r); };

@@ -25,8 +25,9 @@ struct runtime_config : system_config<> {
 /// A command takes locks in this order: that of node_life, of program_engines, of guarded_engines.
 class runtime_backend final : public control_backend {
 public:
-  /// Simulated nodes use a `shared` actor system.
-  runtime_backend(node_config config, node_secrets secrets, end_handler on_end, caf::actor_system* shared = nullptr);
+  /// Simulated nodes use a `shared` actor system. It and `simulated` must outlive the object.
+  runtime_backend(node_config config, node_secrets secrets, end_handler on_end, caf::actor_system* shared = nullptr,
+                  simulated_engines* simulated = nullptr);
   ~runtime_backend() override;
 
   /// Starts the node and its engines. `simulate` replaces clock, network and disk; such a node opens no sockets.

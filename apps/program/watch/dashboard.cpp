@@ -73,6 +73,8 @@ public:
                               {"Referrer-Policy", "no-referrer"},
                               {"Cross-Origin-Resource-Policy", "same-origin"}});
     http.set_pre_routing_handler([this](const httplib::Request& req, httplib::Response& res) {
+      // httplib has no switch for compression. Brotli takes seconds for a large view, and loopback needs none.
+      const_cast<httplib::Request&>(req).headers.erase("Accept-Encoding");
       serve(req, res);
       return httplib::Server::HandlerResponse::Handled;
     });

@@ -232,6 +232,7 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     for (const auto& [name, value] : report->simulated->counters) run.figures[name] = static_cast<double>(value);
     run.figures["settled_ms"] = static_cast<double>(report->simulated->converged_ms);
   }
+  if (has_figures) add_declared_figures(plan, report->history, run);
   run.kind = verdict.kind;
   run.problem = verdict.detail;
   std::ranges::copy_if(report->notes, std::back_inserter(run.notes), [&](const std::string& note) {

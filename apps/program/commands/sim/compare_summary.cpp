@@ -50,6 +50,19 @@ compared_runs with_silence_as_result(compared_runs runs) {
   return runs;
 }
 
+/// A figure that only other variants declare has no value in a run. Any other missing figure counts as 0.
+void add_undeclared_figures(compared_runs& runs) {
+  std::set<std::string> names;
+  for (const auto& [key, run] : runs)
+    for (const auto& style : run.declared) {
+      names.insert(style.name);
+      if (run.figures.contains(theory_figure(style.name))) names.insert(theory_figure(style.name));
+    }
+  for (auto& [key, run] : runs)
+    for (const auto& name : names)
+      if (!run.figures.empty()) run.figures.try_emplace(name, NAN);
+}
+
 } // namespace
 
 json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
@@ -61,6 +74,8 @@ json stored_form_of(const measured_run& run, std::size_t variant, const json& re
   for (const auto& f : run.faults)
     line["faults"].push_back(
         {{"kind", f.kind}, {"place", f.place}, {"from_us", f.from_us}, {"to_us", *f.to_us}, {"detail", f.detail}});
+  for (const auto& style : run.declared)
+    line["declared"].push_back({{"name", style.name}, {"unit", style.unit}, {"log", style.log}});
   return line;
 }
 
@@ -78,6 +93,8 @@ measured_run run_from_stored(const json& stored) {
   const auto as_in_release_0_6 = run.problem.empty() ? verdict_kind::passed : verdict_kind::failed;
   run.kind = stored.contains("verdict") ? verdict_in(stored) : as_in_release_0_6;
   run.notes = stored.value("notes", std::vector<std::string>{});
+  for (const auto& style : stored.value("declared", json::array()))
+    run.declared.push_back({field(style, "name"), field(style, "unit"), field(style, "log")});
   return run;
 }
 
@@ -103,6 +120,7 @@ json judge_runs(const std::string& scenario, const json& record, const compared_
 expected<json> write_comparison(const std::string& scenario, const json& record, compared_runs runs,
                                 const std::string& out, const std::string& lacks) {
   runs = with_silence_as_result(std::move(runs));
+  add_undeclared_figures(runs);
   auto summary = judge_runs(scenario, record, runs);
   const auto origin = field(record, "runner") + "; Hanse " + field(record, "version");
   comparison all{scenario, lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,

@@ -279,8 +279,7 @@ private:
     fill_variables(value, [this](const std::string& name, const std::string&) {
       return std::make_optional(best_.document["set"].value(name, json{}));
     });
-    if (!value.is_number_unsigned()) return;
-    for (auto most = value.get<std::uint64_t>(); least < most;) {
+    for (auto most = whole_number_of(value).value_or(0); least < most;) {
       std::vector<failing_run> candidates;
       for (const auto lower : std::set{least, least + (most - least) / 4, (least + most) / 2, most - 1})
         if (auto candidate = with_value(place, lower)) candidates.push_back(*std::move(candidate));

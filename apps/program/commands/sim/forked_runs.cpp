@@ -5,6 +5,7 @@
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
+#include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/world/machine_clock.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 
@@ -115,6 +116,7 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job, bool is
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     tune_heap();
     internal::assertion_log = ::fdopen(writing.get(), "w"); // it takes the place of the result
+    report_crash_site_to(writing.get());
     if (!leaves_files) ::setenv("TMPDIR", directory.c_str(), 1);
     const int status = write_all(writing.get(), as_byte_view(to_line(job())), "a pipe") ? 0 : 1;
     if (leaves_files) std::exit(status);
@@ -183,11 +185,14 @@ std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>
                                       (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000};
   std::error_code ignored; // it is a temporary directory
   std::filesystem::remove_all(ended->directory, ignored);
+  const auto mark = std::min(ended->text.find(crash_site_mark), ended->text.size());
+  const auto site = ended->text.substr(std::min(mark + 1, ended->text.size()));
+  ended->text.resize(mark);
   std::pair<std::uint64_t, result> out{ended->number, errc::internal};
   if (!in_time)
     out.second = in_time.error();
   else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT && ended->text.ends_with('\n'))
-    out.second = error{errc::internal, ended->text.substr(0, ended->text.size() - 1)};
+    out.second = error{errc::internal, ended->text.substr(0, ended->text.size() - 1) + site};
   else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
     out.second = error{errc::timed_out, "the run did not end: it computed while virtual time stood still; "
                                         "HANSE_STEP_SECONDS sets this limit"};
@@ -195,9 +200,10 @@ std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>
     out.second = error{errc::cancelled, std::string{"the machine has ended the run: "} + ::strsignal(WTERMSIG(status)) +
                                             "; check its limits of memory and time, and repeat the command"};
   else if (WIFSIGNALED(status))
-    out.second = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status))};
+    out.second = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status)) + site};
   else if (WEXITSTATUS(status) != 0 || ended->text.empty())
-    out.second = error{errc::engine_down, "the process exited with status " + std::to_string(WEXITSTATUS(status))};
+    out.second =
+        error{errc::engine_down, "the process exited with status " + std::to_string(WEXITSTATUS(status)) + site};
   else
     out.second = parse_json(ended->text);
   runs_.erase(ended);

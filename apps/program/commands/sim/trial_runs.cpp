@@ -2,6 +2,7 @@
 
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
+#include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/record/run_record.hpp"
 
@@ -129,7 +130,8 @@ trial trial_of(const forked_runs::result& ended) {
   if (ended) return ended->get<trial>();
   trial t;
   t.kind = verdict_of_death(ended.error());
-  t.place = t.problem = ended.error().detail;
+  t.problem = ended.error().detail;
+  t.place = t.problem.substr(0, t.problem.find(crash_site_start)); // shrinking changes the node and the time
   t.has_died = true;
   t.has_hung = ended.code() == errc::timed_out;
   if (t.has_hung) t.place = "hang"; // its text has the time, which shrinking lowers

@@ -20,9 +20,9 @@ bool is_drawn(std::uint32_t permille, random_source& random) {
 }
 
 std::chrono::microseconds draw_latency(const sim_path& path, random_source& random) {
-  const auto jitter_us = random.below(1000 * (path.latency_max - path.latency_min) + 1);
+  const auto jitter_us = random.below(path.most_us() - path.least_us() + 1);
   const auto spike_ms = is_drawn(path.spike_permille, random) ? path.spike_ms : 0;
-  return std::chrono::microseconds{1000 * (path.latency_min + spike_ms) + jitter_us};
+  return std::chrono::microseconds{path.least_us() + 1000 * spike_ms + jitter_us};
 }
 
 } // namespace

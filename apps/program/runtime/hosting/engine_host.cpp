@@ -39,7 +39,11 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   node_->core()->handles->earlier_rules.keep(e.id, {}); // the record has all rules that still hold
+  if (simulated && e.is_configured && simulated->peers.contains(e.name))
+    options.shared_peers = simulated->peers.at(e.name);
+  if (simulated) simulated->starting = e.name;
   const auto spawned = types_.spawn(*node_, e.type, std::move(options), e.parameters);
+  if (simulated) simulated->starting.clear();
   const auto started = spawned ? ok() : spawned.error();
   note_start(e.id, started);
   return started;

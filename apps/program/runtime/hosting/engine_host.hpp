@@ -12,6 +12,12 @@
 
 namespace hanse::app {
 
+/// What a simulation and the engines of one of its nodes know of each other.
+struct simulated_engines {
+  std::map<std::string, std::shared_ptr<const internal::peer_list>> peers; ///< of the configured engines, by name
+  std::string starting; ///< the engine whose constructor may run, for the report of a crash
+};
+
 /// Only guarded_engines gives access to it, so a function that takes an engine_host runs under the lock.
 class engine_host {
 public:
@@ -50,6 +56,8 @@ public:
 
   /// The engines that have shared keys, and were deleted since the node's start. Nobody needs to keep their messages.
   std::set<identity>& deleted_siblings() noexcept { return deleted_siblings_; }
+
+  simulated_engines* simulated = nullptr; ///< null in a process
 
 private:
   hanse::node* node_ = nullptr;

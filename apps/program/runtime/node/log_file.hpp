@@ -20,16 +20,40 @@ public:
     return make_logfmt_sink(file_.get());
   }
 
+  /// The same for one of thousands of simulated nodes. The sink has no thread, and holds no descriptor between lines.
+  expected<log_sink> open_for_each_line(const std::filesystem::path& path) {
+    path_ = path;
+    HANSE_CHECK(append(""));
+    const auto write = [](void* log, const char* data, std::size_t size) {
+      auto& self = *static_cast<log_file*>(log);
+      const auto written = self.append({data, size});
+      if (!written && !std::exchange(self.has_failed_, true))
+        (void)std::fprintf(stderr, "A log loses lines: %s\n", written.error().detail.c_str());
+      return static_cast<ssize_t>(size);
+    };
+    file_.reset(::fopencookie(this, "a", {nullptr, write, nullptr, nullptr}));
+    if (!file_) return io_failure(path, errno);
+    (void)std::setvbuf(file_.get(), nullptr, _IONBF, 0);
+    return make_logfmt_sink(file_.get());
+  }
+
   /// Lets the sink write to the file that has the name now, as after a log rotation. Does nothing unless it is open.
   expected<unit> reopen() {
-    if (!file_) return ok();
+    if (!file_ || ::fileno(file_.get()) < 0) return ok();
     const unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
     if (!log || ::dup3(log.get(), ::fileno(file_.get()), O_CLOEXEC) < 0) return io_failure(path_, errno);
     return ok();
   }
 
 private:
+  expected<unit> append(std::string_view text) const {
+    const unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
+    if (!log) return io_failure(path_, errno);
+    return write_all(log.get(), as_byte_view(text), path_);
+  }
+
   std::filesystem::path path_;
+  bool has_failed_ = false;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_{nullptr, std::fclose};
 };
 

@@ -6,11 +6,12 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/crypto/blake3.hpp"
+#include "hanse/crypto/keys/internal/file_sync.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/cluster/overlapping_faults.hpp"
 #include "hanse/lab/files/engine_program.hpp"
-#include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/record/body_in_words.hpp"
@@ -23,6 +24,8 @@
 #include "hanse/program/runtime/agent/process_replica.hpp"
 #include "hanse/program/runtime/simulation/engine_watch.hpp"
 #include "hanse/program/runtime/simulation/picture_recorder.hpp"
+#include "hanse/program/runtime/simulation/sent_meter.hpp"
+#include "hanse/program/runtime/simulation/shared_adverts.hpp"
 #include "hanse/program/runtime/simulation/simulated_program.hpp"
 #include "hanse/program/runtime/simulation/tls_meter.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
@@ -33,6 +36,11 @@ namespace hanse::app {
 namespace {
 
 constexpr sim::range node_start_ms{20, 99}; // as long as a process takes
+
+/// Tells the watch for hangs that the simulator has done its own work for one more node, which takes no virtual time.
+void note_progress() {
+  test::time_advances.fetch_add(1, std::memory_order_relaxed);
+}
 
 /// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
 expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
@@ -49,23 +57,6 @@ expected<node_config> simulated_config(const std::string& text, const std::files
     e.parameters = to_line(parameters);
   }
   return config;
-}
-
-/// Makes a node count the bytes of a real one. The processor decides the form of batches, so all measured nodes have
-/// the same one, whatever the seed draws and whichever machine runs the experiment.
-void count_real_bytes(node_tuning& tuning, control_backend& backend) {
-  tuning.environment.machine.has_sha256 = false;
-  tuning.environment.machine.reads_blake3 = has_blake3();
-  const auto of_tls = std::make_shared<std::uint64_t>(0);
-  tuning.sessions = [of_tls, plain = tuning.sessions](link_role role, const link_config& link) {
-    return std::make_unique<tls_meter>(plain(role, link), role, of_tls);
-  };
-  auto& answer = backend.commands.at("counters").answer;
-  answer = [of_tls, plain = answer](control_request& request) {
-    auto counters = plain(request);
-    if (counters) (*counters)["bytes"]["sent"] = (*counters)["bytes"]["sent"].get<std::uint64_t>() + *of_tls;
-    return counters;
-  };
 }
 
 /// Describes messages for people. It remembers recent bodies, because replicas send each of them to all their peers.
@@ -118,6 +109,9 @@ public:
     if (!plan.schedule && !sim::faulty_nodes(plan.actions).empty())
       for (const auto& rule : plan.scenario.faults) // a wrong name counts even if this seed aims at no round
         if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
+    if (plan.links_on_use) world_.wires().make_links_free();
+    internal::skips_syncs = true;
+    current_crash_witness = &witness_;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
     world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
@@ -148,13 +142,20 @@ public:
     driver_.stop();
     switches_.clear();
     for (auto& [name, h] : hosts_) switch_off(name, true);
+    current_crash_witness = nullptr;
+    internal::skips_syncs = false;
   }
 
-  identity identity_of(const std::string& name) override { return world_.key(name).identity(); }
+  identity identity_of(const std::string& name) override {
+    note_progress();
+    return world_.key(name).identity();
+  }
 
   expected<unit> prepare(node_configs configs, step_scope&) override {
-    for (const auto& [name, config] : configs)
+    for (const auto& [name, config] : configs) {
       HANSE_CHECK(replace_file(directory_ / name / "config.json", to_line(config, 2) + "\n", 0600));
+      note_progress();
+    }
     if (hosts_.empty()) run_.start_own_nodes();
     return ok();
   }
@@ -165,7 +166,8 @@ public:
     h.launches = programs;
     abort_ = &scope.abort;
     const auto start_ms = node_start_ms.min + random().below(node_start_ms.max - node_start_ms.min + 1);
-    wait([] { return false; }, now() + milliseconds{start_ms});
+    // The first starts all count from the beginning, so that they take the same time for any number of nodes.
+    wait([] { return false; }, (h.starts == 0 ? steady_time{} : now()) + milliseconds{start_ms});
     if (!wait([&] { return !driver_.will_restart(h.index) && have_switched(); }, scope.deadline))
       return error{errc::timed_out, name + " is down for a fault"};
     {
@@ -178,6 +180,7 @@ public:
       HANSE_CHECK(copy_for_twin(directory_ / name, directory_ / twin));
       hosts_[twin].index = h.index;
       hosts_[twin].launches = programs;
+      hosts_[twin].engines = h.engines;
       HANSE_CHECK(boot(twin, hosts_[twin]));
     }
     HANSE_CHECK(await_programs(name, scope));
@@ -230,16 +233,14 @@ public:
   }
 
   expected<unit> shape(const std::string& name, const sim_path& path) override {
-    for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path);
+    world_.network().set_paths_to(name, path);
     shaped_.insert(name);
     return ok();
   }
 
   expected<unit> undo_shapes() override {
     for (const auto& name : slowed_) world_.set_commit_time(name, 1, 8);
-    for (const auto& name : shaped_)
-      for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path_for_all(plan_.scenario));
-    if (!shaped_.empty()) set_paths(world_.network(), plan_.scenario, names_);
+    for (const auto& name : shaped_) world_.network().set_paths_to(name, std::nullopt);
     return ok();
   }
 
@@ -277,8 +278,18 @@ public:
 
   void complete_picture(run_history& history) override { picture_->complete(history); }
 
-  void introduce_all() override {
-    for (const auto& node : run_.state().nodes) node->meet();
+  void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
+                   std::map<std::string, identity> peers) override {
+    const auto shared = std::make_shared<const internal::peer_list>(std::move(peers));
+    for (const auto& [node, engine] : engines) hosts_.at(node).engines.peers[engine] = shared;
+  }
+
+  traffic_sample sent() override {
+    auto bytes = bytes_of_ended_ + bytes_of_tls_;
+    for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
+    const auto& wires = world_.wires().counts();
+    bytes -= std::min(bytes, wires.free_bytes + wires.free_writes * tls_meter::record_overhead);
+    return {0, 0, meter_.other_messages(), bytes, meter_.advert_bytes(), meter_.own_messages()};
   }
 
   expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
@@ -361,6 +372,7 @@ private:
     node_config config;
     std::string config_text; ///< from which `config` was parsed
     std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
+    simulated_engines engines;
     task_mutex changing;                      ///< held while the node starts or ends
     std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
     bool is_wanted = false;                   ///< by the steps; then it starts again after a fault
@@ -398,15 +410,44 @@ private:
     shut_down(name, h, true);
   }
 
+  static std::uint64_t bytes_sent_by(runtime_backend& backend) {
+    return backend.own_node().services().counters.bytes_sent.value;
+  }
+
+  /// Makes a node count the bytes of a real one. The processor decides the form of batches, so all measured nodes have
+  /// the same one, whatever the seed draws and whichever machine runs the experiment.
+  void measure(node_tuning& tuning) {
+    tuning.environment.machine.has_sha256 = false;
+    tuning.environment.machine.reads_blake3 = has_blake3();
+    tuning.environment.observers.push_back(&meter_);
+    tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
+      const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
+      return std::make_unique<tls_meter>(plain(role, link), pays_as, bytes_of_tls_);
+    };
+  }
+
+  void note_sent(const std::string& protocol, const sent_meter::amount& amount) {
+    if (!journal_ || plan_.figures.empty()) return;
+    const auto now_us = journal_->now_us();
+    journal_->add(protocol_sample{now_us, now_us, protocol, amount.messages, amount.bytes});
+  }
+
+  std::string running_engine() const {
+    const auto h = hosts_.find(std::string{world_.running_node()});
+    const auto engine = world_.running_engine();
+    return engine.empty() && h != hosts_.end() ? h->second.engines.starting : engine;
+  }
+
   expected<unit> boot(const std::string& name, host& h) {
+    note_progress();
     HANSE_TRY(auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
     if (h.starts == 0 || text != h.config_text) {
       HANSE_TRY(h.config, simulated_config(text, directory_ / name));
       h.config_text = std::move(text);
     }
     auto backend = std::make_shared<runtime_backend>(
-        h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors());
-    const auto simulate = [this, name, &h, &backend](node_options& o) {
+        h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
+    const auto simulate = [this, name, &h](node_options& o) {
       o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
         if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
         if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
@@ -421,10 +462,13 @@ private:
       }
       auto& tuning = world_.power_on(name, o);
       if (o.memory) memory_ = o.memory.get();
-      if (journal_ && journal_->is_measured()) count_real_bytes(tuning, *backend);
+      if (journal_ && journal_->is_measured()) measure(tuning);
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
+      if (plan_.links_on_use && !is_twin(name)) adverts_.equip(name, o, tuning);
+      if (plan_.links_on_use && !has_domain_) tuning.share_adverts = false; // no node needs to hear of all others
       auto& environment = tuning.environment;
+      environment.shares_metrics = true;
       if (picture_) {
         picture_->follow(name, world_.disk_of(name));
         environment.observers.push_back(picture_.get());
@@ -528,6 +572,8 @@ private:
   void shut_down(const std::string& name, host& h, bool crashes) {
     auto backend = std::move(h.backend);
     if (!backend) return;
+    note_progress();
+    bytes_of_ended_ += bytes_sent_by(*backend);
     const auto lose_power = [&] {
       if (is_twin(name)) world_.power_off(name);
       if (world_.has_power(name)) run_.node(h.index).suffers(sim::trace_kind::crash, 0);
@@ -641,7 +687,11 @@ private:
     return found == all.end() ? std::string{host} : names_[static_cast<std::size_t>(found - all.begin())];
   }
 
-  steady_time now() const override { return steady_time{milliseconds{world_.now_ms()}}; }
+  /// Only latencies with fractions let the microseconds mean anything.
+  steady_time now() const override {
+    if (world_.network().has_fractions()) return steady_time{std::chrono::microseconds{world_.now_us()}};
+    return steady_time{milliseconds{world_.now_ms()}};
+  }
 
   void run_until(const condition& done, steady_time deadline) override {
     const auto left = std::chrono::ceil<milliseconds>(std::min(deadline, now() + std::chrono::hours{1}) - now());
@@ -667,6 +717,12 @@ private:
   message_describer describer_;
   std::multimap<std::tuple<std::string, std::string, std::string>, std::int64_t>
       held_since_; ///< by sender, receiver and text
+  const bool has_domain_ = plan_.scenario.domain || has_step(plan_.steps, "domain_create");
+  shared_adverts adverts_;
+  sent_meter meter_{std::bind_front(&simulation::note_sent, this)};
+  std::uint64_t bytes_of_tls_ = 0, bytes_of_ended_ = 0; ///< beside those that the running nodes have counted
+  const crash_witness witness_{[this] { return world_.running_node(); }, [this] { return world_.now_ms(); },
+                               [this] { return running_engine(); }};
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
   test::fault_driver& driver_ = run_.state().faults;
@@ -685,6 +741,7 @@ expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& p
   for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
     HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
     HANSE_CHECK(register_types(config));
+    note_progress();
   }
   prepare_simulations();
   return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};

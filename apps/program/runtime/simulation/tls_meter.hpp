@@ -8,19 +8,24 @@ namespace hanse::app {
 /// Wraps a plain session, and adds to `count` how many more bytes a TLS session would have sent.
 class tls_meter final : public secure_session {
 public:
-  tls_meter(std::unique_ptr<secure_session> plain, link_role role, std::shared_ptr<std::uint64_t> count)
-      : plain_(std::move(plain)), role_(role), count_(std::move(count)) {}
+  static constexpr std::size_t record_overhead =
+      22; ///< a header, the type of content, and a tag (RFC 8446 section 5.2)
+
+  /// `count` must outlive the session. Without a `role`, the handshake does not count.
+  tls_meter(std::unique_ptr<secure_session> plain, std::optional<link_role> role, std::uint64_t& count)
+      : plain_(std::move(plain)), role_(role), count_(count) {}
 
   expected<unit> start(bytes& output) override {
     const auto before = output.size();
     HANSE_CHECK(plain_->start(output));
-    *count_ += (role_ == link_role::dialer ? dialer_handshake : acceptor_handshake) - (output.size() - before);
+    if (role_)
+      count_ += (role_ == link_role::dialer ? dialer_handshake : acceptor_handshake) - (output.size() - before);
     return ok();
   }
 
   expected<unit> send(byte_view plaintext, bytes& output) override {
     HANSE_CHECK(plain_->send(plaintext, output));
-    *count_ += (plaintext.size() + record_size - 1) / record_size * record_overhead;
+    count_ += (plaintext.size() + record_size - 1) / record_size * record_overhead;
     return ok();
   }
 
@@ -37,12 +42,12 @@ public:
   std::string_view cipher() const noexcept override { return plain_->cipher(); }
 
 private:
-  static constexpr std::size_t record_size = 16 * 1024, record_overhead = 22;    ///< RFC 8446 section 5.2
+  static constexpr std::size_t record_size = 16 * 1024;
   static constexpr std::size_t dialer_handshake = 591, acceptor_handshake = 608; ///< bytes of tls_session
 
   const std::unique_ptr<secure_session> plain_;
-  const link_role role_;
-  const std::shared_ptr<std::uint64_t> count_;
+  const std::optional<link_role> role_;
+  std::uint64_t& count_;
 };
 
 } // namespace hanse::app

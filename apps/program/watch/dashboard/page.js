@@ -36,7 +36,7 @@ function draw() {
   if (!graph.nodes.has(state.node)) state.node = null;
   draw_topology(place("topology"), graph, state.node, id => { state.node = state.node === id ? null : id; draw(); });
   show_node_detail(graph, state.node);
-  show_findings(view);
+  show_findings(view, sides_of(graph));
   show_nodes(view);
   show_charts(view);
   show_links(view, graph, state.node);

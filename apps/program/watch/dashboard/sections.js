@@ -6,13 +6,15 @@ const answering = view => view.nodes.filter(n => n.ok);
 // Returns what is wrong at a node, either its faults or its hints.
 const findings_at = (n, wants_hints) => (n.findings || []).filter(f => !f.ok && (f.level === "hint") === wants_hints);
 
-function show_findings(view) {
+function show_findings(view, sides) {
   const columns = [{title: "node"}, {title: "about"}, {title: "finding"}, {title: "what to do"}];
   const rows = (are_hints, tone) => answering(view).flatMap(n => findings_at(n, are_hints).map((f, i) =>
     ({key: `${n.socket} ${i}`, tone, cells: [n.name, f.about, f.says, f.advice]})));
   const silent = view.nodes.filter(n => !n.ok).map(n => ({key: n.socket, tone: "bad",
     cells: [n.name || n.socket, "node", `no answer: ${n.error.code}`, "Is it running? See its log."]}));
-  show_table(place("faults"), columns, [...silent, ...rows(false, "bad")], "no node reports a fault");
+  const partition = sides.length === 0 ? [] : [{key: "partition", tone: "bad", cells: ["", "partition",
+    `no link joins these groups: ${sides.map(names => names.join(", ")).join(" | ")}`, "Check the network between them."]}];
+  show_table(place("faults"), columns, [...partition, ...silent, ...rows(false, "bad")], "no node reports a fault");
   const hints = rows(true, "");
   place("hints-box").hidden = hints.length === 0;
   set_text(place("hints-count"), `${hints.length} ${hints.length === 1 ? "hint" : "hints"}`);

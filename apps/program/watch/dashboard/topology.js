@@ -1,8 +1,9 @@
 // Draws nodes on an ellipse: the topology with its rates, and the tree of a topic.
 
-// Joins what nodes report about each other in one graph: {nodes: Map by identity, links: Map by pair}.
+// Joins what nodes report about each other in one graph: {nodes: Map by identity, links: Map by pair, lost: list}.
+// A link is lost if both nodes answer, and one of them wants the link or has failed to dial it.
 function graph_of(view) {
-  const nodes = new Map(), links = new Map();
+  const nodes = new Map(), links = new Map(), lost = new Map();
   view.nodes.forEach((n, index) => {
     const id = n.identity || n.socket;
     nodes.set(id, {id, name: n.name || short_id(n.identity || n.socket.split("/").slice(-3)[0]), watched: true, ok: n.ok, index, node: n});
@@ -11,12 +12,28 @@ function graph_of(view) {
     if (!n.ok) continue;
     for (const l of n.links) {
       if (!nodes.has(l.peer)) nodes.set(l.peer, {id: l.peer, name: l.name || short_id(l.peer), watched: false, ok: l.connected});
-      if (!l.connected) continue;
-      const key = [n.identity, l.peer].sort().join(" ");
-      if (!links.has(key)) links.set(key, {key, a: n.identity, b: l.peer, link: l});
+      const key = [n.identity, l.peer].sort().join(" "), other = nodes.get(l.peer);
+      if (l.connected && !links.has(key)) links.set(key, {key, a: n.identity, b: l.peer, link: l});
+      if (!l.connected && (l.permanent || l.trouble) && other.watched && other.ok) lost.set(key, {key, a: n.identity, b: l.peer});
     }
   }
-  return {nodes: new Map([...nodes].sort((x, y) => x[1].name.localeCompare(y[1].name, "en", {numeric: true}))), links};
+  return {nodes: new Map([...nodes].sort((x, y) => x[1].name.localeCompare(y[1].name, "en", {numeric: true}))), links,
+    lost: [...lost.values()].filter(l => !links.has(l.key))};
+}
+
+// Returns the names of the answering nodes on each side of a partition, or no sides. Nodes that never wanted a link to
+// each other form no partition.
+function sides_of(graph) {
+  const side = new Map([...graph.nodes.keys()].map(id => [id, [id]]));
+  for (const {a, b} of graph.links.values()) {
+    if (side.get(a) === side.get(b)) continue;
+    const joined = [...side.get(a), ...side.get(b)];
+    for (const id of joined) side.set(id, joined);
+  }
+  const cut = new Set(graph.lost.filter(l => side.get(l.a) !== side.get(l.b)).flatMap(l => [side.get(l.a), side.get(l.b)]));
+  const running = [...graph.nodes.values()].filter(n => n.watched && n.ok);
+  return [...new Set(running.map(n => side.get(n.id)))].filter(ids => cut.has(ids))
+    .map(ids => running.filter(n => side.get(n.id) === ids).map(n => n.name));
 }
 
 // Returns the place of each node. y grows downwards.
@@ -36,6 +53,7 @@ function sized_svg(place, label) {
   const height = Math.round(Math.min(440, Math.max(260, width * .55)));
   if (!place.svg) {
     place.svg = add(place, "svg", {class: "net", role: "group", "aria-label": label});
+    place.lost = add(place.svg, "g");
     place.edges = add(place.svg, "g");
     place.labels = add(place.svg, "g");
     place.dots = add(place.svg, "g");
@@ -86,6 +104,10 @@ function draw_topology(place, graph, chosen, choose) {
     set_attributes(line, {x1: a.x.toFixed(1), y1: a.y.toFixed(1), x2: b.x.toFixed(1), y2: b.y.toFixed(1),
       "stroke-width": (1 + Math.min(7, Math.log2(1 + bytes / 512))).toFixed(1), class: touches(l) ? "" : "faded"});
     set_text(line.firstChild, `${graph.nodes.get(l.a).name} – ${graph.nodes.get(l.b).name}: ${size_text(bytes)}/s, round trip ${duration_text(l.link.rtt_us)}`);
+  });
+  keep(place.lost, graph.lost, l => l.key, () => document.createElementNS(svg_space, "line"), (line, l) => {
+    const a = at.get(l.a), b = at.get(l.b);
+    set_attributes(line, {x1: a.x.toFixed(1), y1: a.y.toFixed(1), x2: b.x.toFixed(1), y2: b.y.toFixed(1), class: touches(l) ? "lost" : "lost faded"});
   });
   // In a large graph, only the links of the chosen node have labels, because more would hide everything else.
   const labelled = links.filter(l => chosen ? touches(l) : links.length <= (width < 500 ? 10 : 24));

@@ -1,0 +1,15 @@
+// Reads a matrix of measured latencies from a CSV file, as spreadsheets and scripts write it.
+#pragma once
+
+#include "hanse/lab/scenario/scenario.hpp"
+
+#include <filesystem>
+
+namespace hanse::app {
+
+/// Fills in the names and latencies of `sites`. The first row and the first column of the matrix have the names, and a
+/// row has the milliseconds from its site. An empty cell takes the value of the other direction.
+/// Errors: `bad_value` with "FILE:LINE: …", and those of read_text_file.
+expected<unit> read_site_file(const std::filesystem::path& file, bool has_round_trips, sim::site_matrix& sites);
+
+} // namespace hanse::app
