@@ -1,5 +1,6 @@
 // Rumour spreading by push, as two engines on each node. In each round, a node that knows the rumour asks its peer
 // sampler for a node, and tells that node. rumour.json measures how many rounds it takes until all nodes know.
+#include <hanse/actors/base/errors.hpp>
 #include <hanse/actors/plugin.hpp>
 
 CAF_BEGIN_TYPE_ID_BLOCK(rumour_types, caf::first_custom_type_id + 5100)
