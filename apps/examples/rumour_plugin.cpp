@@ -70,11 +70,12 @@ struct spreader {
   void push() {
     const auto sampler = context.local<sampler_actor>("sampler");
     if (!sampler) return self->quit(hanse::to_caf(sampler.error()));
-    self->request(*sampler, std::chrono::seconds{10}, sample_atom_v).then([this](const std::string& node) {
-      const auto peer = context.peer<spreader_actor>(node);
-      if (!peer) return self->quit(hanse::to_caf(peer.error()));
-      hanse::compat::send(self, *peer, push_atom_v, *started_ms);
-    });
+    hanse::compat::request(self, *sampler, std::chrono::seconds{10}, sample_atom_v)
+        .then([this](const std::string& node) {
+          const auto peer = context.peer<spreader_actor>(node);
+          if (!peer) return self->quit(hanse::to_caf(peer.error()));
+          hanse::compat::send(self, *peer, push_atom_v, *started_ms);
+        });
   }
 
   spreader_actor::pointer self;
