@@ -13,6 +13,7 @@
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/engine/internal/dial_notes.hpp"
+#include "hanse/actors/engine/internal/engine_names.hpp"
 #include "hanse/actors/engine/internal/kept_rules.hpp"
 #include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
@@ -157,6 +158,7 @@ public:
   outcome_notes outcomes;
   piece_store pieces;
   kept_rules earlier_rules;
+  engine_names names;
   remote_streams streams;
   dial_notes dials;
   std::unique_ptr<session_table> sessions; ///< null without hanse::remoting
