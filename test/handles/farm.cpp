@@ -40,7 +40,8 @@ template <class... Ts>
 std::string ask(caf::scoped_actor& self, const caf::actor& receiver, Ts&&... xs) {
   std::string text;
   compat::request(self.ptr(), receiver, 60s, std::forward<Ts>(xs)...)
-      .receive([&text](std::int32_t x) { text = std::to_string(x); }, [&text](const caf::error& why) { text = to_string(why); });
+      .receive([&text](std::int32_t x) { text = std::to_string(x); },
+               [&text](const caf::error& why) { text = to_string(why); });
   return text;
 }
 
@@ -52,7 +53,8 @@ std::string code_of(const caf::expected<T>& result) {
 template <class Middleman>
 caf::behavior boss(caf::event_based_actor* self, Middleman* middleman) {
   const auto staff = std::make_shared<std::set<caf::actor_addr>>();
-  self->set_down_handler([staff](const caf::down_msg& down) { say("left " + std::to_string(staff->erase(down.source))); });
+  self->set_down_handler(
+      [staff](const caf::down_msg& down) { say("left " + std::to_string(staff->erase(down.source))); });
   self->set_node_down_handler([](const caf::node_down_msg&) { say("node left"); });
   return {[self, staff](caf::join_atom, const caf::node_id& node) {
             const auto worker = self->current_sender();

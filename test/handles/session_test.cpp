@@ -63,7 +63,8 @@ TEST_CASE("a sender that waits with when_sent stays within the bound of a busy r
   crew c{test::seed(), {.adjust = bound_memory_of("hub")}};
   std::function<void(hand&, int)> send = [&send](hand& self, int left) {
     self.put(self.known["hub"], megabyte);
-    if (left > 1) when_sent(&self, self.known["hub"], [&send, &self, left](const caf::error&) { send(self, left - 1); });
+    if (left > 1)
+      when_sent(&self, self.known["hub"], [&send, &self, left](const caf::error&) { send(self, left - 1); });
   };
   c.in("a", [&send](hand& self) {
     compat::send(&self, self.known["hub"], caf::idle_atom_v, 60'000);
