@@ -18,7 +18,8 @@ std::array<struct sigaction, NSIG> actions_before_crash_site{};
 /// The node and the time come first, because finding the engine needs a heap that works.
 void write_crash_site() {
   const auto* witness = std::exchange(current_crash_witness, nullptr);
-  const auto node = witness ? witness->node() : std::string_view{};
+  if (!witness) return;
+  const auto node = witness->node();
   if (node.empty()) return;
   const auto tell = [](std::string_view text) { return ::write(crash_site_fd, text.data(), text.size()) >= 0; };
   std::array<char, 32> time{};
