@@ -38,7 +38,7 @@ expected<own_system> own_system::parse(const std::vector<std::string>& entries) 
     if (secret.size() < own_secret_size_min)
       return bad_own_peers("the secret needs at least " + std::to_string(own_secret_size_min) +
                            " characters; `openssl rand -hex 32` makes a good one");
-    parsed.secret_ = std::make_shared<const mac_key>(mac_key::derive("hanse own system 1", as_byte_view(secret)));
+    parsed.secret_ = std::make_shared<const mac_key>(mac_key::derive("hanse/own-system/1", as_byte_view(secret)));
   }
   return parsed;
 }

@@ -18,7 +18,7 @@ std::size_t session_window(const capacity& limits) {
 
 /// What an engine signs. It holds only for one half of one session.
 digest statement_of_signer(const identity& node, const identity& peer, std::uint64_t half) {
-  return blake2b_256({as_byte_view("hanse session signer 1"), encode_array(node, peer, half)});
+  return blake2b_256({as_byte_view("hanse/session-signer/1"), encode_array(node, peer, half)});
 }
 
 } // namespace

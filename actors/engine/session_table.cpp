@@ -59,7 +59,7 @@ std::size_t mailbox_overhead(const session_frame& frame) {
 
 /// What a node signs of a chunk that another node forwards.
 digest statement_of_chunk(const identity& to, byte_view chunk) {
-  return blake2b_256({as_byte_view("hanse session chunk 1"), to.wire(), chunk});
+  return blake2b_256({as_byte_view("hanse/session-chunk/1"), to.wire(), chunk});
 }
 
 error broken_by_peer(const error& why) {

@@ -2,6 +2,7 @@
 // it.
 #include <hanse/actors/caf_module.hpp>
 
+#include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
 
 #include <iostream>
