@@ -166,6 +166,7 @@ std::vector<post> session_table::take_posts(compat::host_type* host) {
     }
   }
   for (const auto& peer : std::exchange(released_, {})) router_->release_link(peer);
+  // An engine that has ended keeps its key until no message waits in a line, because its last ones may be among them.
   for (const auto& engine : commons->in_lines == 0 ? std::exchange(leaving_, {}) : std::vector<identity>{}) {
     if (router_->engines().contains(engine)) continue; // it runs again
     commons->remove_key(engine);
@@ -182,7 +183,7 @@ void session_table::send_chunk(const identity& peer, const session_ptr& carrier,
     (void)carrier->send({.is = frame_kind::forward, .from = self_, .to = peer}, {signature, wire.view()}, nullptr);
     return;
   }
-  if (posts_.empty() && token == 0) commons->wake_router(nullptr);
+  if (posts_.empty() && token == 0) commons->wake_router(nullptr); // only `take_posts` sends chunks with a token
   auto& p = posts_.emplace_back(note_to(self_, peer, session_protocol(), std::move(wire)));
   p.reliable = !is_closed_; // a node that stops does not wait for the acknowledgement
   p.message.transport.patient = true;

@@ -7,7 +7,8 @@
 namespace hanse::internal {
 namespace {
 
-/// Whether a probe has found nobody. Any other error is the word of a node, which the message itself will get, too.
+/// Whether a probe has failed to reach its receiver. After any other error, the handle sends without a session, so
+/// that each message gets its own answer.
 bool has_found_nobody(errc code) {
   constexpr std::array codes{errc::no_route,  errc::no_address, errc::unreachable, errc::engine_down,
                              errc::timed_out, errc::expired,    errc::in_doubt,    errc::cancelled};

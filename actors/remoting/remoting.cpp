@@ -87,7 +87,7 @@ struct remoting::state {
     return std::move(all.front());
   }
 
-  /// Returns null if no node of this system has one that still lives.
+  /// Returns the representative of a remote node, and the local node that has it. Both are empty if it has gone.
   std::pair<served_node, caf::strong_actor_ptr> representative_of(const caf::node_id& node) {
     for (const auto& own : running())
       if (auto handle = own.core->handles->representative_of(node)) return {own, std::move(handle)};

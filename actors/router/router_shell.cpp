@@ -27,7 +27,7 @@ namespace {
 /// needless requests. Longer: the first call to a member behind a NAT takes longer.
 constexpr std::chrono::seconds dial_patience{1};
 
-/// A link that closes gets at least so long to write the end of its session.
+/// A closing link stays open for this long after the deadline of a stop, so that it can write the end of its session.
 constexpr std::chrono::milliseconds last_words{100};
 
 template <class Actor>
@@ -598,10 +598,13 @@ void router_shell::begin_stop() {
 
 void router_shell::go_on_stopping() {
   const bool is_late = stop_by_ms_ && services_->now_ms() >= *stop_by_ms_;
-  if (!sessions_ && (is_late || router_.may_stop(!posts_->empty()))) return stop();
-  if (!sessions_ || (!is_late && sessions_->is_busy())) return;
-  if (sessions_->is_busy())
-    services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"in", "sessions"}});
+  if (!sessions_) { // there were none, or they have been closed below
+    if (is_late || router_.may_stop(!posts_->empty())) stop();
+    return;
+  }
+  const bool is_busy = sessions_->is_busy();
+  if (is_busy && !is_late) return;
+  if (is_busy) services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"in", "sessions"}});
   run([this, closing = std::exchange(sessions_, nullptr)] {
     closing->close(self_->context());
     take_posts(closing->take_posts(self_->context()));

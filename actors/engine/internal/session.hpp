@@ -84,7 +84,7 @@ public:
   /// Unless this fails, `done` is called once, in the router's thread.
   expected<unit> ask(session_frame frame, parts more, on_answer done, compat::host_type* host);
 
-  // These two go behind the messages that wait in `line`.
+  // A `down` and an answer must not overtake earlier messages, so they wait behind those in `line`.
   void tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host);
   void send_answer(const envelope& answer, compat::host_type* host); ///< of a request that `open_request` has counted
   void open_request() noexcept { ++open_requests_; }
@@ -93,7 +93,7 @@ public:
   bool introduce(const identity& engine);
   void silence(const identity& engine); ///< it has left this node
 
-  /// Refuses further frames, and lets the router end the session.
+  /// Ends the session from any thread. Sending fails from now on, and the router then reports the handles down.
   void break_off(const error& why);
   bool has_ended() const noexcept { return has_ended_; }
   bool is_busy(); ///< frames are unconfirmed, or the peer waits for answers

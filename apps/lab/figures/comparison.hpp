@@ -18,7 +18,7 @@ inline std::string theory_figure(const std::string& name) {
   return "theory:" + name;
 }
 
-/// Returns a percentile by nearest rank, as the step `load` does. Without values, it is not a number.
+/// Returns a percentile by nearest rank, as the step `load` does. Returns NaN if there are no values.
 double percentile_of(std::vector<double> values, double part);
 
 /// A latency is not a number if no call was answered. A figure that a run does not list is 0. A run without any figures

@@ -11,7 +11,7 @@ namespace {
 
 using figure_summary = declared_figure::summary;
 
-/// Returns when a figure begins. Error: `not_found`.
+/// Returns the time from which a figure counts, in microseconds. Error: `not_found`.
 expected<std::int64_t> start_of_figure(const std::string& since, const run_history& history) {
   if (since == "start") return std::int64_t{0};
   if (since == "work") return history.work_began_us.value_or(history.set_up_ended_us.value_or(0));

@@ -19,7 +19,7 @@ struct csv_row {
   std::vector<std::string> cells = {}; ///< without empty ones at the end
 };
 
-/// Splits a text by RFC 4180. Leaves out empty rows, and the columns that are empty to the left of all rows.
+/// Splits a text by RFC 4180. Leaves out empty rows and leading empty columns.
 std::vector<csv_row> split_csv(std::string text, char separator) {
   for (std::size_t at = 0; (at = text.find("\u00a0", at)) != text.npos;) text.replace(at, 2, " "); // a no-break space
   std::vector<csv_row> rows;

@@ -9,7 +9,7 @@ namespace hanse::internal {
 /// would be most of a node's start.
 inline thread_local bool skips_syncs = false;
 
-/// Works like `fsync`.
+/// Calls `fsync`, unless this thread skips syncs.
 inline int sync_descriptor(int fd) {
   return skips_syncs ? 0 : ::fsync(fd);
 }

@@ -1,6 +1,6 @@
 // One ordered session between two nodes that have loaded hanse::remoting, as a connection between two Erlang nodes is.
 // Each side writes *frames* of any size into one sequence of bytes, and sends that in *chunks* through its reliable
-// stream to the other node. So what arrives is a prefix of what was sent. Layout: README.md in this folder's parent.
+// stream to the other node. So what arrives is a prefix of what was sent. Layout: ../README.md.
 //
 // Each side gives its half of a session a random number, and each chunk names both halves. A chunk with another number
 // shows that its sender has ended the last session, so the receiver ends that one before it reads the chunk.
@@ -17,7 +17,7 @@ inline const protocol_id& session_protocol() {
   return p;
 }
 
-/// The `handler` of a probe that asks whether its receiver can be reached through a session.
+/// A probe with this `handler` asks whether a session can reach its receiver.
 inline constexpr std::uint64_t asks_for_session = 2;
 
 inline constexpr std::size_t session_message_size_max = (std::size_t{1} << 31) - 1; ///< bytes of arguments
@@ -30,8 +30,8 @@ struct session_frame {
   enum class kind : std::uint8_t {
     tell,    ///< a message from `from` for the gateway of `to`; none of them: the node
     ask,     ///< likewise; a reply or a fault repeats its `number`
-    reply,   ///<
-    fault,   ///<
+    reply,   ///< the results of an ask
+    fault,   ///< the error of an ask
     hello,   ///< the first frame: who the sender is
     welcome, ///< follows the receiver's hello: what the receiver may do
     signer,  ///< the engine `from` has signed that its node speaks for it in this session
@@ -75,7 +75,7 @@ public:
 
   // --- sending ---
 
-  /// Adds a frame whose body goes on with `more`.
+  /// Adds a frame. Its body is `frame.body`, followed by the parts in `more`.
   void add(const session_frame& frame, std::initializer_list<byte_view> more, time_ms now);
 
   /// Adds a call with call_form::burst to the last frame. Returns false unless that has the same `key` and header.
