@@ -657,9 +657,11 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
 }
 
 void remote_actor::finish(pending&& entry, const answer& a, compat::host_type* host) {
-  if (a.fault)
-    return fail(std::move(entry.message), as_program_expects(error_of(*a.fault, entry.by->interface.errors)), host,
-                outcome_of(*a.fault));
+  if (a.fault) {
+    const auto outcome = outcome_of(*a.fault);
+    auto why = as_program_expects(error_of(*a.fault, entry.by->interface.errors), outcome);
+    return fail(std::move(entry.message), std::move(why), host, outcome);
+  }
   // Any node that lacks sessions says whether it takes bursts.
   if (entry.message.session_at && a.node != table_->services().self && equal(a.body.view(), encode_array()))
     *entry.message.session_at = a.node;
@@ -677,10 +679,11 @@ void remote_actor::finish(pending&& entry, const answer& a, compat::host_type* h
 }
 
 /// A program that was written for CAF's middleman knows CAF's code for a message that its receiver cannot read.
-caf::error remote_actor::as_program_expects(caf::error why) const {
+caf::error remote_actor::as_program_expects(caf::error why, request_outcome outcome) const {
   const auto* through = in_session();
-  if (why != errc::schema_mismatch || !where.ref || !through || !through->is_own)
-    return table_->dials.explain(where.at, std::move(why));
+  const bool is_unread =
+      outcome == request_outcome::unhandled && (why == errc::schema_mismatch || why == errc::bad_value);
+  if (!is_unread || !where.ref || !through || !through->is_own) return table_->dials.explain(where.at, std::move(why));
   table_->warn("message_refused", where.at, to_string(why));
   return compat::malformed_message();
 }

@@ -12,6 +12,17 @@
 #include <iostream>
 #include <thread>
 
+struct unreadable {
+  template <class Inspector>
+  friend bool inspect(Inspector&, unreadable&) {
+    return !Inspector::is_loading;
+  }
+};
+
+CAF_BEGIN_TYPE_ID_BLOCK(farm, caf::first_custom_type_id)
+CAF_ADD_TYPE_ID(farm, (unreadable))
+CAF_END_TYPE_ID_BLOCK(farm)
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -29,7 +40,9 @@ caf::behavior cell(std::int32_t value) {
 struct config : caf::actor_system_config {
   config() {
     add_actor_type("cell", cell);
-    opt_group{custom_options_, "global"}.add(role, "role", "boss, worker or visitor").add(port, "port", "of the boss");
+    opt_group{custom_options_, "global"}
+        .add(role, "role", "boss, worker, visitor or mumbler")
+        .add(port, "port", "of the boss");
   }
   std::string role;
   std::uint16_t port = 0;
@@ -126,6 +139,10 @@ template <class Middleman>
 void run(caf::actor_system& system, Middleman& middleman, const config& given) {
   if (given.role == "boss") return serve(system, middleman);
   if (given.role == "visitor") return visit(system, middleman, given.port);
+  if (given.role == "mumbler") {
+    caf::scoped_actor self{system};
+    return say(ask(self, *middleman.remote_actor("127.0.0.1", given.port), unreadable{}));
+  }
   const auto actor = system.spawn(worker<Middleman>, &middleman, given.port);
   std::cin.get();
   caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
@@ -134,6 +151,7 @@ void run(caf::actor_system& system, Middleman& middleman, const config& given) {
 template <class Module>
 int run_with(int argc, char** argv) {
   caf::core::init_global_meta_objects();
+  caf::init_global_meta_objects<caf::id_block::farm>();
   Module::init_global_meta_objects();
   config given;
   given.load<Module>();

@@ -66,6 +66,9 @@ class Farm(Case):
         self.hear(visitor, "staff")
         self.assertEqual(without_namespaces(visitor.lines), without_namespaces(VISIT))
 
+    def test_a_request_that_cannot_be_read_fails_with_the_middleman_s_code(self):
+        self.assertIn("malformed", self.ended(self.process("mumbler", SECRET, self.boss(SECRET).port))[-1])
+
     def test_a_stranger_is_told_what_it_lacks(self):
         boss = self.boss(SECRET)
         for options in [], ["--hanse.own-peers=secret:that of another farm"]:

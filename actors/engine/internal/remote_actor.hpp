@@ -163,7 +163,7 @@ private:
 
   void settle(const answer& a, compat::host_type* host);
   void finish(pending&& request, const answer& a, compat::host_type* host);
-  caf::error as_program_expects(caf::error why) const;
+  caf::error as_program_expects(caf::error why, request_outcome outcome) const;
   expected<caf::message> read_answer(const pending& request, const answer& a);
   void report_loss(const caf::error& why, compat::host_type* host);
   void fail(outgoing message, caf::error why, compat::host_type* host,
