@@ -61,9 +61,22 @@ bool is_report_of(const declared_figure& f, const reported_event& event) {
          });
 }
 
+/// A field of `where` that no report has is misspelt, and would make the figure 0. Error: `bad_value`.
+expected<unit> check_where(const declared_figure& f, const run_history& history) {
+  if (std::ranges::count(history.events, f.event, &reported_event::name) == 0) return ok();
+  for (const auto& wanted : f.where) {
+    const auto has_it = [&](const reported_event& e) { return e.name == f.event && e.fields.contains(wanted.first); };
+    if (wanted.first != "node" && std::ranges::none_of(history.events, has_it))
+      return error{errc::bad_value,
+                   "no report of \"" + printable(f.event) + "\" has a field \"" + printable(wanted.first) + '"'};
+  }
+  return ok();
+}
+
 expected<double> value_of_figure(const declared_figure& f, const run_history& history) {
   HANSE_TRY(const auto start_us, start_of_figure(f.since, history));
   if (!f.protocol.empty()) return traffic_of_figure(f, history, start_us);
+  HANSE_CHECK(check_where(f, history));
   std::vector<double> values;
   for (const auto& event : history.events) {
     if (event.at_us < start_us || !is_report_of(f, event)) continue;
@@ -96,6 +109,8 @@ void add_declared_figures(const scenario_file& plan, const run_history& history,
       run.notes.push_back("the figure " + name + " has no value: " + value.error().detail);
     else if (!has_source_of(f, history))
       run.notes.push_back("the figure " + name + " is 0: the run has no \"" + printable(f.event + f.protocol) + '"');
+    else if (*value <= 0 && f.style.log.ends_with('y'))
+      run.notes.push_back("the figure " + name + " is not above 0, which its logarithmic axis cannot show");
   }
 }
 

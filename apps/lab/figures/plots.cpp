@@ -50,7 +50,7 @@ struct plot_axis {
 
 /// Returns the text at a tick, in the multiple that suits values up to `end`.
 std::string tick_label(double value, double end) {
-  const auto scale = value == 0 ? 1 : end >= 1e9 ? 1e9 : end >= 1e6 ? 1e6 : end >= 1e4 ? 1e3 : 1;
+  const auto scale = value == 0 || end >= 1e12 ? 1 : end >= 1e9 ? 1e9 : end >= 1e6 ? 1e6 : end >= 1e4 ? 1e3 : 1;
   std::ostringstream out;
   out << value / scale << (scale == 1e9 ? "G" : scale == 1e6 ? "M" : scale == 1e3 ? "k" : "");
   return std::move(out).str();

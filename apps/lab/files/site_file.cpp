@@ -84,6 +84,9 @@ public:
     const auto& first = header.cells.front();
     const bool lacks_corner =
         std::ranges::any_of(rows.subspan(1), [&](const csv_row& r) { return r.cells[0] == first; });
+    if (const auto ms = milliseconds_in(first, separator_); !lacks_corner && ms && !std::isnan(*ms))
+      return problem(header.line, "the matrix begins with a number; add a first row and a first column with the names "
+                                  "of the sites");
     names.assign(header.cells.begin() + (lacks_corner && !first.empty() ? 0 : 1), header.cells.end());
     for (const auto& name : names)
       if (name.empty() || !numbers_.emplace(name, numbers_.size()).second)

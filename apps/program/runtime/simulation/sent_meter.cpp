@@ -26,6 +26,10 @@ bool is_own_message(const envelope& m, byte_view body) {
          kind == call_kind::unlink || kind == call_kind::hold || kind == call_kind::release || kind == call_kind::down;
 }
 
+bool is_protocol_of_hanse(const envelope& m) {
+  return m.protocol.name.starts_with("hanse.");
+}
+
 } // namespace
 
 std::map<std::string, sent_meter::amount> sent_meter::protocols() const {
@@ -53,14 +57,28 @@ void sent_meter::count_adverts(const std::vector<advert_news>& adverts) {
   advert_bytes_ += links.size() * (advert_list_header_size + frame_header_size + tls_meter::record_overhead);
 }
 
+void sent_meter::intercept(const router& machine, std::vector<post>& posts) {
+  for (const auto& p : posts) {
+    const auto& m = p.message;
+    const bool stays_here = m.destination == m.source || m.destination == machine.known().host_of(m.source) ||
+                            machine.engines().contains(m.destination);
+    if (!stays_here && !is_protocol_of_hanse(m) && !(p.count == 1 && is_own_message(m, m.body.view())))
+      count_for(m.protocol.name, m, p.count);
+  }
+}
+
 void sent_meter::count(const outbound& burst) {
   const auto& m = burst.message;
   const bool is_own = burst.count == 1 && is_own_message(m, m.body.view());
-  amount sent{burst.count};
-  for_each_in_burst(m, burst.count,
+  (is_own ? own_messages_ : other_messages_) += burst.count;
+  if (is_protocol_of_hanse(m) || is_own)
+    count_for(is_protocol_of_hanse(m) ? m.protocol.name : actors_protocol().name, m, burst.count);
+}
+
+void sent_meter::count_for(const std::string& protocol, const envelope& burst, std::size_t messages) {
+  amount sent{messages};
+  for_each_in_burst(burst, messages,
                     [&](message_id, byte_view body) { sent.bytes += split_call(body).arguments.size(); });
-  (is_own ? own_messages_ : other_messages_) += sent.messages;
-  const auto& protocol = is_own && !m.protocol.name.starts_with("hanse.") ? actors_protocol().name : m.protocol.name;
   if (on_sent_) on_sent_(protocol, sent);
   const std::lock_guard lock{mutex_};
   if (protocols_.size() >= metered_protocols_max && !protocols_.contains(protocol)) return;

@@ -17,7 +17,7 @@ public:
   };
   using listener = std::function<void(const std::string& protocol, const amount&)>;
 
-  /// `on_sent` hears of all messages as they leave.
+  /// `on_sent` hears of all messages as they count for their protocols.
   explicit sent_meter(listener on_sent = {}) : on_sent_(std::move(on_sent)) {}
 
   std::uint64_t advert_bytes() const noexcept { return advert_bytes_; } ///< with their frames and records
@@ -27,15 +27,19 @@ public:
   std::uint64_t own_messages() const noexcept { return own_messages_; }
   std::uint64_t other_messages() const noexcept { return other_messages_; }
 
-  /// Returns the messages by the names of their protocols. Hanse's own never count for the protocol of an engine.
+  /// Returns the messages by the names of their protocols. Hanse's own never count for the protocol of an engine,
+  /// whose messages count when they are sent, even if they never leave.
   std::map<std::string, amount> protocols() const;
 
   using node_observer::performs;
   void performs(const router&, const router_effects& effects) override;
+  using node_observer::intercept;
+  void intercept(const router& machine, std::vector<post>& posts) override;
 
 private:
   void count_adverts(const std::vector<advert_news>& adverts);
   void count(const outbound& burst);
+  void count_for(const std::string& protocol, const envelope& burst, std::size_t messages);
 
   const listener on_sent_;
   std::atomic<std::uint64_t> advert_bytes_ = 0, own_messages_ = 0, other_messages_ = 0;
