@@ -61,6 +61,13 @@ class Sizes(Experiment):
                 self.assertGreater(float(run["own_messages"]), 0)
                 self.assertAlmostEqual(float(run["sent_bytes"]), float(runs[0]["sent_bytes"]), delta=0.02 * float(run["sent_bytes"]))
 
+    def test_the_first_use_of_a_slow_link_takes_no_longer_than_later_ones(self) -> None:
+        figures = [{"name": take, "event": "heard", "field": "took_ms", "take": take} for take in ("min", "max")]
+        scenario = tellers(2, order("peer", "node2"), wait(1), order("peer", "node2"), wait(1), figures=figures)
+        least, most = self.figures({**scenario, "links": [{"latency_ms": LATENCY_MS, "bytes_per_second": 8000}]}, "min", "max")
+        self.assertGreater(least, LATENCY_MS + 10)
+        self.assertLessEqual(most, least + COMMIT_MAX_MS + 3)  # and a ping
+
     def test_a_step_may_have_the_timeout_of_a_large_run(self) -> None:
         self.run_scenario("sim", tellers(2, {**order("peer", "node2"), "timeout_s": 12_030}, timeout_s=86_400))
 
@@ -104,6 +111,16 @@ class Figures(Experiment):
         [run] = self.rows(tellers(2, wait(2), tells=1, figures=[{"name": "f", "event": "told", "field": "numbr", "take": "max"}]))
         self.assertEqual(run["f"], "")
         self.assertIn('has no field "numbr"', self.said)
+
+    def test_a_misspelt_field_of_where_makes_no_zero(self) -> None:
+        [run] = self.rows(tellers(2, wait(2), tells=1, figures=[{"name": "f", "event": "told", "where": {"numbr": "1"}}]))
+        self.assertEqual(run["f"], "")
+        self.assertIn('has a field "numbr"', self.said)
+
+    def test_messages_to_a_dead_node_count_for_their_protocol(self) -> None:
+        figures = [{"name": "sent", "protocol": "teller"}, {"name": "told", "event": "told"}]
+        sent, told = self.figures(tellers(3, {"do": "kill", "node": "node1"}, wait(8), tells=6, figures=figures), "sent", "told")
+        self.assertEqual((sent, told), (12, 12))
 
     def test_a_wrong_figure_is_refused(self) -> None:
         for keys, text in [({"name": "bytes"}, "another column"), ({"take": "p0"}, "a percentile such as p99"), ({"protocol": "p"}, "either"),
@@ -154,7 +171,8 @@ class Links(Case):
     def test_a_wrong_file_of_sites_is_refused_with_its_line(self) -> None:
         scenario = {"network": "auto", "sites": {"one_way_ms": "m.csv"}, "nodes": [{"name": "a", "site": "x"}], "steps": [wait(1)]}
         for text, problem in [(",x,y\nx,0,1\ny,far,0", "m.csv:3: expected 0 to 60000"), (",x,y\nx,0,\ny,,0", "m.csv:2: neither direction"),
-                              (",x,y\nx,0,1\nx,1,0", 'm.csv:3: "x" has a second row'), (",y\ny,0", 'has no site "x"')]:
+                              (",x,y\nx,0,1\nx,1,0", 'm.csv:3: "x" has a second row'), (",y\ny,0", 'has no site "x"'),
+                              ("0,1,2\n1,0,3\n2,3,0", "m.csv:1: the matrix begins with a number")]:
             Path("m.csv").write_text(text)
             self.refused(problem, scenario)
 
@@ -167,6 +185,9 @@ class Links(Case):
     def test_a_rule_that_resets_a_latency_still_does_and_is_noted(self) -> None:
         self.assertLessEqual(self.round_trip_us(links=[{"latency_ms": 100}, {"loss_permille": 1}]), 20_000)
         self.assertIn('links[1] has no "latency_ms", and so resets', self.report["said"])
+
+    def test_a_step_that_resets_a_latency_is_noted(self) -> None:
+        self.assertIn('shape_link has no "latency_ms"', self.run_scenario("sim", tellers(2, {"do": "shape_link", "loss_permille": 1}))["said"])
 
     def test_a_whole_number_may_have_a_zero_after_its_point(self) -> None:
         self.run_scenario("sim", tellers(2, {"do": "wait_for_event", "event": "heard", "count": 4.0, "timeout_s": 20.0}, tells=2.0,
@@ -201,6 +222,13 @@ class Rumour(Experiment):
             self.assertAlmostEqual(float(own[0]["theory:rounds"]), mean, delta=4 * math.log(nodes) / nodes)  # it is asymptotic
             self.assertAlmostEqual(statistics.mean(float(run["rounds"]) for run in own), mean, delta=3 * deviation / math.sqrt(repeat))
         self.assertIn("theory", Path("compare.svg").read_text())
+
+    def test_a_single_run_repeats_that_of_a_comparison(self) -> None:
+        scenario, options = ROOT / "apps/examples/rumour.json", ("--set", f"plugin={RUMOUR}", "--set", "n=30")
+        for run in self.rows(scenario, *options, "--repeat", "3"):
+            self.call(HANSE, "sim", "run", scenario, *options, "--seed", run["seed"], "--record", "run.json")
+            events = json.loads(Path("run.json").read_text())["events"]
+            self.assertEqual(max(int(event["fields"]["round"]) for event in events), float(run["rounds"]))
 
     def test_it_spreads_among_processes(self) -> None:
         scenario = json.loads(re.sub("(?m)^//.*", "", (ROOT / "apps/examples/rumour.json").read_text()))

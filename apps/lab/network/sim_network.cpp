@@ -158,6 +158,15 @@ void sim_network::send_segments(endpoint_id sender, micros now) {
   if (way.has_room && way.unsent_bytes < sim_buffer_bytes) std::exchange(way.has_room, {})();
 }
 
+void sim_network::waive_bandwidth(endpoint_id endpoint, std::size_t size) {
+  if (auto* s = find(endpoint)) s->ways[side_of(endpoint)].waived_bytes += size;
+}
+
+bool sim_network::has_limited_rate(endpoint_id endpoint) {
+  const auto* s = find(endpoint);
+  return s != nullptr && path_of(s->ways[side_of(endpoint)].path).bytes_per_second != 0;
+}
+
 bool sim_network::is_full(endpoint_id endpoint, std::function<void()> has_room) {
   auto* s = find(endpoint);
   if (!s || s->ways[side_of(endpoint)].unsent_bytes < sim_buffer_bytes) return false;
@@ -172,7 +181,9 @@ void sim_network::depart(endpoint_id sender, item_kind what, bytes data, micros 
   while (repeating_us <= reset_after_us_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
     repeating_us = 2 * repeating_us + 1000 * first_repeat_ms;
   if (repeating_us > reset_after_us_) agenda_.at(now + reset_after_us_, [this, sender] { break_stream(sender, now_); });
-  way.free_at = transmit(way.path, data.size(), now);
+  const auto waived = std::min(way.waived_bytes, data.size());
+  way.waived_bytes -= waived;
+  way.free_at = waived != 0 && waived == data.size() ? now : transmit(way.path, data.size() - waived, now);
   travel(sender, {what, way.free_at + repeating_us + latency(path), std::move(data)});
 }
 

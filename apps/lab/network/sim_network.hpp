@@ -118,6 +118,10 @@ public:
   /// Errors: `link_closed` when this end is closed.
   expected<unit> send(endpoint_id endpoint, byte_view data, time_ms now);
 
+  /// Lets so many of the next bytes of this end take no bandwidth. They still have their latency.
+  void waive_bandwidth(endpoint_id endpoint, std::size_t size);
+  bool has_limited_rate(endpoint_id endpoint);
+
   /// Returns whether the sender should wait. If so, `advance` calls `has_room` when it may go on. `send` takes more
   /// data in any case.
   bool is_full(endpoint_id endpoint, std::function<void()> has_room);
@@ -165,7 +169,7 @@ private:
   struct direction {                                    // from one end to the other
     path_key path;
     std::list<item> unsent, under_way;
-    std::size_t unsent_bytes = 0;
+    std::size_t unsent_bytes = 0, waived_bytes = 0;
     std::size_t first_sent = 0; // bytes of the first unsent item that have left
     micros free_at = 0;         // when the last segment has left
     bool will_go_on = false;    // the agenda has a call of `send_segments`

@@ -572,6 +572,10 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     in.each("steps", [&](object_reader& step) { steps.push_back(read_step(step, names)); });
     return steps;
   };
+  const auto gives_latency = [](const sim::link_rule& rule) { return rule.given.contains("latency_ms"); };
+  const auto has_region = [](const sim::node_group& group) { return group.region != sim::cloud_region{}; };
+  names.has_latencies = f.scenario.sites || std::ranges::any_of(f.scenario.links, gives_latency) ||
+                        std::ranges::any_of(f.scenario.groups, has_region);
   if (has_rules(f) || in.has("schedule")) { // another seed drops the schedule, but keeps the links
     add_rule_steps(in, f, names, read_own_steps);
   } else {

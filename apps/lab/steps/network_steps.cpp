@@ -38,6 +38,8 @@ step_action shape_link(step_reader& r) {
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto path = read_path(r.in);
+  if (r.names.has_latencies && path != sim_path{0, 0} && !r.in.has("latency_ms"))
+    r.names.notes.emplace(R"(a step shape_link has no "latency_ms", and so resets the latency of its nodes to 0)");
   r.names.has_spikes |= path.spike_permille > 0;
   return on_network([=](step_work& w) -> step_result {
     if (!w.nodes.platform().network.note.empty()) return step_outcome{0, w.nodes.platform().network.note, true};

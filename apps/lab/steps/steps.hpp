@@ -27,6 +27,7 @@ struct scenario_names {
   milliseconds clock_ahead{0};                                     ///< the most that a fault may put a clock ahead
   network_kind network = network_kind::loopback;
   bool shapes_links = false, has_spikes = false, runs_commands = false;
+  bool has_latencies = false; ///< by `links`, regions or sites
   bool is_simulated = false;
   std::optional<std::string> given_file;     ///< the variable "file", if the command line sets it
   std::set<std::string> notes;               ///< what the steps say without effect

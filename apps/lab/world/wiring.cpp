@@ -4,6 +4,7 @@
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
+#include "hanse/transport/router/router.hpp"
 
 #include <algorithm>
 
@@ -22,6 +23,18 @@ bool is_aimed_at(const message_fault& f, byte_view payload) {
     return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
            (f.handler.empty() || f.handler == f.name_of_handler(m));
   });
+}
+
+/// Returns how many of `size` bytes are the share of the monitors in a payload. A node sets a monitor when an engine
+/// first uses a handle, and signs it together with that engine's message.
+std::size_t share_of_monitors(byte_view payload, std::size_t size) {
+  std::size_t of_monitors = 0, of_all = 0;
+  for (const auto& m : messages_in(payload)) {
+    const auto encoded = encode(m).size();
+    of_all += encoded;
+    if (m.protocol.name == monitor_protocol().name) of_monitors += encoded;
+  }
+  return of_monitors == 0 ? 0 : size * of_monitors / of_all;
 }
 
 } // namespace
@@ -245,6 +258,7 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
       continue;
     }
     auto& out = is_free(end, kind) ? free : charged;
+    const auto size_before = out.size();
     if (kind != frame_kind::data && kind != frame_kind::adverts) {
       append_frame(out, kind, payload);
       if (&out == &free) counts_.free_bytes += frame_header_size + payload.size();
@@ -253,6 +267,8 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
     } else if (auto changed = to_bytes(payload); rewrite(end.here, end.there, kind, changed)) {
       pass(end, kind, changed, out);
     }
+    if (are_links_free_ && kind == frame_kind::data && network_.has_limited_rate(endpoint))
+      network_.waive_bandwidth(endpoint, share_of_monitors(payload, out.size() - size_before));
   }
   if (counts_.free_bytes - free_before == data.size()) ++counts_.free_writes;
   if (!free.empty()) send_free(endpoint, free);

@@ -414,11 +414,16 @@ private:
     return backend.own_node().services().counters.bytes_sent.value;
   }
 
-  /// Makes a node count the bytes of a real one. The processor decides the form of batches, so all measured nodes have
-  /// the same one, whatever the seed draws and whichever machine runs the experiment.
+  /// The processor decides the form of batches, and so what a node draws. All nodes of an experiment have the same one,
+  /// so that `sim run` repeats a run of `sim compare`. A search for bugs draws it.
+  void choose_processor(machine_traits& machine) const {
+    if (!(journal_ && journal_->is_measured()) && plan_.figures.empty() && has_rules(plan_)) return;
+    machine.has_sha256 = false;
+    machine.reads_blake3 = has_blake3();
+  }
+
+  /// Makes a node count the bytes of a real one.
   void measure(node_tuning& tuning) {
-    tuning.environment.machine.has_sha256 = false;
-    tuning.environment.machine.reads_blake3 = has_blake3();
     tuning.environment.observers.push_back(&meter_);
     tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
       const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
@@ -462,6 +467,7 @@ private:
       }
       auto& tuning = world_.power_on(name, o);
       if (o.memory) memory_ = o.memory.get();
+      choose_processor(tuning.environment.machine);
       if (journal_ && journal_->is_measured()) measure(tuning);
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
@@ -524,8 +530,9 @@ private:
         driver_.has_failed_disk(hosts_.at(node).index))
       return;
     const auto& engine = fields[0].second;
+    const auto reason = fields[1].second + " (at " + std::to_string(world_.now_ms()) + " ms)";
     fail_for_engine(
-        failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, fields[1].second)}));
+        failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, reason)}));
   }
 
   program_place place_of_programs(const std::string& name, const host& h) {
