@@ -4,6 +4,7 @@
 #include "hanse/protocols/unicast/internal/reliable_receiver.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/wire/internal/stream_calls.hpp"
 
 #include <algorithm>
@@ -336,8 +337,9 @@ void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast
   // An answer says more than the ack of its request, and travels faster alone.
   const bool is_exchange = m.kind == message_kind::reply || (m.kind == message_kind::ask && !s.has_durable_engine);
   const bool follows_urgent = !s.may_delay_ack && s.settled + 1 < s.next;
-  s.may_delay_ack =
-      !config_.orders_across_streams && is_exchange && !follows_urgent && m.stream->deps.empty() && open_cost(m) == 1;
+  // The ack of a session's small chunk only frees memory, and would cost as many signatures as the chunk.
+  const bool can_wait = (is_exchange || m.protocol == session_protocol()) && open_cost(m) == 1;
+  s.may_delay_ack = !config_.orders_across_streams && can_wait && !follows_urgent && m.stream->deps.empty();
   const bool waits = !s.has_durable_engine && !may_precede_mark(s, m);
   s.set_state(s.next, waits ? in_state::marking : in_state::delivered);
   s.cost(s.next) = open_.take(open_share(s), open_cost(m), s.from.established) ? open_cost(m) : 0;

@@ -56,7 +56,7 @@ struct in_stream : timed {
   time_ms ack_at = 0;        ///< when a delayed ack is due; 0: none
   std::uint32_t unacked = 0; ///< received since the last ack
   bool ack_now = false;
-  bool may_delay_ack = false;               ///< its last message is a small answer, whose ack holds up nothing
+  bool may_delay_ack = false;               ///< the ack of its last message holds up nothing
   bool ack_queued = false;                  ///< in the receiver's list for `flush`
   bool dirty_queued = false;                ///< in the receiver's list for the next commit
   bool stalled = false;                     ///< its head waits for room, not for a dependency
