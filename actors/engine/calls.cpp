@@ -262,11 +262,17 @@ bool internal::fits_fault(const caf::error& e) {
 }
 
 bytes internal::encode_error(const caf::error& e) {
-  const auto whole = encode_body(e);
+  const auto fault = e ? from_caf(e) : fault_body{};
+  auto whole = encode_body(e);
+  if (e && (!whole || whole->size() > error_size_max)) { // its code must arrive in any case
+    const auto shortened = e;
+    const_cast<caf::message&>(shortened.context()) = caf::make_message(fault.detail); // CAF has no setter
+    whole = encode_body(shortened);
+  }
   msgpack_writer out;
   out.array(2);
-  out.blob(e ? encode(from_caf(e)) : bytes{});
-  out.blob(whole && whole->size() <= error_size_max ? *whole : bytes{});
+  out.blob(e ? encode(fault) : bytes{});
+  out.blob(whole ? *whole : bytes{});
   return std::move(out).take();
 }
 

@@ -602,6 +602,7 @@ std::vector<identity> handle_table::session_has_ended(const session& s, const ca
     if (take_those_in(s, i->second, ending)) unused.push_back(i->second);
   take_those_in(s, s.peer, ending);
   unused.push_back(s.peer);
+  references_.release_all(s.peer, services_->now_ms()); // its handles are down, too
   guard.unlock();
   // As with CAF's middleman, the monitors of a node hear of its end after those of its actors.
   std::stable_partition(ending.begin(), ending.end(),

@@ -42,6 +42,11 @@ void reference_table::release(const reference& ref, const identity& node, time_m
   i->second.until_ms = now + reference_grace_ms;
 }
 
+void reference_table::release_all(const identity& node, time_ms now) {
+  for (const auto& [ref, e] : entries_)
+    if (e.holders.contains(node)) release(ref, node, now);
+}
+
 std::vector<identity> reference_table::ended(const reference& ref, const caf::error& reason, time_ms now) {
   const auto i = entries_.find(ref);
   if (i == entries_.end()) return {};

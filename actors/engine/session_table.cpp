@@ -66,6 +66,12 @@ error broken_by_peer(const error& why) {
   return {errc::bad_value, "the session has ended, because one side has broken its rules: " + to_string(why)};
 }
 
+/// A program that was written for CAF's middleman knows a lost node by CAF's reason.
+caf::error reason_for_monitors(const session& s, const error& why) {
+  const bool is_lost = why.code != errc::queue_full && why.code != errc::bad_value && why.code != errc::cancelled;
+  return s.is_own && is_lost ? caf::make_error(caf::exit_reason::remote_link_unreachable, why.detail) : to_caf(why);
+}
+
 } // namespace
 
 // CAF lets only its own modules set this value, and has no actor yet when it initialises them.
@@ -464,7 +470,7 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
   if (s->keeps_link) released_.push_back(s->peer);
   if (tells_peer) send_chunk(s->peer, s->carrier, shared_bytes{encode(last_chunk)});
   // The router would report the same loss later, and that would end the handles of the next session.
-  for (const auto& unused : handles_.session_has_ended(*s, to_caf(why), host))
+  for (const auto& unused : handles_.session_has_ended(*s, reason_for_monitors(*s, why), host))
     if (!is_closed_) router_->unwatch(unused);
   const auto doubt = fault_of({errc::in_doubt, why.detail + "; the request may have been handled"});
   for (const auto& [number, done] : requests) done(failed(0, doubt), host);

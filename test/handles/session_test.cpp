@@ -190,6 +190,42 @@ TEST_CASE("a peer of the own system may end a hosted actor, whether its key or a
   }
 }
 
+TEST_CASE("the end of a session lets go of the actors that its peer has held") {
+  crew c{test::seed(), {.adjust = share_secret}};
+  const auto has_ended = std::make_shared<bool>(false);
+  c.in("a", [has_ended](hand& self) {
+    const auto helper = self.spawn([hub = self.known["hub"]](caf::event_based_actor* own) -> caf::behavior {
+      compat::send(own, hub, caf::join_atom_v, std::string{"helper"});
+      return {[](caf::ok_atom) {}};
+    });
+    compat::on_termination(caf::actor_cast<caf::strong_actor_ptr>(helper),
+                           [has_ended](const caf::error&) { *has_ended = true; });
+  });
+  c.w.run_for(100'000);
+  CHECK_FALSE(*has_ended);
+  c.cut_hub_off(60'000);
+  CHECK(*has_ended);
+}
+
+TEST_CASE("monitors of an own system hear of a lost node with the middleman's reason") {
+  crew c{test::seed(), {.adjust = share_secret}};
+  c.cut_hub_off(30'000);
+  CHECK(c.saw("a from hub", "remote_link_unreachable"));
+  CHECK(c.saw("hub from a", "remote_link_unreachable"));
+}
+
+TEST_CASE("an exit reason keeps its code if its context is too large") {
+  crew c{test::seed(), {}};
+  c.in("hub", [](hand& self) { self.quit(caf::make_error(caf::pec::invalid_argument, std::string(20'000, 'x'))); });
+  c.in("a", [](hand& self) {
+    self.set_down_handler([&self](const caf::down_msg& down) {
+      if (down.reason == caf::pec::invalid_argument) self.known.erase("hub");
+    });
+  });
+  c.w.run_for(5000);
+  CHECK_FALSE(c.at("a").known.contains("hub"));
+}
+
 TEST_CASE("the setting of own peers refuses what it cannot use, and does not repeat a secret") {
   for (const std::string entry : {"secret:short", "my secret without its prefix", "secret-file:/nowhere"}) {
     const auto parsed = internal::own_system::parse({entry});

@@ -35,6 +35,7 @@ public:
   };
   hold_result hold(const reference& ref, const identity& node, time_ms now);
   void release(const reference& ref, const identity& node, time_ms now);
+  void release_all(const identity& node, time_ms now);
 
   /// Returns the nodes that held the reference.
   std::vector<identity> ended(const reference& ref, const caf::error& reason, time_ms now);
