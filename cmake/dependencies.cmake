@@ -4,12 +4,14 @@ set(hanse_missing "")
 set(hanse_problems "")
 include(${CMAKE_CURRENT_LIST_DIR}/versions.cmake)
 
-# hanse_check_version(NAME VERSION) notes a version that does not fit. One that is too old counts as missing.
+# hanse_check_version(NAME VERSION) counts a version that is too old as missing, and warns of one that is untested.
 macro(hanse_check_version name version)
   hanse_version_problem(hanse_problem ${name} "${version}")
-  list(APPEND hanse_problems ${hanse_problem})
   if(hanse_problem MATCHES "too old")
+    list(APPEND hanse_problems ${hanse_problem})
     list(APPEND hanse_missing ${name})
+  elseif(hanse_problem)
+    message(WARNING "${hanse_problem}")
   endif()
 endmacro()
 
@@ -83,6 +85,4 @@ if(hanse_missing)
   message(STATUS "Missing: ${hanse_missing}")
   message(FATAL_ERROR "Hanse needs these, and CMake finds them nowhere or in an unfit version: ${hanse_missing}\n"
                       "scripts/bootstrap installs them, or says how to.\n${hanse_problems}")
-elseif(hanse_problems)
-  message(FATAL_ERROR "${hanse_problems}")
 endif()

@@ -1,8 +1,8 @@
-# Refuses versions of compilers and libraries that Hanse does not work with, or has never met. docs/reference/dependencies.md
+# Finds versions of compilers and libraries that Hanse does not work with, or has never met. docs/reference/dependencies.md
 # lists them, and test/tidy/versions.cmake compares that page with this table.
-option(HANSE_ALLOW_NEWER_VERSIONS "Accept major versions of libraries that are newer than the tested ones" OFF)
+option(HANSE_ALLOW_NEWER_VERSIONS "Do not warn of major versions of libraries that are newer than the tested ones" OFF)
 
-# The name, the oldest version, and the first that is too new. "-": every newer one is accepted.
+# The name, the oldest version, and the first that gets a warning. "-": none does.
 set(hanse_versions
   "GNU           12      -"
   "Clang         14      -"
@@ -29,8 +29,8 @@ function(hanse_version_problem variable name version)
   if(version VERSION_LESS oldest)
     set(${variable} "${name} ${version} is too old. Hanse needs ${oldest} or newer." PARENT_SCOPE)
   elseif(NOT too_new STREQUAL - AND version VERSION_GREATER_EQUAL too_new AND NOT HANSE_ALLOW_NEWER_VERSIONS)
-    set(${variable} "${name} ${version} is newer than any that Hanse was tested with. Use one below ${too_new}, or try it with \
--DHANSE_ALLOW_NEWER_VERSIONS=ON." PARENT_SCOPE)
+    set(${variable} "${name} ${version} is newer than any that Hanse was tested with. If the build or a test fails, \
+use one below ${too_new}." PARENT_SCOPE)
   endif()
 endfunction()
 

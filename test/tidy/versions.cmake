@@ -1,4 +1,4 @@
-# Checks that CMake accepts the versions in docs/reference/dependencies.md, and refuses others by name.
+# Checks that CMake accepts the versions in docs/reference/dependencies.md, and names others.
 # Run: cmake -DSOURCE_DIR=<checkout> -P versions.cmake
 cmake_minimum_required(VERSION 3.25)
 include(${SOURCE_DIR}/cmake/versions.cmake)
@@ -15,8 +15,8 @@ foreach(row IN LISTS hanse_versions)
   string(REGEX MATCHALL "[^ ]+" cells "${row}")
   list(POP_FRONT cells name oldest too_new)
   string(REPLACE GNU GCC shown ${name})
-  string(REPLACE - "any" accepted_below ${too_new})
-  if(NOT page MATCHES "\n\\| ${shown} \\| ${oldest} \\| ${accepted_below} \\| ([0-9.]+)[^|]* \\| ([0-9.]+)")
+  string(REPLACE - "none" warning_from ${too_new})
+  if(NOT page MATCHES "\n\\| ${shown} \\| ${oldest} \\| ${warning_from} \\| ([0-9.]+)[^|]* \\| ([0-9.]+)")
     message(SEND_ERROR "dependencies.md has no row for: ${row}")
     continue()
   endif()

@@ -110,10 +110,11 @@ HANSE_CAF_SOURCE=apt refuses_with "has no folder libcaf_core"
 export CMAKE_PREFIX_PATH=$work/installed
 if bootstrap absent; then fail "it went on without a package"; fi
 grep -q "could not install: absent" said || fail "it does not name the package"
+grep -q "conda env create" said || fail "it does not name the way without apt"
 
 make_caf future 2.0.0
-if CMAKE_PREFIX_PATH=$work/future bootstrap; then fail "it went on with a CAF that is too new"; fi
-grep -q "CAF 2.0.0 is newer" said || fail "it does not name the version"
+CMAKE_PREFIX_PATH=$work/future bootstrap || fail "it refuses a CAF that is only newer than the tested ones"
+grep -q "CAF 2.0.0 is newer" said || fail "it does not warn of the version"
 
 # A user without root, on a machine without two libraries.
 printf '#!/bin/sh\necho 1000\n' >apt/bin/id
