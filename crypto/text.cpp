@@ -45,7 +45,7 @@ expected<unit> text_decoder::add(std::string_view data) {
 }
 
 expected<unit> text_decoder::finish() {
-  if (encoding_ == encoding::unknown) emit(std::exchange(held_, {}));
+  if (encoding_ == encoding::unknown) pass_on(std::exchange(held_, {}));
   if (!held_.empty() || surrogate_ != 0) return refuse("this UTF-16 text ends within a character");
   return ok();
 }
@@ -62,7 +62,7 @@ expected<unit> text_decoder::choose_encoding() {
 
 expected<unit> text_decoder::decode(std::string_view data) {
   if (encoding_ == encoding::utf8) {
-    emit(data);
+    pass_on(data);
     return ok();
   }
   for (const char c : data) {
@@ -85,11 +85,11 @@ expected<unit> text_decoder::add_utf16(char32_t code) {
   if ((code & 0xfc00) == 0xd800)
     surrogate_ = code;
   else
-    emit(to_utf8(is_second ? 0x10000 + ((std::exchange(surrogate_, 0) & 0x3ff) << 10 | (code & 0x3ff)) : code));
+    pass_on(to_utf8(is_second ? 0x10000 + ((std::exchange(surrogate_, 0) & 0x3ff) << 10 | (code & 0x3ff)) : code));
   return ok();
 }
 
-void text_decoder::emit(std::string_view text) {
+void text_decoder::pass_on(std::string_view text) {
   while (!text.empty()) {
     if (std::exchange(after_cr_, false) && text.front() == '\n') text.remove_prefix(1);
     const auto end = text.find('\r');

@@ -30,7 +30,7 @@ private:
   expected<unit> choose_encoding();
   expected<unit> decode(std::string_view data);
   expected<unit> add_utf16(char32_t code);
-  void emit(std::string_view text);
+  void pass_on(std::string_view text);
   error refuse(std::string_view what) const;
 
   std::string name_;

@@ -13,6 +13,9 @@
 
 #include <unordered_map>
 
+#pragma push_macro("slots") // Qt defines it
+#undef slots
+
 namespace hanse {
 
 using creator_index = std::uint32_t;
@@ -116,3 +119,5 @@ private:
 };
 
 } // namespace hanse
+
+#pragma pop_macro("slots")

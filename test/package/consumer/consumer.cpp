@@ -1,11 +1,16 @@
 // A host program: its own actor_system, type ids and metrics, with a Hanse node inside; and the test kit beside it.
-#include <hanse/actors/node.hpp>
-#include <hanse/sim/test_kit.hpp>
-
-#include <caf/actor_system_config.hpp>
+#include <caf/all.hpp>
 #include <caf/init_global_meta_objects.hpp>
 #include <caf/telemetry/collector/prometheus.hpp>
 #include <caf/telemetry/metric_registry.hpp>
+
+// A program with Qt has these macros. CAF 0.18 must come before them.
+#define emit
+#define slots
+#define signals public
+
+#include <hanse/actors/node.hpp>
+#include <hanse/sim/test_kit.hpp>
 
 #include <cstdio>
 
