@@ -52,7 +52,8 @@ class Run:
 
     def calls(self, operation: str | None = None, *, outcome: str | None = None) -> list[Record]:
         """Returns the calls of the steps `call` and `load`: `at_ms`, `ended_ms`, `caller`, `to`, `protocol`, `operation`,
-        `arguments`, `result`, `error` and `outcome`. That is "ok", "failed" without effect, or "unknown"."""
+        `arguments`, `result`, `error` and `outcome`. That is what a checker of histories knows of the call's effect, in Jepsen's
+        words: "ok", "failed" for certainly none, or "unknown". It differs from `hanse.outcome_of`, which says who has ended a call."""
         if outcome not in (None, *OUTCOMES):
             raise ValueError(f"an outcome is one of {', '.join(OUTCOMES)}, not {outcome!r}")
         found = [call for call in self._calls if operation in (None, call["operation"]) and outcome in (None, call["outcome"])]
