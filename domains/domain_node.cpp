@@ -424,8 +424,10 @@ expected<unit> domain_node::replace(const identity& domain, const identity& memb
   if (!e->membership->is_member(member)) return error{errc::not_found, "no member: " + to_string(member)};
   if (successor == member)
     return error{errc::bad_value, "a member cannot replace itself; give the identity of the new node"};
+  HANSE_CHECK(e->membership->check_expulsion(member, now)); // otherwise a refusal would leave the successor admitted
   const auto level = std::max(e->membership->level_of(member), member_level{level_introducer + 1});
-  if (e->membership->level_of(successor) != level) HANSE_CHECK(promote(domain, successor, level, now, out));
+  if (const auto had = e->membership->level_of(successor); had != level && had > level_introducer)
+    HANSE_CHECK(promote(domain, successor, level, now, out));
   const auto written = e->membership->expel_replaced(member, now, taking<membership_effects>{*this, now, out, e});
   if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e}); // as in `expel`
   return written;

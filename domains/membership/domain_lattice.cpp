@@ -320,11 +320,22 @@ expected<unit> domain_lattice::check_caught_up(time_ms now) const {
                                "lost; try again"};
 }
 
+expected<unit> domain_lattice::check_expulsion(const identity& member, time_ms now) const {
+  const auto level = map_.level_of(member), own = map_.level_of(lace_.self());
+  if (!map_.may(lace_.self(), domain_action::expel))
+    return error{errc::permission_denied, "this node lacks the permission \"expel\"; ask an introducer"};
+  if (level > own) return check_caught_up(now);
+  if (level == level_introducer)
+    return error{errc::permission_denied, "that member is an introducer; first publish a version of the domain that "
+                                          "names the new introducer in its place, and then try again"};
+  return error{errc::permission_denied, "that member has level " + std::to_string(level) + ", and this node has " +
+                                            std::to_string(own) + "; ask a member with a smaller number"};
+}
+
 /// The mark displaces the member's advert, so it is written only if the Revoke can follow.
 expected<unit> domain_lattice::expel_replaced(const identity& member, time_ms now, membership_effects& out) {
-  HANSE_CHECK(check_caught_up(now));
-  if (map_.may(lace_.self(), domain_action::expel))
-    HANSE_CHECK(admit(member, map_.level_of(member), to_bytes(replaced_mark), now, out));
+  HANSE_CHECK(check_expulsion(member, now));
+  HANSE_CHECK(admit(member, map_.level_of(member), to_bytes(replaced_mark), now, out));
   return expel(member, now, out);
 }
 

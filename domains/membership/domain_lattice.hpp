@@ -70,6 +70,7 @@ public:
     return write(revoke_op(member, now), now, out);
   }
   expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) override;
+  expected<unit> check_expulsion(const identity& member, time_ms now) const override;
   expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override;
   expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override;
   void assume_current(time_ms now, membership_effects& out) override;

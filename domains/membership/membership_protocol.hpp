@@ -155,6 +155,8 @@ public:
   virtual expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) {
     return expel(member, now, out);
   }
+  /// Returns the error with which an expulsion would fail now. Optional.
+  virtual expected<unit> check_expulsion(const identity& /*member*/, time_ms /*now*/) const { return ok(); }
   /// Sets a register that all members see.
   virtual expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) = 0;
   /// Removes a register. Optional; error: `unsupported_protocol`.

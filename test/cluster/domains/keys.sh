@@ -2,9 +2,9 @@
 # Keys that are lost: of a node, of an engine, and of one of three people that own a domain. The commands of
 # docs/guide/keys.md. Usage: keys.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
-new_nodes '' a b c d
+new_nodes '' a b c d e
 ticket=$(value "$(cat a/ready)" ticket)
-for n in b c d; do on $n add "$ticket" >/dev/null; done
+for n in b c d e; do on $n add "$ticket" >/dev/null; done
 declare -A who
 for p in alice bob carol dora; do
   "$hanse" id new --no-passphrase --out $p.key >$p.id
@@ -43,3 +43,17 @@ for p in alice bob; do "$hanse" domain sign lab-last.json --key $p.key >/dev/nul
 on a domain publish lab-new.json --psk-file lab.psk >/dev/null
 on b domain publish lab-last.json >/dev/null
 for n in a b d; do until_says '"members": 3' on $n --json domain status "$next"; done
+
+# An introducer: e takes the place of a. The command is refused until a new version names e, and changes nothing then.
+heir=$(value "$(cat e/ready)" identity)
+refusal=$(on a domain replace "$next" "$(value "$(cat a/ready)" identity)" "$heir" 2>&1) && fail "an introducer was expelled"
+[[ $refusal == *"first publish a version"* ]] || fail "the refusal has no advice: $refusal"
+[[ $(on a --json domain members "$next") != *"$heir"* ]] || fail "a refused command has admitted the new node"
+"$hanse" domain create --replaces lab-new.json --owner board-2.json --introducer "$(value "$(cat e/ready)" ticket)" --out lab-3.json >/dev/null
+for p in bob dora; do "$hanse" domain sign lab-3.json --key $p.key >/dev/null; done
+on b domain publish lab-3.json >/dev/null
+on e domain publish lab-3.json --psk-file lab.psk >/dev/null
+until_says '"members": 4' on e --json domain status "$next"
+on e domain replace "$next" "$(value "$(cat a/ready)" identity)" "$heir" >/dev/null
+until_says '"role": "expelled"' on a --json domain status "$next"
+for n in b d e; do until_says '"members": 3' on $n --json domain status "$next"; done
