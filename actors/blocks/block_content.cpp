@@ -232,7 +232,7 @@ expected<std::uint64_t> block_shell::spread(const replicate_request& wish) {
   HANSE_CHECK(checked(disk_->own->want_replicas(wish.domain, root, wish.replicas)));
   const auto token = ++last_token_;
   auto& s = spreads_[token];
-  s.domain = wish.domain;
+  s.domain = s.put_domain = wish.domain;
   s.root = root;
   s.request = wish;
   s.machine = std::make_unique<content_replication>(*e->machine, wish.content, wish.replicas, wish.until);
@@ -273,6 +273,7 @@ void block_shell::answer_spread(std::uint64_t token, bool waited_enough) {
   state.replicas = s.machine->replicas();
   if (s.machine->last_refusal()) state.last_refusal = *s.machine->last_refusal();
   if (s.failed) state.last_refusal = *s.failed;
+  if (done) end_copies(s);
   if (done && s.request) note_holders(*s.request, state);
   if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(state);
   if (!done) return;
@@ -306,7 +307,7 @@ void block_shell::remove(std::uint64_t token) {
   }
   for (auto& [owner, tokens] : owned_) tokens.erase(token);
   if (auto g = gets_.extract(token); g && g.mapped().get && !g.mapped().failed) g.mapped().get->cancel();
-  spreads_.erase(token);
+  if (const auto s = spreads_.extract(token)) end_copies(s.mapped());
   if (const auto begun = puts_.extract(token); begun && !failed_ && checked(disk_->own->abandon(begun.mapped(), now())))
     settle_commits();
 }

@@ -109,6 +109,8 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
     for (const auto& i : report.introducers) now_in.emplace(i, true);
   now_in.erase(core_->services->self);
   e.predecessors = report.predecessors;
+  e.has_successor = !report.successor.is_none();
+  e.has_heir = !report.heir.is_none();
   for (const auto& domain : lineage_of(report.domain))
     for (const auto& who : store().holders(domain))
       if (std::ranges::find(report.expelled_outright, who) != report.expelled_outright.end())
@@ -141,6 +143,8 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     if (members.contains(p.id) && stores_nothing(p, e.protocol.id)) e.machine->allow_store(p.id, false);
     if (p.connected) e.machine->peer_up(p.id);
   }
+  const auto shares_grow = e.members.size() < before.size();
+  if (shares_grow && !failed_ && !checked(disk_->own->forget_refusals(lineage_of(domain)))) return;
   const auto is_new = [&](const identity& member) { return members.contains(member) && !before.contains(member); };
   ask_holders_for_removals(is_new);
   if (!std::exchange(e.knows_members, true) || e.members != before) check_replicas(is_new);

@@ -64,12 +64,37 @@ expected<std::uint64_t> block_shell::remove_content(const get_request& wish, boo
   auto released = checked(disk_->own->remove(lineage_of(wish.domain), wish.content, force, now()));
   settle_commits();
   const auto e = entries_.find(wish.domain);
+  if (released && *released != 0) static_cast<void>(checked(disk_->own->forget_refusals(lineage_of(wish.domain))));
   if (e != entries_.end() && e->second.repairs.found.count != 0) repair_soon(wish.domain, e->second);
   if (released && e != entries_.end() && e->second.members.size() <= told_members_max)
     for (const auto& member : e->second.members)
       send(wish.domain, removal_protocol(), removal_to(member, removal_news{}));
   send_posts();
   return released;
+}
+
+/// A member must not drop the blocks of a new copy for the fragments of an earlier one.
+void block_shell::begin_copies(spread_under_way& s) {
+  for (const auto& replica : s.machine->replicas())
+    if (s.targets.try_emplace(replica.node).second)
+      if (!checked(disk_->own->begin_copy({s.put_domain, s.root, replica.node}))) return;
+}
+
+/// Lets the members drop what they have of incomplete copies, and remembers those that have refused.
+void block_shell::end_copies(const spread_under_way& s) {
+  for (const auto& replica : s.machine->replicas()) {
+    const auto target = s.targets.find(replica.node);
+    if (failed_ || replica.complete || target == s.targets.end()) continue;
+    const auto [has_blocks, failure] = target->second;
+    const bool has_refused =
+        failure == errc::table_full || failure == errc::permission_denied || failure == errc::expired;
+    if (!has_blocks && !has_refused) continue;
+    const put_ledger::copy copy{s.put_domain, s.root, replica.node};
+    if (checked(disk_->own->note_failed_copy(copy, has_blocks, has_refused ? failure : errc::none, now())) &&
+        has_blocks)
+      send(s.domain, removal_protocol(), removal_to(replica.node, removal_news{}));
+  }
+  send_posts();
 }
 
 void block_shell::ask_for_removals(const identity& domain, const identity& member) {
@@ -94,7 +119,7 @@ expected<unit> block_shell::receive_removal(const identity& domain, const identi
   HANSE_TRY(const auto message, internal::decode_message<removal_message>(body, {}, removal_fields, is_fine));
   auto& own = *disk_->own;
   if (const auto* ask = std::get_if<removal_ask>(&message)) {
-    HANSE_TRY(auto blocks, checked(own.removed_after(domain, ask->after, removed_names_max)));
+    HANSE_TRY(auto blocks, checked(own.removed_after(domain, from, ask->after, removed_names_max)));
     if (!blocks.names.empty())
       send(domain, removal_protocol(), removal_to(from, removal_list{ask->after, std::move(blocks)}));
     return ok();

@@ -2,7 +2,7 @@
 //
 // The ledger names the holders of each put. A holder counts until it leaves the domain, or says that it lacks the root
 // block, which it has got last. A member that is only away still counts. Copies need no keys, because the ledger lists
-// the blocks of a put.
+// the blocks of a put. A member that has refused content gets none of that size for a pause, which the ledger keeps.
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 
@@ -51,7 +51,8 @@ bool block_shell::take_presence(const identity& domain, entry& e, const identity
 
 void block_shell::check_replicas(const std::function<bool(const identity&)>& is_asked) {
   for (auto& [domain, e] : entries_) {
-    if (failed_ || !e.machine || !e.knows_members) continue;
+    // Members leave a domain that has a successor, and still hold their replicas. The successor looks after them.
+    if (failed_ || !e.machine || !e.knows_members || e.has_successor) continue;
     const auto holders = checked(disk_->own->holders(lineage_of(domain)));
     if (!holders) return;
     for (const auto& holder : *holders) {
@@ -71,7 +72,8 @@ void block_shell::check_replicas(const std::function<bool(const identity&)>& is_
 void block_shell::repair_soon(const identity& domain, entry& e) {
   auto& r = e.repairs;
   r.is_due = true;
-  if (r.pass || !disk_->own->has_ledger()) return;
+  if (e.has_heir) r.found = {};
+  if (r.pass || e.has_heir || !disk_->own->has_ledger()) return;
   r.pass.emplace().lineage = lineage_of(domain);
   const auto wait_ms = r.next_pass_ms - std::min(r.next_pass_ms, now());
   self_->run_delayed(std::chrono::milliseconds{std::min(wait_ms, repair_pause_ms)}, [this, domain] {
@@ -106,6 +108,7 @@ bool block_shell::repair(const identity& domain, entry& e, const put_ledger::sho
   if (std::ranges::any_of(spreads_, is_copied)) return false;
   auto excluded = e.repairs.pass->refusers;
   excluded.insert(s.holders.begin(), s.holders.end());
+  if (!checked(disk_->own->add_refusers_to(excluded, s.of, now()))) return true;
   const auto is_excluded = [&excluded](const identity& member) { return excluded.contains(member); };
   if (spreads_.size() >= block_spreads_max || std::ranges::all_of(e.machine->candidates(now()), is_excluded)) {
     note_shortfall(e, s, s.holders.size());
@@ -117,6 +120,7 @@ bool block_shell::repair(const identity& domain, entry& e, const put_ledger::sho
   const auto token = ++last_token_;
   auto& spread = spreads_[token];
   spread.domain = domain;
+  spread.put_domain = s.of.domain;
   spread.root = s.root;
   spread.machine =
       std::make_unique<content_replication>(*e.machine, s.root, list, s.wanted - s.holders.size(), s.until);

@@ -39,6 +39,8 @@ block_actor::behavior_type block_shell::make_behavior() {
         for (auto& [domain, e] : entries_)
           if (e.machine) e.machine->peer_up(peer);
         const auto ask = [this, peer] {
+          const auto has_peer = [&peer](const auto& e) { return e.second.members.contains(peer); };
+          if (std::ranges::none_of(entries_, has_peer)) return;
           const auto is_peer = [&peer](const identity& member) { return member == peer; };
           ask_holders_for_removals(is_peer);
           check_replicas(is_peer);
@@ -171,6 +173,7 @@ void block_shell::go_on(const identity& domain, block_effects effects) {
       auto& s = spreads_.at(token);
       if (s.failed || s.machine->done()) continue;
       if (auto pumped = checked(s.machine->pump(now(), effects)); !pumped) s.failed = pumped.error();
+      if (!failed_) begin_copies(s);
     }
   } while (!effects.empty());
   if (e->second.is_bridged && !failed_)
@@ -193,8 +196,13 @@ void block_shell::perform(const identity& domain, entry& e, block_effects effect
       for (auto& [token, g] : gets_)
         if (g.domain == domain) g.get->on(*gone);
     } else if (auto* p = std::get_if<block_pushed>(&effect)) {
-      for (auto& [token, s] : spreads_)
-        if (s.domain == domain && s.machine->on(*p)) break;
+      for (auto& [token, s] : spreads_) {
+        if (s.domain != domain || !s.machine->on(*p)) continue;
+        auto& target = s.targets[p->to];
+        target.has_blocks |= p->receipt.has_value();
+        if (p->why != errc::none && p->why != errc::queue_full) target.failure = p->why.code;
+        break;
+      }
     } else if (auto* liar = std::get_if<block_misbehaviour>(&effect)) {
       core_->services->counters.drop(liar->why.code);
       core_->services->log(log_level::info, "blocks_peer_faulted",

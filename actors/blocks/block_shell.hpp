@@ -94,7 +94,8 @@ private:
     std::set<identity> members;
     bool knows_members = false;
     repair_state repairs;
-    std::vector<identity> predecessors; ///< their content counts as this domain's
+    std::vector<identity> predecessors;           ///< their content counts as this domain's
+    bool has_successor = false, has_heir = false; ///< see domain_report
     error why;
   };
 
@@ -112,8 +113,14 @@ private:
 
   /// Content that is being copied to other members.
   struct spread_under_way {
+    struct outcome {
+      bool has_blocks = false;
+      errc failure = errc::none;
+    };
     identity domain;
+    identity put_domain; ///< may be a predecessor
     digest root;
+    std::map<identity, outcome> targets;      ///< by member
     std::optional<replicate_request> request; ///< none for a repair
     std::unique_ptr<content_replication> machine;
     std::optional<error> failed;
@@ -167,6 +174,8 @@ private:
   expected<std::uint64_t> remove_content(const get_request& wish, bool force);
   void ask_for_removals(const identity& domain, const identity& member);
   void ask_holders_for_removals(const std::function<bool(const identity&)>& is_wanted);
+  void begin_copies(spread_under_way& s);
+  void end_copies(const spread_under_way& s);
   expected<unit> receive_removal(const identity& domain, const identity& from, byte_view body);
 
   // block_repairs.cpp

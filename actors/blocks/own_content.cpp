@@ -11,6 +11,8 @@ namespace {
 constexpr time_ms ledger_grace_ms =
     24ULL * 3600 * 1000; // how long a record outlives its leases, in case the clock is ahead
 constexpr std::size_t downloads_dropped_at_once = 64;
+/// The first pauses after a refusal. Room rarely appears by itself, but a member soon hears of a new permission.
+constexpr time_ms pause_without_room_ms = 3'600'000, pause_after_refusal_ms = 5'000;
 
 bool is_in(const std::vector<identity>& domains, const block_lease& lease) {
   return std::ranges::find(domains, lease.holder.domain) != domains.end();
@@ -200,9 +202,9 @@ expected<unit> own_content::drop_downloads(const identity& domain, time_ms until
   }
 }
 
-expected<put_ledger::removed_blocks> own_content::removed_after(const identity& domain, std::uint64_t number,
-                                                                std::size_t count) {
-  return ledger_ ? ledger_->removed_after(domain, number, count) : put_ledger::removed_blocks{};
+expected<put_ledger::removed_blocks> own_content::removed_after(const identity& domain, const identity& member,
+                                                                std::uint64_t number, std::size_t count) {
+  return ledger_ ? ledger_->removed_after(domain, member, number, count) : put_ledger::removed_blocks{};
 }
 
 expected<std::uint64_t> own_content::heard_of(const identity& domain, const identity& member) {
@@ -270,6 +272,30 @@ expected<std::optional<put_ledger::shortfall>> own_content::next_shortfall(const
 expected<std::vector<digest>> own_content::claims_after(const put& p, const digest& after, std::size_t count) {
   HANSE_CHECK(open());
   return ledger_->claims_after(p, after, count);
+}
+
+expected<unit> own_content::begin_copy(const put_ledger::copy& c) {
+  HANSE_CHECK(open());
+  return ledger_->revoke_fragments(c);
+}
+
+expected<unit> own_content::note_failed_copy(const put_ledger::copy& c, bool has_left_blocks, errc refusal,
+                                             time_ms now) {
+  HANSE_CHECK(open());
+  if (has_left_blocks) HANSE_CHECK(ledger_->note_fragments(c, now));
+  const auto pause_ms = refusal == errc::table_full ? pause_without_room_ms : pause_after_refusal_ms;
+  if (refusal != errc::none) HANSE_CHECK(ledger_->note_refusal(c, pause_ms, now));
+  return ledger_->commit();
+}
+
+expected<unit> own_content::add_refusers_to(std::set<identity>& all, const put& p, time_ms now) {
+  return ledger_ ? ledger_->add_refusers_to(all, p, now) : ok();
+}
+
+expected<unit> own_content::forget_refusals(const std::vector<identity>& domains) {
+  for (const auto& domain : domains)
+    if (ledger_) HANSE_CHECK(ledger_->forget_refusals(domain));
+  return commit();
 }
 
 } // namespace hanse

@@ -39,6 +39,12 @@ enum ledger_statement : std::size_t {
   ledger_next_shortfall,
   ledger_holders_of,
   ledger_claims_after,
+  ledger_note_fragments,
+  ledger_revoke_fragments,
+  ledger_note_refusal,
+  ledger_end_refusal,
+  ledger_refusers,
+  ledger_forget_refusals,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -57,6 +63,16 @@ constexpr sqlite_migration ledger_with_holders{
     "CREATE TABLE holder(domain BLOB, root BLOB, member BLOB, PRIMARY KEY(domain, root, member),"
     " FOREIGN KEY(domain, root) REFERENCES wish ON DELETE CASCADE) WITHOUT ROWID;"
     "CREATE INDEX holder_member ON holder(member, root)"};
+
+// Release 0.7 ignores this table, and the removals that name a member in place of a domain. So the version stays.
+constexpr sqlite_migration ledger_with_refusals{
+    "SELECT count(*) = 0 FROM sqlite_master WHERE name = 'refusal'",
+    "CREATE TABLE refusal(domain BLOB, member BLOB, blocks INTEGER NOT NULL, pause INTEGER NOT NULL,"
+    " until INTEGER NOT NULL, PRIMARY KEY(domain, member)) WITHOUT ROWID"};
+
+sqlite_file::query& bind_copy(sqlite_file::query& q, const put_ledger::copy& c) {
+  return q.blob(1, c.domain.wire()).blob(2, c.root.view()).blob(3, c.member.wire());
+}
 
 expected<std::vector<digest>> digests_of(sqlite_file::query& q) {
   for (std::vector<digest> all;;) {
@@ -101,7 +117,7 @@ sqlite_format ledger_format() {
         " WHERE block = own.block AND id != ?1 AND (root IS NOT x'' OR until = ?4))"),
        "DELETE FROM removal WHERE block IN (SELECT block FROM claim WHERE put = ?1)",
        "DELETE FROM removal WHERE number < ?1",
-       "SELECT number, block FROM removal WHERE number > ?2 AND domain = ?1 ORDER BY number LIMIT ?3",
+       "SELECT number, block FROM removal WHERE number > ?2 AND domain IN (?1, ?4) ORDER BY number LIMIT ?3",
        "SELECT number FROM heard WHERE domain = ?1 AND member = ?2",
        "INSERT OR REPLACE INTO heard(domain, member, number) VALUES(?1, ?2, ?3)",
        ("INSERT INTO wish(domain, root, wanted, reached) SELECT domain, root, ?3, 0 FROM put"
@@ -120,8 +136,25 @@ sqlite_format ledger_format() {
         " AND wanted > (SELECT count(*) FROM holder WHERE domain = ?1 AND root = wish.root) ORDER BY wish.root LIMIT "
         "1"),
        "SELECT member FROM holder WHERE domain = ?1 AND root = ?2",
-       "SELECT block FROM claim WHERE put = ?1 AND block > ?2 ORDER BY block LIMIT ?3"},
-      {ledger_with_removals, ledger_with_holders}};
+       "SELECT block FROM claim WHERE put = ?1 AND block > ?2 ORDER BY block LIMIT ?3",
+       ("INSERT INTO removal(number, domain, block) SELECT row_number() OVER () +"
+        " (SELECT max(ifnull(max(seq), 0), ?4) FROM sqlite_sequence WHERE name = 'removal'), ?3, block"
+        " FROM claim AS own WHERE put = (SELECT id FROM put WHERE root = ?2 AND domain = ?1)"
+        " AND NOT EXISTS (SELECT 1 FROM claim WHERE block = own.block AND put != own.put)"
+        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = ?2 AND member = ?3)"),
+       ("DELETE FROM removal WHERE domain = ?3 AND block IN"
+        " (SELECT block FROM claim WHERE put = (SELECT id FROM put WHERE root = ?2 AND domain = ?1))"),
+       ("INSERT INTO refusal SELECT ?1, ?3, count(*), ?4, ?5 + ?4"
+        " FROM claim WHERE put = (SELECT id FROM put WHERE root = ?2 AND domain = ?1) GROUP BY put"
+        " ON CONFLICT DO UPDATE SET (blocks, pause, until) = (SELECT iif(holds, min(blocks, excluded.blocks),"
+        " excluded.blocks), iif(holds, pause, longer), iif(holds, until, ?5 + longer)"
+        " FROM (SELECT until > ?5 AND until <= ?5 + pause AS holds, max(2 * pause, ?4) AS longer))"),
+       ("DELETE FROM refusal WHERE domain = ?1 AND member = ?3 AND blocks <="
+        " (SELECT count(*) FROM claim WHERE put = (SELECT id FROM put WHERE root = ?2 AND domain = ?1))"),
+       ("SELECT member FROM refusal WHERE domain = ?1 AND until > ?3 AND until <= ?3 + pause"
+        " AND blocks <= (SELECT count(*) FROM claim WHERE put = ?2)"),
+       "DELETE FROM refusal WHERE domain = ?1"},
+      {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
 }
@@ -218,11 +251,11 @@ expected<unit> put_ledger::note_removal(const put& p, const identity& domain, st
   return q.number(1, p.id).blob(2, domain.wire()).number(3, 1000 * now_ms).number(4, lease_forever).run();
 }
 
-expected<put_ledger::removed_blocks> put_ledger::removed_after(const identity& domain, std::uint64_t number,
-                                                               std::size_t count) {
+expected<put_ledger::removed_blocks> put_ledger::removed_after(const identity& domain, const identity& member,
+                                                               std::uint64_t number, std::size_t count) {
   removed_blocks page{number, {}};
   sqlite_file::query q{file_, ledger_removed_after};
-  for (q.blob(1, domain.wire()).number(2, number).number(3, count);;) {
+  for (q.blob(1, domain.wire()).number(2, number).number(3, count).blob(4, member.wire());;) {
     HANSE_TRY(const auto more, q.step());
     if (!more) return page;
     page.last = q.number_at(0);
@@ -254,11 +287,11 @@ expected<unit> put_ledger::want_replicas(const identity& domain, const digest& r
 
 expected<unit> put_ledger::add_holder(const identity& domain, const digest& root, const identity& member) {
   HANSE_CHECK(file_.begin());
-  HANSE_CHECK(sqlite_file::query(file_, ledger_add_holder)
-                  .blob(1, domain.wire())
-                  .blob(2, root.view())
-                  .blob(3, member.wire())
-                  .run());
+  const copy made{domain, root, member};
+  for (const auto step : {ledger_add_holder, ledger_end_refusal}) {
+    sqlite_file::query q{file_, step};
+    HANSE_CHECK(bind_copy(q, made).run());
+  }
   return sqlite_file::query(file_, ledger_note_reached).blob(1, domain.wire()).blob(2, root.view()).run();
 }
 
@@ -312,6 +345,43 @@ expected<std::vector<digest>> put_ledger::claims_after(const put& p, const diges
   sqlite_file::query q{file_, ledger_claims_after};
   q.number(1, p.id).blob(2, after.view()).number(3, count);
   return digests_of(q);
+}
+
+// --- copies that have failed ---
+
+expected<unit> put_ledger::note_fragments(const copy& c, std::uint64_t now_ms) {
+  HANSE_CHECK(file_.begin());
+  sqlite_file::query q{file_, ledger_note_fragments};
+  return bind_copy(q, c).number(4, 1000 * now_ms).run();
+}
+
+expected<unit> put_ledger::revoke_fragments(const copy& c) {
+  HANSE_CHECK(file_.begin());
+  sqlite_file::query q{file_, ledger_revoke_fragments};
+  return bind_copy(q, c).run();
+}
+
+expected<unit> put_ledger::note_refusal(const copy& c, std::uint64_t first_pause_ms, std::uint64_t now_ms) {
+  HANSE_CHECK(file_.begin());
+  sqlite_file::query q{file_, ledger_note_refusal};
+  return bind_copy(q, c).number(4, first_pause_ms).number(5, now_ms).run();
+}
+
+/// A refusal from a time at which the clock was ahead does not count.
+expected<unit> put_ledger::add_refusers_to(std::set<identity>& all, const put& p, std::uint64_t now_ms) {
+  sqlite_file::query q{file_, ledger_refusers};
+  for (q.blob(1, p.domain.wire()).number(2, p.id).number(3, now_ms);;) {
+    HANSE_TRY(const auto more, q.step());
+    if (!more) return ok();
+    const auto member = identity::decode_unchecked(q.blob_at(0));
+    if (!member) return file_.fail("damaged: a refuser that is no identity");
+    all.insert(*member);
+  }
+}
+
+expected<unit> put_ledger::forget_refusals(const identity& domain) {
+  HANSE_CHECK(file_.begin());
+  return sqlite_file::query(file_, ledger_forget_refusals).blob(1, domain.wire()).run();
 }
 
 } // namespace hanse

@@ -20,7 +20,7 @@ struct sqlite_migration {
   const char* change = "";
 };
 
-/// A change of the schema, or a record that earlier releases would misread, needs a higher `version`.
+/// A change of the schema or a record needs a higher `version` if earlier releases would misread it.
 struct sqlite_format {
   int application_id = 0;                        ///< distinguishes these files from others
   int version = 0;                               ///< files of a newer one are refused

@@ -50,7 +50,8 @@ public:
 
   // --- replicas; see put_ledger ---
 
-  expected<put_ledger::removed_blocks> removed_after(const identity& domain, std::uint64_t number, std::size_t count);
+  expected<put_ledger::removed_blocks> removed_after(const identity& domain, const identity& member,
+                                                     std::uint64_t number, std::size_t count);
   expected<std::uint64_t> heard_of(const identity& domain, const identity& member);
 
   /// Releases the replicas of blocks that a member has removed, and the downloads of them that end by `until`.
@@ -70,6 +71,14 @@ public:
   expected<std::optional<put_ledger::shortfall>> next_shortfall(const identity& domain, const digest& after,
                                                                 time_ms now);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
+
+  /// Call it before the first block of a copy leaves.
+  expected<unit> begin_copy(const put_ledger::copy& c);
+
+  /// Records a copy that has ended early, and commits. `refusal` is the member's reason, if it has given one.
+  expected<unit> note_failed_copy(const put_ledger::copy& c, bool has_left_blocks, errc refusal, time_ms now);
+  expected<unit> add_refusers_to(std::set<identity>& all, const put& p, time_ms now);
+  expected<unit> forget_refusals(const std::vector<identity>& domains); ///< commits
 
   /// Makes the claims durable. Call it before a commit of the store.
   expected<unit> commit() { return ledger_ ? ledger_->commit() : ok(); }

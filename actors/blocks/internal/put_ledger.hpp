@@ -58,7 +58,8 @@ public:
 
   /// Lists the blocks that only `p` needs, so that the members of `domain` drop their replicas.
   expected<unit> note_removal(const put& p, const identity& domain, std::uint64_t now_ms);
-  expected<removed_blocks> removed_after(const identity& domain, std::uint64_t number, std::size_t count);
+  expected<removed_blocks> removed_after(const identity& domain, const identity& member, std::uint64_t number,
+                                         std::size_t count);
 
   /// The number of the last removal of a member that this node has performed.
   expected<std::uint64_t> heard_of(const identity& domain, const identity& member);
@@ -84,6 +85,24 @@ public:
   expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
   expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, std::uint64_t now_ms);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
+
+  // --- copies that have failed ---
+
+  /// A copy of the finished put with this root to a member.
+  struct copy {
+    identity domain;
+    digest root;
+    identity member;
+  };
+
+  /// Lists the blocks that only this put needs as removed for the member alone, unless that is a holder.
+  expected<unit> note_fragments(const copy& c, std::uint64_t now_ms);
+  expected<unit> revoke_fragments(const copy& c); ///< before another try
+
+  /// The member then gets no content of this size or larger for a pause, which doubles with each refusal.
+  expected<unit> note_refusal(const copy& c, std::uint64_t first_pause_ms, std::uint64_t now_ms);
+  expected<unit> add_refusers_to(std::set<identity>& all, const put& p, std::uint64_t now_ms);
+  expected<unit> forget_refusals(const identity& domain);
 
   expected<unit> commit() { return file_.commit(); }
 
