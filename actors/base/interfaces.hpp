@@ -323,6 +323,7 @@ using topic_actor = caf::typed_actor<
     caf::result<std::vector<bytes>>(load_atom, identity, std::string),
     // topic, writer, such events; answers like the domain_actor
     caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
+    caf::result<void>(learn_atom, identity, std::string),  // how far the writer's logs reach
     caf::result<void>(check_domains_atom),                 //
     caf::result<void>(report_trees_atom),                  //
     caf::result<void>(wait_over_atom, uint64_t, uint64_t), // a fetch has waited long enough

@@ -16,6 +16,12 @@ constexpr const char* earlier_advice =
 constexpr std::size_t compared_topics_max = 1024;
 constexpr std::size_t replica_records_max = 16'384;
 
+/// What the writer of a file has of a topic.
+struct log_holdings {
+  topic_cursor tops;
+  std::string text; ///< that cursor, and those around its holes
+};
+
 class news_import {
 public:
   news_import(const node_parts& parts, const content_source& source)
@@ -42,8 +48,7 @@ public:
     if (ahead_ms_ > 0)
       note("values are dated up to " + std::to_string(ahead_ms_ / 1000) +
            " s ahead of this node's clock; correct the wrong clock, or read the file again after that time");
-    if (core_.level_of(file_.domain(), file_.writer()) != level_none)
-      for (const auto& cursor : held_) compare_with(cursor);
+    if (core_.level_of(file_.domain(), file_.writer()) != level_none) HANSE_CHECK(take_holdings());
     HANSE_CHECK(look_for_successor());
     return result_;
   }
@@ -72,12 +77,26 @@ private:
     if (std::count(result_.problems.begin(), result_.problems.end(), problem) == 0) result_.problems.push_back(problem);
   }
 
+  void note_holdings(const internal::news_part& part) {
+    const auto tops = part.items.empty() ? errc::not_found : parse_topic_cursor(as_text(part.items.front()));
+    if (!tops || held_.size() >= compared_topics_max) return;
+    auto& [cursor, text] = held_[tops->topic] = {*tops, {}};
+    for (const auto& item : part.items)
+      if (const auto sound = parse_topic_cursor(as_text(item))) text += to_string(*sound) + ' ';
+  }
+
+  expected<unit> take_holdings() {
+    std::string lines;
+    for (const auto& [topic, held] : held_) lines += held.text + '\n';
+    HANSE_CHECK(ask<unit>(parts_.topics->handle(), learn_atom_v, file_.writer(), lines));
+    for (const auto& [topic, held] : held_) compare_with(held.tops);
+    return ok();
+  }
+
   /// A file that answers another site leaves out what that site has.
   void compare_with(const topic_cursor& theirs) {
-    const auto& topics = parts_.topics->handle();
-    const auto own = ask<std::vector<bytes>>(topics, load_atom_v, theirs.topic, std::string{});
-    if (!own || !ask<std::vector<bytes>>(topics, learn_atom_v, theirs.topic, file_.writer(), std::vector<bytes>{}))
-      return;
+    const auto own = ask<std::vector<bytes>>(parts_.topics->handle(), load_atom_v, theirs.topic, std::string{});
+    if (!own) return;
     const auto here = parse_topic_cursor(as_text(own->front()));
     const auto is_ahead = [&here](const auto& mark) { return mark.second > here->mark_of(mark.first); };
     if (here && result_.problems.empty() && std::any_of(theirs.marks.begin(), theirs.marks.end(), is_ahead))
@@ -144,8 +163,7 @@ private:
   expected<unit> take(const internal::news_part& part) {
     using internal::news_kind;
     if (part.kind == news_kind::held_state) HANSE_CHECK(open_domain(part));
-    if (part.kind == news_kind::held_events && !part.items.empty() && held_.size() < compared_topics_max)
-      if (auto cursor = parse_topic_cursor(as_text(part.items.front()))) held_.push_back(*std::move(cursor));
+    if (part.kind == news_kind::held_events) note_holdings(part);
     if (part.kind == news_kind::held_statements)
       for (const auto& item : part.items)
         if (item.size() > digest::size_bytes && replica_records_.size() < replica_records_max)
@@ -183,6 +201,7 @@ private:
     }
     const auto taken = offer(parts_.topics->handle(), topic, part.items, result_.events,
                              "events of " + name + " need earlier ones" + earlier_advice);
+    if (taken) held_.try_emplace(topic, log_holdings{{topic}, to_string(topic_cursor{topic})});
     if (taken.code() == errc::not_found)
       note("this node does not keep the topic " + name + "; run `hanse topic keep`, and read the file again");
     else if (!taken)
@@ -230,8 +249,8 @@ private:
   caf::scoped_actor self_; ///< a put ends with the actor that has begun it
   news_read result_;
   std::map<std::string, std::uint64_t> left_;
-  std::vector<topic_cursor> held_;     ///< by the writer
-  std::vector<bytes> replica_records_; ///< they wait until the file's blocks have admitted their members
+  std::map<identity, log_holdings> held_; ///< by topic
+  std::vector<bytes> replica_records_;    ///< they wait until the file's blocks have admitted their members
   time_ms ahead_ms_ = 0;
   bool knows_writer_ = false;
   bool is_following_ = false; ///< the file has led this node into a successor, whose state it still lacks

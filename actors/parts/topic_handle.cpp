@@ -204,7 +204,8 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
   subscribe_request request{.topic = id(),
                             .history = options.history,
                             .cursor = options.cursor,
-                            .keeper_timeout_ms = options.keeper_timeout_ms};
+                            .keeper_timeout_ms = options.keeper_timeout_ms,
+                            .wait_for_replicas = options.wait_for_replicas};
   if (options.on_gap) // at most one call waits in the mailbox of a slow subscriber
     request.on_gap = [subscriber, on_gap = options.on_gap,
                       untold = std::make_shared<std::atomic<std::uint64_t>>(0)](std::uint64_t missed) {

@@ -4,6 +4,8 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+#include <array>
+#include <sstream>
 
 namespace hanse {
 
@@ -55,13 +57,31 @@ expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, co
 caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
                                                          const std::vector<bytes>& items) {
   if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
-  logs_->note_sync_file(topic);
   const auto log = log_of_keeper(topic);
   const auto count = log ? (*log)->take_news(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
   answer_when_committed(promise, internal::encode_array(count->first, count->second, 0U));
   return promise;
+}
+
+/// Each line has the cursors of `events_after` for one topic, with spaces between them. All records change in one
+/// step, because each change makes the other members fetch all records of the domain.
+expected<unit> topic_shell::take_holdings(const identity& author, const std::string& holdings) {
+  std::istringstream lines{holdings};
+  for (std::string line; std::getline(lines, line);) {
+    std::array<topic_cursor, 3> cursors;
+    std::istringstream words{line};
+    std::string word;
+    for (std::size_t i = 0; i < cursors.size() && words >> word; ++i) {
+      HANSE_TRY(cursors.at(i), parse_topic_cursor(word));
+    }
+    const auto& [tops, before, after] = cursors;
+    if (machine().is_removed(tops.topic)) continue;
+    logs_->note_sync_file(tops.topic);
+    if (const auto log = log_of_keeper(tops.topic)) (*log)->take_holdings(author, tops, before, after);
+  }
+  return ok();
 }
 
 /// Waits for the commit that is under way, and for the one after it, which has the events.

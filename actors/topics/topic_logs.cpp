@@ -319,10 +319,11 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
       stream.has_start = true;
       if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
     }
+    const internal::keeper_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas};
     if (stream.has_start)
-      log.machine->subscribe(token, stream.cursor, s.request.keeper_timeout_ms);
+      log.machine->subscribe(token, stream.cursor, wait);
     else
-      log.machine->subscribe(token, s.request.history, s.began_ms, shell_.now(), s.request.keeper_timeout_ms);
+      log.machine->subscribe(token, s.request.history, s.began_ms, shell_.now(), wait);
   }
 }
 
@@ -369,6 +370,7 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) return;
   const bool is_removed = shell_.machine().is_removed(topic);
+  if (is_removed && shell_.machine().was_created_again(topic)) return; // its events are those of the later topic
   if (is_removed) {
     shell_.archives_->forget(topic);
     shell_.unlogged_.forget(topic);

@@ -100,6 +100,9 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](learn_atom, const identity& topic, const identity& author, const std::vector<bytes>& items) {
         return take_events(topic, author, items);
       },
+      [this](learn_atom, const identity& author, const std::string& holdings) {
+        return once_stored(take_holdings(author, holdings));
+      },
       [this](check_domains_atom) { domains_changed(); },
       [this](report_trees_atom) { tell_trees(); },
       [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {

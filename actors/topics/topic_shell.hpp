@@ -295,6 +295,7 @@ private:
   expected<internal::kept_topic*> log_of_keeper(const identity& topic);
   expected<unit> take_statements(const identity& author, const std::vector<bytes>& bodies);
   expected<std::vector<bytes>> events_after(const identity& topic, const std::string& cursor);
+  expected<unit> take_holdings(const identity& author, const std::string& holdings);
   caf::result<std::vector<bytes>> take_events(const identity& topic, const identity& author,
                                               const std::vector<bytes>& items);
   void answer_when_committed(caf::typed_response_promise<std::vector<bytes>> promise, const bytes& answer);

@@ -10,12 +10,19 @@ namespace hanse::internal {
 
 /// A keeper that is away cannot report what it drops. But it has not promised to keep events that are older than its
 /// age, or that a keeper with no less retention has dropped. A keeper that wants them back lists them as a hole.
+/// It may still hold older events for a keeper that has never had them, and a subscriber that insists waits for those.
 bool absent_keepers::is_beyond_retention(const chain_range& range, time_ms stored_ms,
                                          const topic_retention& retention) const {
-  if (!answers_.empty() && stored_ms + retention.age_ms <= now_) return true;
   const auto is_expired = [&range](const log_obstacle& o) {
     return o.range.chain == range.chain && o.gap == gap_reason::expired && o.range.last >= range.last;
   };
+  const auto has_dropped = [&is_expired](const auto& answer) {
+    return std::ranges::any_of(*answer.second, is_expired);
+  };
+  auto age_ms = retention.age_ms;
+  if (insists_ && std::ranges::none_of(answers_, has_dropped))
+    for (const auto& [keeper, facts] : company_.facts) age_ms = std::max(age_ms, facts.retention.age_ms);
+  if (!answers_.empty() && stored_ms + age_ms <= now_) return true;
   const auto has_its_start = [&range](const chain_range& hole) {
     return hole.chain == range.chain && hole.first <= range.first && range.first <= hole.last;
   };
@@ -24,8 +31,7 @@ bool absent_keepers::is_beyond_retention(const chain_range& range, time_ms store
     if (facts == company_.facts.end()) return false;
     const auto& [theirs, holes, linked] = facts->second;
     return theirs.age_ms >= retention.age_ms && theirs.size_bytes >= retention.size_bytes &&
-           holes.size() < replica_holes_max && std::ranges::none_of(holes, has_its_start) &&
-           std::ranges::any_of(*answer.second, is_expired);
+           holes.size() < replica_holes_max && std::ranges::none_of(holes, has_its_start) && has_dropped(answer);
   });
 }
 

@@ -10,6 +10,7 @@ namespace {
 constexpr time_ms early_retry_ms = 250;
 constexpr time_ms unlogged_patience_ms = 1000; ///< how long an event of 0.5 waits for other logs to supply its past
 constexpr time_ms early_life_ms = 60'000;
+constexpr time_ms drop_warning_pause_ms = 60'000;
 
 } // namespace
 
@@ -58,8 +59,8 @@ expected<unit> kept_topic::publish(const std::shared_ptr<event_signer>& signer, 
 }
 
 void kept_topic::subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now,
-                           time_ms timeout_ms) {
-  survives(readers_.open(token, history, began_ms, timeout_ms, now));
+                           keeper_wait wait) {
+  survives(readers_.open(token, history, began_ms, wait, now));
 }
 
 log_batch kept_topic::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
@@ -140,7 +141,12 @@ void kept_topic::place_early(time_ms now) {
 void kept_topic::follow_role() {
   const auto& retention = context_.company.retention;
   if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) log_->set_kind(kind);
-  log_->set_retention(retention.value_or(topic_retention{tail_age_ms, context_.host.limits.kept_event_bytes.size()}));
+  std::vector<topic_retention> others;
+  for (const auto& [node, has_disk] : context_.company.keepers)
+    if (const auto theirs = context_.company.retention_of(node)) others.push_back(*theirs);
+  const topic_retention of_tail{tail_age_ms, context_.host.limits.kept_event_bytes.size()};
+  // The last quarter is left for new events, so that publishers go on while any keeper takes them.
+  log_->set_retention(retention.value_or(of_tail), others, unkept_bytes_max(context_.host) / 4 * 3);
   log_->erase_until(context_.company.erased_ms);
 }
 
@@ -172,7 +178,17 @@ void kept_topic::heal(time_ms now) {
 void kept_topic::submit(time_ms now) {
   if (is_committing_) return;
   log_writes writes;
+  const bool was_overdue = log_->is_overdue();
   survives(log_->trim(now));
+  if (log_->is_overdue() && !was_overdue) look(now);
+  if (const auto dropped = now >= warning_ms_ ? log_->take_forced_drops() : 0; dropped != 0) {
+    warning_ms_ = now + drop_warning_pause_ms;
+    context_.out.warnings.emplace_back(
+        "topic_events_dropped",
+        error{errc::table_full, "this node has run out of room for " + std::to_string(dropped) +
+                                    " events that the log replica with the longest retention has not confirmed; start "
+                                    "that replica, or see `hanse topic show`"});
+  }
   log_->take_writes(writes);
   if (auto& ended = context_.out.ended_log) {
     ended->kind = log_kind::ended;

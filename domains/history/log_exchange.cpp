@@ -71,14 +71,40 @@ void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_m
 /// Each question names the tops, so a keeper fetches what it lacks of them.
 void kept_topic::offer_to_keepers(time_ms now) {
   offered_.clear();
+  log_->forget_receipts();
+  offer_ticket_ = context_.last_ticket;
   if (!context_.company.retention) offered_ = log_->tops().marks;
   if (is_offering()) look(now);
 }
 
-std::vector<chain_key> kept_topic::wanted_receipts() const {
+/// Returns the retention of a keeper, if this log owes its events to such keepers.
+std::optional<topic_retention> kept_topic::longest_retention_of(const identity& node) const {
+  const auto theirs = context_.company.retention_of(node);
+  return theirs && log_->custody().is_longest(*theirs) ? theirs : std::nullopt;
+}
+
+/// Asks one keeper for each of the longest retentions, a neighbour if possible.
+void kept_topic::ask_longest_keepers(time_ms now) {
+  const auto& company = context_.company;
+  std::map<std::pair<time_ms, std::uint64_t>, std::vector<identity>> by_retention;
+  for (const auto& [node, has_disk] : company.keepers)
+    if (const auto theirs = longest_retention_of(node))
+      by_retention[{theirs->age_ms, theirs->size_bytes}].push_back(node);
+  for (const auto& [retention, nodes] : by_retention) {
+    const auto near = std::ranges::find_first_of(nodes, company.near);
+    fetch_.add(near != nodes.end() ? *near : nodes[context_.host.random.below(nodes.size())], now);
+  }
+}
+
+std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
   auto chains = publishing_.awaits_receipts(*log_) ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
-  for (auto o = offered_.begin(); o != offered_.end() && chains.size() < log_receipts_max; ++o)
-    if (std::ranges::find(chains, o->first) == chains.end()) chains.push_back(o->first);
+  const auto add = [&chains](const chain_key& chain) {
+    if (chains.size() < log_receipts_max && std::ranges::find(chains, chain) == chains.end()) chains.push_back(chain);
+  };
+  if (const auto theirs = longest_retention_of(from)) {
+    for (const auto& [chain, seq] : offered_) add(chain);
+    for (const auto& chain : log_->owed_chains(*theirs)) add(chain);
+  }
   chains.resize(std::min(chains.size(), log_receipts_max));
   return chains;
 }
@@ -96,9 +122,13 @@ void kept_topic::reconcile(time_ms now) {
   if (now >= poll_ms_) {
     for (const auto& node : context_.partners(1)) fetch_.add(node, now);
     const bool is_crowded = log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
-    const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty()) ||
-                              (company.is_unused && is_offering());
-    if (company.has_joined && needs_keeper) fetch_.add(context_.any_keeper(), now);
+    const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
+    const auto keeper = company.has_joined && needs_keeper ? context_.any_keeper() : identity{};
+    fetch_.add(keeper, now);
+    // Any other keeper may have dropped earlier events, and can then confirm none.
+    const bool needs_longest =
+        (keeper && !longest_retention_of(keeper)) || log_->is_overdue() || (company.is_unused && is_offering());
+    if (company.has_joined && needs_longest) ask_longest_keepers(now);
     healing_.review(log_->holes(now), now);
     may_skip_ = true;
     poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
@@ -128,7 +158,7 @@ void kept_topic::reconcile(time_ms now) {
     auto ask = fetch_.ask(next->second, log_->tops());
     if (is_full()) ask.page_bytes = 0;
     ask.may_skip = may_skip_ && !company.retention;
-    ask.receipts = wanted_receipts();
+    ask.receipts = wanted_receipts(next->first);
     context_.send(next->first, ask);
   }
   if (company.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
@@ -149,12 +179,24 @@ expected<unit> kept_topic::receive(const identity& from, byte_view body, time_ms
   return ok();
 }
 
-/// A keeper without a disk counts only if no keeper has one.
-bool kept_topic::counts_as_keeper(const identity& node, log_medium medium) const {
-  const auto& keepers = context_.company.keepers;
-  const auto has_disk = [](const auto& keeper) { return keeper.second; };
-  return medium == log_medium::keeper && keepers.contains(node) &&
-         (keepers.at(node) || std::ranges::none_of(keepers, has_disk));
+/// A keeper with one of the longest retentions has dropped only what nobody has to keep. Other logs confirm just the
+/// events after the last one that they lack.
+void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
+  const auto theirs = answer.medium == log_medium::keeper ? context_.company.retention_of(from) : std::nullopt;
+  const bool is_longest = theirs && longest_retention_of(from);
+  for (auto r = answer.receipts.begin(); r != answer.receipts.end(); ++r) {
+    const auto& chain = r->chain;
+    const auto missing = r + 1 != answer.receipts.end() && (r + 1)->chain == chain ? r++->seq : 0;
+    const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
+    if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
+    if (theirs) log_->note_safe(held);
+    if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that keeper may have ended since
+    log_->note_receipt(*theirs, *r);
+    const auto o = offered_.find(chain);
+    if (o == offered_.end()) continue;
+    if (!log_->tops().marks.contains(chain) || log_->custody().owed_until({chain, o->second}, 0) == 0)
+      offered_.erase(o);
+  }
 }
 
 /// Leaves out what keepers have, instead of fetching it. The multicast's join has heard several members, so one of
@@ -170,7 +212,7 @@ void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ran
     const auto last = live > top ? std::min(live, o.range.last) : o.range.last;
     if (last <= top || publishing_.is_open(chain)) continue;
     append_gap(gap_entry({chain, top + 1, last}, gap_reason::lost, o.stored_ms), now);
-    log_->note_safe(chain, last);
+    log_->note_safe({chain, top + 1, last});
   }
 }
 
@@ -182,18 +224,13 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   }
   if (answer.ticket.reader != 0) return readers_.take(from, std::move(answer), now);
   if (!fetch_.expects(from, answer.ticket)) return;
-  const bool is_keeper = counts_as_keeper(from, answer.medium);
-  for (const auto& mark : answer.receipts) {
-    if (is_keeper || answer.medium == log_medium::disk) publishing_.note_receipt(mark);
-    if (!is_keeper) continue;
-    log_->note_safe(mark.chain, mark.seq);
-    if (const auto o = offered_.find(mark.chain); o != offered_.end() && o->second <= mark.seq) offered_.erase(o);
-  }
+  const bool is_keeper = answer.medium == log_medium::keeper && context_.company.retention_of(from);
+  take_receipts(from, answer);
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);
   for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
     if (!survives(log_->append(entry, now))) return fetch_.forget(from);
-    if (is_keeper) log_->note_safe(entry->range.chain, entry->range.last);
+    if (is_keeper) log_->note_safe(entry->range);
     news_ = {from, {entry->range.chain, entry->range.last}};
   }
 }
@@ -224,6 +261,22 @@ void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
     answer(from, ask, now);
 }
 
+/// If this log lacks earlier events of a chain, a mark for the last of them precedes the receipt. Release 0.7 takes
+/// that mark for a lesser receipt.
+void kept_topic::give_receipts(const identity& to, const log_ask& ask, log_answer& answer, time_ms now) {
+  if (ask.ticket.reader != 0) {
+    for (const auto& chain : ask.receipts) answer.receipts.push_back({chain, log_->stored_top(chain)});
+    return;
+  }
+  for (const auto& chain : ask.receipts) {
+    if (log_->is_filling() || answer.receipts.size() + 2 > log_receipts_max) return;
+    const auto seq = healing_.receipt(to, {chain, log_->stored_top(chain)}, now);
+    if (const auto missing = std::min(log_->last_missing(chain, now), seq); missing != 0)
+      answer.receipts.push_back({chain, missing});
+    answer.receipts.push_back({chain, seq});
+  }
+}
+
 void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
   auto* allowance = allowance_of(to, now);
   if (!allowance) return;
@@ -232,13 +285,7 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
              : context_.host.has_disk              ? log_medium::disk
                                                    : log_medium::memory;
   if (log_->take_change_of_holes()) healing_.review(log_->holes(now), now);
-  for (const auto& chain : ask.receipts) {
-    const chain_mark top{chain, log_->stored_top(chain)};
-    if (ask.ticket.reader != 0)
-      a.receipts.push_back(top);
-    else if (!log_->is_filling())
-      a.receipts.push_back({chain, healing_.receipt(to, top, now)});
-  }
+  give_receipts(to, ask, a, now);
   const auto few = std::min(join_history_max, context_.host.limits.kept_events.size());
   if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
   a.is_skip = ask.page_bytes == 0 || !a.page.obstacles.empty();

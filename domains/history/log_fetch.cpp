@@ -28,6 +28,13 @@ bool has_gap(const std::vector<log_obstacle>& obstacles) {
 
 } // namespace
 
+std::optional<topic_retention> log_company::retention_of(const identity& node) const {
+  const auto has_disk = [](const auto& keeper) { return keeper.second; };
+  const auto keeper = keepers.find(node);
+  if (keeper == keepers.end() || (!keeper->second && std::ranges::any_of(keepers, has_disk))) return std::nullopt;
+  return facts.at(node).retention;
+}
+
 std::vector<identity> log_context::partners(std::size_t count) {
   auto nodes = company.near;
   for (auto i = nodes.size(); i > 1; --i) std::swap(nodes[i - 1], nodes[host.random.below(i)]);
@@ -80,7 +87,8 @@ void log_fetch::clear() {
   body_ = {};
 }
 
-/// A keeper that gets sync files speaks for its site. Nobody who hears it waits for the keepers beyond those files.
+/// A keeper that gets sync files speaks for its site. A subscriber that hears it does not wait for the keepers beyond
+/// those files, unless it insists.
 bool log_fetch::is_awaited(const identity& node) const {
   const auto& company = context_.company;
   const auto keeper = company.keepers.find(node);
@@ -91,7 +99,8 @@ bool log_fetch::is_awaited(const identity& node) const {
     const bool is_heard = !id || (s != sources_.end() && s->second.obstacles);
     return is_heard && id != node && facts.linked && std::ranges::count(*facts.linked, node) == 0;
   };
-  return std::ranges::count(company.near, node) != 0 || std::ranges::none_of(company.facts, has_only_files_of_it);
+  return insists_ || std::ranges::count(company.near, node) != 0 ||
+         std::ranges::none_of(company.facts, has_only_files_of_it);
 }
 
 std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
@@ -290,7 +299,7 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
 }
 
 absent_keepers log_fetch::absentees(const std::vector<log_obstacle>& here, time_ms now) const {
-  absent_keepers absent{context_.company, now};
+  absent_keepers absent{context_.company, insists_, now};
   if (context_.company.retention) absent.note_answer({}, here);
   for (const auto& [node, s] : sources_) {
     if (s.obstacles && context_.company.keepers.contains(node)) absent.note_answer(node, *s.obstacles);

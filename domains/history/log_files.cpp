@@ -91,4 +91,14 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
   return std::pair{taken, left};
 }
 
+void kept_topic::take_holdings(const identity& author, const topic_cursor& tops, const topic_cursor& before,
+                               const topic_cursor& after) {
+  const auto theirs = context_.company.retention_of(author);
+  if (!theirs) return;
+  for (const auto& [chain, top] : tops.marks) {
+    const bool can_fill = !log_->has_none_between(chain, before.mark_of(chain), after.mark_of(chain));
+    log_->note_receipt(*theirs, {chain, can_fill ? before.mark_of(chain) : top});
+  }
+}
+
 } // namespace hanse::internal

@@ -115,11 +115,15 @@ void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads
 }
 
 // A log may have given up on the rest of the chain because a member has lied. It would ignore the next events.
-void log_publishing::note_receipt(const chain_mark& mark) {
-  if (!is_open(mark.chain)) return;
-  auto& c = publishers_.at(mark.chain.publisher);
-  if (mark.seq <= c.top.seq) {
-    c.received = std::max(c.received, mark.seq);
+void log_publishing::note_receipt(const chain_range& range) {
+  if (!is_open(range.chain)) return;
+  auto& c = publishers_.at(range.chain.publisher);
+  if (range.last <= c.top.seq) {
+    const auto is_unreceived = [&](const awaited& a) {
+      return a.event.chain == range.chain && a.event.seq > c.received;
+    };
+    const auto first = std::ranges::find_if(awaited_, is_unreceived);
+    if (first == awaited_.end() || first->event.seq >= range.first) c.received = std::max(c.received, range.last);
   } else if (!std::exchange(c.is_shadowed, true)) {
     context_.out.warnings.emplace_back(
         "topic_chain_renewed", error{errc::untrusted, "another log claims events that this node has never published"});

@@ -19,15 +19,15 @@ void log_readers::set_current() {
 
 // --- where a subscription begins ---
 
-void log_readers::open(std::uint64_t token, topic_cursor from, time_ms timeout_ms) {
+void log_readers::open(std::uint64_t token, topic_cursor from, keeper_wait wait) {
   from.topic = context_.host.topic;
-  readers_.try_emplace(token, reader{{context_, token, timeout_ms}, std::move(from)});
+  readers_.try_emplace(token, reader{{context_, token, wait}, std::move(from)});
   context_.out.wakes = true;
 }
 
-expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms timeout_ms,
+expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, keeper_wait wait,
                                  time_ms now) {
-  auto& r = readers_.try_emplace(token, reader{{context_, token, timeout_ms}}).first->second;
+  auto& r = readers_.try_emplace(token, reader{{context_, token, wait}}).first->second;
   std::optional<topic_cursor> start;
   if (history >= topic_history_max) {
     start = topic_cursor{context_.host.topic};

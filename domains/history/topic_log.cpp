@@ -132,6 +132,8 @@ void topic_log::set_kind(log_kind kind) {
   if (std::exchange(label_.kind, kind) == log_kind::whole) // it may have the only copies, like a publisher
     for (auto& [key, c] : chains_) {
       c.is_own = true;
+      c.safe = 0; // the keepers from which it has fetched may have dropped these events since
+      if (c.top.last != 0) unsafe_.insert(key);
       changed_.insert(key);
     }
   writes_.push_back(write_of(label_));
@@ -258,6 +260,7 @@ void topic_log::fill(const chain_key& key, chain& c, const entry_ptr& entry, tim
     if (last < h.row.last) put_hole(key, c, {last + 1, h.reason, h.row});
   }
   if (range.last <= c.top.last) note_seen(*entry);
+  custody_.forget_receipts(key); // a receipt passes the holes that this log could not fill
   changed_.insert(key);
   have_holes_changed_ = true;
   ++uncommitted_fills_;
@@ -337,12 +340,32 @@ bool topic_log::lacks_some_of(const chain_range& range, time_ms now) const {
 
 // --- what keepers have ---
 
-void topic_log::note_safe(const chain_key& key, std::uint64_t seq) {
+std::uint64_t topic_log::last_missing(const chain_key& key, time_ms now) const {
+  const auto found = chains_.find(key);
+  if (found == chains_.end()) return tops_.mark_of(key);
+  const auto& c = found->second;
+  for (auto h = c.holes.rbegin(); h != c.holes.rend(); ++h)
+    if (!retains(h->second.row.stored_ms, h->second.reason, now)) return h->first;
+  return retains_floor(c, now) ? 0 : c.floor;
+}
+
+bool topic_log::has_none_between(const chain_key& key, std::uint64_t seq, std::uint64_t last) const {
+  const auto found = chains_.find(key);
+  if (found == chains_.end()) return true;
+  const auto& c = found->second;
+  seq = std::max(seq, c.floor);
+  for (auto h = c.holes.upper_bound(seq); h != c.holes.end() && h->second.first <= seq + 1; ++h) seq = h->first;
+  return seq >= std::min(last, c.top.last);
+}
+
+void topic_log::note_safe(const chain_range& range) {
+  const auto& key = range.chain;
   const auto found = chains_.find(key);
   if (found == chains_.end()) return;
   auto& c = found->second;
-  if (std::min(seq, c.top.last) <= c.safe) return;
-  c.safe = std::min(seq, c.top.last);
+  const auto seq = std::min(range.last, c.top.last);
+  if (seq <= c.safe || !has_none_between(key, c.safe, range.first - 1)) return;
+  c.safe = seq;
   if (c.safe == c.top.last) unsafe_.erase(key);
   changed_.insert(key);
   trim_soon();
@@ -387,11 +410,28 @@ std::vector<log_obstacle> topic_log::skippable(const topic_cursor& from, std::ui
 
 // --- retention ---
 
-void topic_log::set_retention(const topic_retention& retention) {
+void topic_log::set_retention(const topic_retention& retention, const std::vector<topic_retention>& others,
+                              std::uint64_t reserve_bytes) {
+  custody_.set_retentions(others, label_.kind == log_kind::whole ? std::optional{retention} : std::nullopt);
+  reserve_bytes_ = reserve_bytes;
+  if (is_overdue_) trim_soon();
   if (std::exchange(retention_, retention) == retention) return;
   for (auto& [key, c] : chains_) c.is_crowded_out = false;
   have_holes_changed_ = true;
   trim_soon();
+}
+
+void topic_log::note_receipt(const topic_retention& of_giver, chain_mark mark) {
+  const auto c = chains_.find(mark.chain);
+  mark.seq = c == chains_.end() ? 0 : std::min(mark.seq, c->second.top.last);
+  if (custody_.note_receipt(of_giver, mark) && is_overdue_) trim_soon();
+}
+
+std::vector<chain_key> topic_log::owed_chains(const topic_retention& retention) const {
+  std::vector<chain_key> keys;
+  for (const auto& [key, c] : chains_)
+    if (c.totals.events != 0 && custody_.awaits(retention, {key, c.top.last})) keys.push_back(key);
+  return keys;
 }
 
 void topic_log::erase_until(time_ms date_ms) {
@@ -445,7 +485,11 @@ expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
   return label_.kind != log_kind::tail || first.last <= c.safe;
 }
 
-/// Precondition: `may_drop`.
+time_ms topic_log::owed_until(const chain_key& key, const entry_key& entry) const {
+  return entry.size == 0 ? 0 : custody_.owed_until({key, entry.last}, entry.stored_ms);
+}
+
+/// Precondition: `first_of` has read that entry.
 void topic_log::drop_first(const chain_key& key, chain& c) {
   const auto first = *std::exchange(c.first, std::nullopt);
   writes_.push_back({key_of(key, first), {}});
@@ -457,16 +501,22 @@ void topic_log::drop_first(const chain_key& key, chain& c) {
   changed_.insert(key);
 }
 
+/// Drops an entry that is not erased. Precondition: `may_drop`.
+void topic_log::give_up_first(const chain_key& key, chain& c, time_ms now) {
+  if (owed_until(key, *c.first) > now) forced_drops_ += c.first->last - c.floor;
+  drop_first(key, c);
+}
+
 /// Takes a step towards forgetting the oldest chain of the publisher that has most. The next chain stays, without its
 /// events, to tell readers so. Returns false if there is no such step.
-expected<bool> topic_log::forget_a_chain() {
+expected<bool> topic_log::forget_a_chain(time_ms now) {
   const auto [oldest, count] = most_crowded(chains_);
   if (count < 3) return false;
   const auto next = std::next(oldest);
   for (const auto& c : {oldest, next}) {
     if (c->second.floor == c->second.top.last) continue;
     HANSE_TRY(const auto may, may_drop(c->first, c->second));
-    if (may) drop_first(c->first, c->second);
+    if (may) give_up_first(c->first, c->second, now);
     return may;
   }
   const auto key = oldest->first;
@@ -475,9 +525,57 @@ expected<bool> topic_log::forget_a_chain() {
   writes_.push_back({key_of(first_epoch_row, key.publisher.wire()), encode_array(next->first.epoch)});
   changed_.insert({key, next->first});
   for (auto* keys : {&heads_, &unsafe_}) keys->erase(key);
+  custody_.forget_receipts(key);
   tops_.marks.erase(key);
   chains_.erase(oldest);
   return true;
+}
+
+/// Drops the entry that has to go first, or else sets the time of the next trim.
+expected<unit> topic_log::drop_or_plan(time_ms now) {
+  enum urgency : std::uint8_t { too_old, of_largest, of_others, owed_of_largest, owed_of_others, none };
+  const bool is_full = totals_.size_bytes > retention_.size_bytes;
+  const bool is_forced = is_full && totals_.size_bytes > reserve_bytes_;
+  const auto by_bytes = [](const auto& publisher) { return publisher.second; };
+  const auto largest = is_full ? std::ranges::max_element(publisher_bytes_, {}, by_bytes)->first : identity{};
+  auto victim = chains_.end();
+  std::tuple<urgency, time_ms, std::uint64_t, time_ms> best{none, 0, 0, 0};
+  time_ms next_ms = UINT64_MAX;
+  bool owes_of_largest = false;
+  is_overdue_ = false;
+  for (auto c = chains_.begin(); c != chains_.end(); ++c) {
+    HANSE_TRY(const auto may, may_drop(c->first, c->second));
+    if (!may) continue;
+    const auto& first = *c->second.first;
+    const auto expiry_ms = first.stored_ms + retention_.age_ms, owed_ms = owed_until(c->first, first);
+    if (!is_full && expiry_ms > now) {
+      next_ms = std::min(next_ms, expiry_ms);
+      continue;
+    }
+    const bool is_largest = c->first.publisher == largest;
+    auto rank = expiry_ms <= now ? too_old : is_largest ? of_largest : of_others;
+    if (owed_ms > now) {
+      rank = is_largest ? owed_of_largest : owed_of_others;
+      is_overdue_ = true;
+      owes_of_largest |= is_largest;
+    }
+    next_ms = std::min(next_ms, owed_ms > now ? owed_ms : expiry_ms);
+    if (const std::tuple place{rank, first.stored_ms, first.position, first.published_ms}; place < best) {
+      best = place;
+      victim = c;
+    }
+  }
+  // A publisher that floods must not push out the events of others while its own wait for their receipt.
+  const auto rank = std::get<urgency>(best), last_rank = is_forced         ? owed_of_others
+                                                         : owes_of_largest ? of_largest
+                                                                           : of_others;
+  if (rank > last_rank) {
+    trim_ms_ = next_ms;
+    return ok();
+  }
+  victim->second.is_crowded_out = rank != too_old && label_.kind == log_kind::whole;
+  give_up_first(victim->first, victim->second, now);
+  return ok();
 }
 
 expected<unit> topic_log::trim(time_ms now) {
@@ -485,30 +583,10 @@ expected<unit> topic_log::trim(time_ms now) {
     HANSE_TRY(const auto has_erased, erase_an_entry());
     if (has_erased) continue;
     if (chains_.size() > cursor_chains_max) {
-      HANSE_TRY(const auto goes_on, forget_a_chain());
+      HANSE_TRY(const auto goes_on, forget_a_chain(now));
       if (goes_on) continue;
     }
-    const bool is_full = totals_.size_bytes > retention_.size_bytes;
-    const auto by_bytes = [](const auto& publisher) { return publisher.second; };
-    const auto largest = is_full ? std::ranges::max_element(publisher_bytes_, {}, by_bytes)->first : identity{};
-    auto oldest = chains_.end(), oldest_of_largest = chains_.end();
-    for (auto c = chains_.begin(); c != chains_.end(); ++c) {
-      HANSE_TRY(const auto may, may_drop(c->first, c->second));
-      const auto precedes = [&](const auto& other) {
-        const auto age_of = [](const entry_key& e) { return std::tuple{e.stored_ms, e.position, e.published_ms}; };
-        return other == chains_.end() || age_of(*c->second.first) < age_of(*other->second.first);
-      };
-      if (may && precedes(oldest)) oldest = c;
-      if (may && c->first.publisher == largest && precedes(oldest_of_largest)) oldest_of_largest = c;
-    }
-    const auto due_ms = oldest == chains_.end() ? UINT64_MAX : oldest->second.first->stored_ms + retention_.age_ms;
-    const auto victim = due_ms > now && oldest_of_largest != chains_.end() ? oldest_of_largest : oldest;
-    if (victim != chains_.end() && (due_ms <= now || is_full)) {
-      victim->second.is_crowded_out = due_ms > now && label_.kind == log_kind::whole;
-      drop_first(victim->first, victim->second);
-    } else {
-      trim_ms_ = due_ms;
-    }
+    HANSE_CHECK(drop_or_plan(now));
   }
   return ok();
 }

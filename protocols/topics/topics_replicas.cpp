@@ -68,21 +68,32 @@ time_ms topics::erased_by_ending(const identity& topic, bool needs_records) cons
   return agreed;
 }
 
-/// A removal counts from a member that may remove topics. Keepers repeat it, so that it outlasts that member.
+/// Returns the date of the latest removal after which the topic was created again, by the word of a member that may
+/// remove topics. All such members repeat it, so that it outlasts the creator's permission.
+time_ms topics::impl::ended_removal_ms(const identity& topic) const {
+  const auto advert = adverts_.find(topic);
+  const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
+  if (all == replicas_.end() || !domains_.contains(all->first.first)) return 0;
+  const auto& view = domains_.at(all->first.first).view;
+  time_ms latest = 0;
+  for (const auto& [member, r] : all->second)
+    if (view.level_of && view.level_of(member) <= view.remove_level_max) latest = std::max(latest, r.value.removed_ms);
+  return latest;
+}
+
+/// Keepers repeat that date, too. It erases events if all of them do, but it ends no removal.
 time_ms topics::impl::erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const {
   const auto advert = adverts_.find(topic);
   const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
   if (all == replicas_.end() || !domains_.contains(all->first.first)) return 0;
-  auto until = latest_in_records(topic, &replica_record::removed_ms);
-  for (const auto& k : keepings) {
-    const auto r = all->second.find(k.by);
-    if (k.keeps) until = std::min(until, r != all->second.end() ? r->second.value.removed_ms : 0);
-  }
-  const auto& view = domains_.at(all->first.first).view;
-  for (const auto& [member, r] : all->second)
-    if (member == self_ || (view.level_of && view.level_of(member) <= view.remove_level_max))
-      until = std::max(until, r.value.removed_ms);
-  return until;
+  const auto date_of = [&records = all->second](const identity& member) {
+    const auto r = records.find(member);
+    return r != records.end() ? r->second.value.removed_ms : 0;
+  };
+  auto agreed = latest_in_records(topic, &replica_record::removed_ms);
+  for (const auto& k : keepings)
+    if (k.keeps) agreed = std::min(agreed, date_of(k.by));
+  return std::max({agreed, date_of(self_), ended_removal_ms(topic)});
 }
 
 time_ms topics::erased_ms(const identity& topic) const {
@@ -99,6 +110,7 @@ bool topics::impl::store_replica_record(signed_replica_record record) {
   if (is_new && !replica_shares_.take(by == self_ ? identity{} : by)) return false;
   replicas_[key].insert_or_assign(by, std::move(record));
   note_change(statement_kind::replicas, key.first);
+  note_change(statement_kind::rulings, key.first); // the record may end a removal
   return true;
 }
 
@@ -115,7 +127,11 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   const bool keeps = std::ranges::any_of(statements, [this](const auto& k) { return k.keeps && k.by == impl_->self_; });
   if (const auto agreed = erased_by_ending(topic, false); agreed < after.erased_ms)
     after.erased_ms = keeps ? agreed : 0;
-  if (keeps) after.removed_ms = impl_->erased_by_removal(topic, statements);
+  const auto& view = d->second.view;
+  if (keeps)
+    after.removed_ms = impl_->erased_by_removal(topic, statements);
+  else if (view.level_of && view.level_of(impl_->self_) <= view.remove_level_max)
+    after.removed_ms = impl_->ended_removal_ms(topic);
   change(after);
   after.holes.resize(std::min(after.holes.size(), replica_holes_max));
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
@@ -162,7 +178,10 @@ expected<statement_fate> topics::impl::take_replica_record(const identity& domai
     if (const auto known = all->second.find(claim.by); known != all->second.end())
       if (known->second.value.at_ms >= claim.at_ms) return statement_fate::ignored;
   HANSE_TRY(const auto record, decode_replica_record(wire));
+  const auto advert = adverts_.find(claim.topic);
+  const bool was_removed = advert != adverts_.end() && is_removed(advert->second.value);
   if (!store_replica_record(record)) return statement_fate::ignored;
+  if (was_removed) follow_tags(advert->second.value, now, out);
   out.emplace_back(topic_review{claim.topic, record});
   return statement_fate::taken;
 }

@@ -37,12 +37,17 @@ bool prevails_in(const topic_domain& view, const topic_ruling& a, const topic_ru
 
 // --- what the rulings mean ---
 
+// A node that was away still has the removal, and the ruling that has replaced it may have lost its validity.
+bool topics::impl::is_in_force(const topic_domain& view, const topic_ruling& r) const {
+  return is_valid_in(view, r) && (r.verdict != topic_verdict::removed || r.at_ms > ended_removal_ms(r.topic));
+}
+
 // Until the domain is known, a stored ruling counts.
 const internal::kept_ruling* topics::impl::ruling_of(const topic_advert& advert) const {
   const auto kept = rulings_.find({advert.domain, advert.topic});
   if (kept == rulings_.end()) return nullptr;
   const auto d = domains_.find(advert.domain);
-  return d == domains_.end() || is_valid_in(d->second.view, kept->second.ruling.value) ? &kept->second : nullptr;
+  return d == domains_.end() || is_in_force(d->second.view, kept->second.ruling.value) ? &kept->second : nullptr;
 }
 
 bool topics::impl::is_removed(const topic_advert& advert) const {
@@ -89,6 +94,12 @@ void topics::impl::follow_tags(const topic_advert& advert, time_ms now, topics_e
   }
 }
 
+bool topics::was_created_again(const identity& topic) const {
+  const auto* advert = find(topic);
+  const auto* kept = advert != nullptr ? impl_->ruling_of(advert->value) : nullptr;
+  return kept != nullptr && kept->ruling.value.at_ms <= impl_->erased_by_removal(topic, keepings(topic));
+}
+
 bool topics::is_removed(const identity& topic) const {
   const auto* advert = find(topic);
   return advert != nullptr && impl_->is_removed(advert->value);
@@ -111,11 +122,12 @@ void topics::impl::keep_ruling(signed_topic_ruling ruling, time_ms now, topics_e
 void topics::impl::rule(const topic_advert& advert, topic_verdict verdict, const key_pair& key, time_ms now,
                         topics_effects& out) {
   assert(key.identity() == self_);
-  const auto* before = ruling_of(advert);
+  const auto before = rulings_.find({advert.domain, advert.topic});
   const auto d = domains_.find(advert.domain);
-  const bool must_be_later =
-      before != nullptr && d != domains_.end() && may_remove_in(d->second.view, before->ruling.value.by);
-  const auto at_ms = must_be_later ? internal::rising_number::after(before->ruling.value.at_ms, now) : now;
+  auto latest_ms = ended_removal_ms(advert.topic);
+  if (before != rulings_.end() && d != domains_.end() && may_remove_in(d->second.view, before->second.ruling.value.by))
+    latest_ms = std::max(latest_ms, before->second.ruling.value.at_ms);
+  const auto at_ms = internal::rising_number::after(latest_ms, now);
   keep_ruling(sign(topic_ruling{self_, at_ms, advert.domain, advert.topic, verdict}, key), now, out);
   if (d != domains_.end()) tell_digests(d->second, false, now);
 }
@@ -135,8 +147,17 @@ expected<unit> topics::impl::check_renaming(byte_view wire) const {
   return ok();
 }
 
+expected<unit> topics::impl::check_removal(byte_view wire) const {
+  HANSE_TRY(const auto next, decode_topic_advert(wire));
+  const auto d = domains_.find(next.value.domain);
+  if (!is_removed(next.value) || (d != domains_.end() && may_remove_in(d->second.view, self_))) return ok();
+  return error{errc::permission_denied,
+               "the topic was removed; only a member with the permission \"expel\" can create it again"};
+}
+
 expected<unit> topics::create(byte_view wire, const key_pair& key, time_ms now, topics_effects& out) {
   HANSE_CHECK(impl_->check_renaming(wire));
+  HANSE_CHECK(impl_->check_removal(wire));
   HANSE_TRY(const auto topic, impl_->add_advert(wire, now, out));
   const auto& advert = find(topic)->value;
   const auto d = impl_->domains_.find(advert.domain);
@@ -144,9 +165,6 @@ expected<unit> topics::create(byte_view wire, const key_pair& key, time_ms now, 
   if (const auto* kept = impl_->ruling_of(advert)) {
     const auto& known = kept->ruling.value;
     if (known.verdict == topic_verdict::removed) {
-      if (view == nullptr || !may_remove_in(*view, impl_->self_))
-        return error{errc::permission_denied,
-                     "the topic was removed; only a member with the permission \"expel\" can create it again"};
       const auto note_removal = [at_ms = std::min(known.at_ms, now)](replica_record& r) { r.removed_ms = at_ms; };
       HANSE_CHECK(update_replica_record(topic, note_removal, key, now, out)); // the new ruling replaces the removal
     } else if (view == nullptr || level_in(*view, impl_->self_) >= level_in(*view, known.by)) {
@@ -201,7 +219,7 @@ std::vector<byte_view> topics::impl::valid_rulings(const identity& domain) const
   const auto& view = domains_.at(domain).view;
   std::vector<byte_view> wires;
   for (auto i = rulings_.lower_bound({domain, identity{}}); i != rulings_.end() && i->first.first == domain; ++i)
-    if (is_valid_in(view, i->second.ruling.value)) wires.emplace_back(i->second.ruling.wire);
+    if (is_in_force(view, i->second.ruling.value)) wires.emplace_back(i->second.ruling.wire);
   return wires;
 }
 
@@ -214,6 +232,7 @@ expected<internal::statement_fate> topics::impl::take_ruling(const identity& dom
   if (known == adverts_.end() || known->second.value.domain != domain) return too_early;
   const auto& view = domains_.at(domain).view;
   if (claim.at_ms > now + clock_skew_max_ms || !is_valid_in(view, claim)) return too_early;
+  if (!is_in_force(view, claim)) return ignored;
   const auto* kept = ruling_of(known->second.value);
   if (kept != nullptr && !prevails_in(view, claim, kept->ruling.value)) return ignored;
   if (claim.verdict == topic_verdict::created_by_name && !is_named_topic(known->second.value)) return too_early;

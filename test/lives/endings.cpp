@@ -182,9 +182,11 @@ void meeting_after_a_file(fleet& f) {
   f.kill(laptop);
   const auto number = publish_one(f, writer);
   f.w.run_for(news_ms);
-  for (auto* at : f.members()) f.kill(*at);
+  for (auto* at : f.members())
+    if (at != &writer) f.kill(*at); // after a restart, the writer would hold the event until the next receipt
   f.w.sleep(8 * 86'400'000);
-  for (auto* at : {&writer, &laptop}) f.repair(*at);
+  f.w.run_for(news_ms);
+  f.repair(laptop);
   const auto last = publish_one(f, writer);
   f.w.expect(history_at(f, laptop, last, &founder).contains(number),
              "a sync file makes no reader skip what a keeper has");

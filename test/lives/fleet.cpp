@@ -124,6 +124,7 @@ void fleet::slow_down_clerk(site& at, time_ms handling_ms) {
 
 void fleet::add_reader(reader wanted) {
   wanted.got.name = "reader " + std::to_string(readers.size());
+  wanted.got.insists |= readers.size() % 2 == 1;
   subscribe(readers.emplace_back(std::move(wanted)));
 }
 
@@ -183,7 +184,8 @@ void fleet::subscribe(reader& r) {
   }
   if (r.cursor) r.cursor = done(w, hanse::parse_topic_cursor(to_string(*r.cursor)), "a stored cursor can be read");
   w.note(r.got.name + " subscribes at " + at.name + " with history " + std::to_string(r.got.history) +
-         (r.is_polling ? ", polling" : "") + (r.cursor ? ", after " + to_string(*r.cursor) : ""));
+         (r.is_polling ? ", polling" : "") + (r.got.insists ? ", insisting" : "") +
+         (r.cursor ? ", after " + to_string(*r.cursor) : ""));
   w.work_for(at.name);
   if (!r.is_polling) {
     const auto& key = w.key(label(r.got.name, r.session));
@@ -194,6 +196,7 @@ void fleet::subscribe(reader& r) {
   const auto topic = at.domain->topic<news_actor>(topic_name(r.got.topic)).id();
   hanse::subscribe_request request{.topic = topic, .history = r.got.history};
   request.takes_notices = true;
+  request.wait_for_replicas = r.got.insists;
   if (r.cursor && (r.has_start || !r.cursor->marks.empty()))
     request.cursor = r.cursor;
   else if (!is_first)
@@ -223,6 +226,7 @@ void fleet::keep(site& at, const hanse::topic_retention& retention) {
   past.keeping_nodes.insert(at.name);
   for (auto& r : readers) // a new keeper may get old events late, and then decide where a reader has begun
     if (!at.keeps && r.is_polling && !r.has_start && r.got.history != 0) r.got.old.clear();
+  if (auto& p = at.promised) p = {std::min(p->age_ms, retention.age_ms), std::min(p->size_bytes, retention.size_bytes)};
   at.keeps = retention;
   state_keeping(at);
 }
@@ -245,6 +249,7 @@ void fleet::end_keeping(site& at) {
     done(w, at.domain->topic<news_actor>(topic_name(i)).keep(false), "a node ends keeping");
   give_up_data(at, {}); // it has confirmed events until now
   at.keeps.reset();
+  at.promised.reset();
   at.known_ms = never;
 }
 
@@ -341,6 +346,7 @@ void fleet::lose_disk(site& at) {
 void fleet::expel(site& at) {
   lose_disk(at);
   at.is_expelled = true;
+  at.promised.reset();
   at.keeps.reset();
   auto& founder = sites.front();
   repair(founder);
@@ -361,6 +367,9 @@ void fleet::replace_disk(site& at, const disk_tables& tables) {
   kill(at);
   read_commits(at);
   give_up_data(at, tables);
+  for (const auto number : unsafe_without(at, tables, past.keeping_nodes.contains(at.name)))
+    past.events[number].may_be_lost = true;
+  has_amnesia_ = true;
   w.disk_of(at.name).tables = tables;
   at.known.clear();
   for (auto& r : readers)
@@ -368,10 +377,9 @@ void fleet::replace_disk(site& at, const disk_tables& tables) {
   at.turns = outbox_in(tables);
 }
 
-/// Notes which events may vanish when only `left` remains of a node's disk. Other nodes let go of what a keeper has
-/// confirmed, so its events are safe only at another keeper. The events of another node are safe on any disk.
-void fleet::give_up_data(site& at, const disk_tables& left) {
-  past.has_lost_data = true;
+/// Returns the events that may vanish when only `left` remains of a node's disk. Other nodes let go of what a keeper
+/// has confirmed, so its events are safe only at another keeper. The events of another node are safe on any disk.
+numbers fleet::unsafe_without(const site& at, const disk_tables& left, bool has_given_receipts) {
   auto here = log_in(w.disk_of(at.name).tables);
   here.merge(outbox_in(w.disk_of(at.name).tables));
   auto safe = log_in(left);
@@ -380,14 +388,42 @@ void fleet::give_up_data(site& at, const disk_tables& left) {
   for (const auto* other : members()) {
     if (other == &at) continue;
     const auto& tables = w.disk_of(other->name).tables;
-    (other->keeps || !at.keeps ? safe : elsewhere).merge(log_in(tables));
+    (other->keeps || !has_given_receipts ? safe : elsewhere).merge(log_in(tables));
     elsewhere.merge(outbox_in(tables));
   }
+  numbers unsafe;
   for (std::uint64_t number = 0; number < past.events.size(); ++number) {
-    auto& e = past.events[number];
+    const auto& e = past.events[number];
     const bool is_gone = e.result == outcome::confirmed && !elsewhere.contains(number); // the node may know its gap
-    if (!safe.contains(number) && (here.contains(number) || is_gone)) e.may_vanish = true;
+    if (!safe.contains(number) && (here.contains(number) || is_gone)) unsafe.insert(number);
   }
+  return unsafe;
+}
+
+void fleet::give_up_data(site& at, const disk_tables& left) {
+  past.has_lost_data = true;
+  for (const auto number : unsafe_without(at, left, at.keeps.has_value())) past.events[number].may_vanish = true;
+}
+
+/// A quota excuses a loss only if a node has said so.
+void fleet::note_expiries() {
+  for (; trace_read_ < w.trace().size(); ++trace_read_)
+    has_exceeded_quota_ |= w.trace()[trace_read_].find(" topic_events_dropped ") != std::string::npos;
+  for (auto& e : past.events) e.has_lost_holder |= has_amnesia_ || has_exceeded_quota_;
+  std::vector<hanse::topic_retention> promised;
+  for (const auto& at : sites)
+    if (at.promised) promised.push_back(*at.promised);
+  lives::note_expiries(past, promised, w.wall_ms());
+}
+
+bool fleet::all_know_retention_of(const site& keeper) {
+  const auto is_current = [&keeper](const auto& k) { return k.by == keeper.id && k.retention == keeper.keeps; };
+  return std::ranges::all_of(members(), [&](const site* at) {
+    return std::ranges::all_of(topics, [&](const hanse::identity& topic) {
+      const auto report = w[at->name].parts()->topics->report(topic);
+      return report && std::ranges::any_of(report->keepers, is_current);
+    });
+  });
 }
 
 void fleet::repair(site& at) {
@@ -432,8 +468,16 @@ void fleet::calm_down() {
     }
   w.run_for(50); // for the disks
   past.kept_ms = std::min(past.kept_ms, w.wall_ms());
-  for (auto* at : members())
-    if (at->keeps) at->known_ms = std::min(at->known_ms, w.wall_ms());
+  note_expiries();
+  bool are_all_known = true;
+  for (auto* at : members()) {
+    if (!at->keeps) continue;
+    at->known_ms = std::min(at->known_ms, w.wall_ms());
+    const bool is_known = all_know_retention_of(*at);
+    if (is_known) at->promised = at->keeps;
+    are_all_known &= is_known;
+  }
+  has_amnesia_ &= !are_all_known;
 }
 
 bool fleet::knows_keepers(const site& at) {
@@ -498,6 +542,7 @@ reading fleet::reading_of_clerk(const site& at) {
 }
 
 std::optional<breach> fleet::first_breach() {
+  note_expiries();
   std::vector<keeper_log> keepers;
   std::vector<reading> all;
   numbers held;

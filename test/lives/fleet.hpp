@@ -34,12 +34,13 @@ struct site {
   bool has_backup = false;
   std::uint64_t disks = 1; ///< that it has had
   std::optional<hanse::topic_retention> keeps = {};
-  hanse::topic_retention least = {};       ///< the smallest age and size that it has had
-  bool must_keep_again = false;            ///< its disk has forgotten `keeps`
-  time_ms known_ms = never;                ///< since when all nodes know that it keeps
-  std::optional<std::uint32_t> clerk = {}; ///< the history for which its durable engine asks, if it has one
-  numbers known = {};                      ///< events that were confirmed or heard here
-  numbers turns = {};                      ///< events of its durable engine that are not judged yet
+  hanse::topic_retention least = {};                   ///< the smallest age and size that it has had
+  std::optional<hanse::topic_retention> promised = {}; ///< at least so much in the eyes of all nodes
+  bool must_keep_again = false;                        ///< its disk has forgotten `keeps`
+  time_ms known_ms = never;                            ///< since when all nodes know that it keeps
+  std::optional<std::uint32_t> clerk = {};             ///< the history for which its durable engine asks, if it has one
+  numbers known = {};                                  ///< events that were confirmed or heard here
+  numbers turns = {};                                  ///< events of its durable engine that are not judged yet
 };
 
 struct backup {
@@ -117,12 +118,18 @@ private:
   void state_keeping(site& at);
   bool knows_keepers(const site& at);
   void read_commits(site& at);
+  numbers unsafe_without(const site& at, const hanse::test::disk_tables& left, bool has_given_receipts);
   void give_up_data(site& at, const hanse::test::disk_tables& left);
+  void note_expiries();
+  bool all_know_retention_of(const site& keeper);
   void replace_disk(site& at, const hanse::test::disk_tables& tables);
   reading reading_of_clerk(const site& at);
   std::optional<breach> first_breach();
 
   std::string ticket_;
+  bool has_amnesia_ = false; ///< a node has lost data since the last `calm_down`, and may not know the keepers
+  bool has_exceeded_quota_ = false;
+  std::size_t trace_read_ = 0;
   std::vector<caf::actor> publishers_;
 };
 

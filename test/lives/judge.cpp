@@ -12,6 +12,16 @@ bool covers(const hanse::chain_range& range, const hanse::chain_mark& place) {
   return range.chain == place.chain && range.first <= place.seq && place.seq <= range.last;
 }
 
+std::map<std::size_t, std::uint64_t> bytes_by_topic(const story& past) {
+  std::map<std::size_t, std::uint64_t> topic_bytes;
+  for (const auto& e : past.events) topic_bytes[e.topic] += e.size + overhead_bytes;
+  return topic_bytes;
+}
+
+bool covers(const hanse::topic_retention& retention, const event& e, std::uint64_t topic_bytes, time_ms now_ms) {
+  return now_ms - e.at_ms < retention.age_ms && topic_bytes <= retention.size_bytes;
+}
+
 class trial {
 public:
   trial(const story& past, const reading& reader, const std::vector<keeper_log>& keepers, time_ms now_ms)
@@ -66,6 +76,8 @@ private:
         room -= std::min<std::uint64_t>(room, 1);
         if (e.may_repeat) continue; // a keeper may have its other copy
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
+        require(!reader_.insists || e.may_vanish || !e.is_promised || e.may_expire,
+                "a reader that insists gets what the longest retention covers", x, which);
         if (e.may_vanish) continue; // no keeper had it for a while, and one may have got it from a tail since
         for (const auto& keeper : keepers_) {
           const bool had_it =
@@ -158,7 +170,7 @@ private:
 
   /// A keeper that has got such an event late may still have it, but readers do not wait for that keeper.
   bool exceeds(const event& e, const hanse::topic_retention& retention) const {
-    return now_ms_ - e.at_ms >= retention.age_ms || topic_bytes_ > retention.size_bytes;
+    return !covers(retention, e, topic_bytes_, now_ms_);
   }
 
   const story& past_;
@@ -185,6 +197,14 @@ std::string in_words(const item& x) {
          ')';
 }
 
+void note_expiries(story& past, const std::vector<hanse::topic_retention>& promised, time_ms now_ms) {
+  auto topic_bytes = bytes_by_topic(past);
+  for (auto& e : past.events) {
+    const auto covers_it = [&](const auto& retention) { return covers(retention, e, topic_bytes[e.topic], now_ms); };
+    e.may_expire |= e.has_lost_holder ? !covers_it(past.least) : std::ranges::none_of(promised, covers_it);
+  }
+}
+
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms) {
   return trial{past, reader, keepers, now_ms}.run();
@@ -192,14 +212,15 @@ std::optional<breach> judge(const story& past, const reading& reader, const std:
 
 std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms) {
-  std::map<std::size_t, std::uint64_t> topic_bytes;
-  for (const auto& e : past.events) topic_bytes[e.topic] += e.size + overhead_bytes;
-  for (const auto number : held) {
-    const auto& e = past.events.at(number);
-    const bool is_covered = now_ms - e.at_ms < retention.age_ms && topic_bytes[e.topic] <= retention.size_bytes;
-    if (is_covered && !keeper.events.contains(number))
-      return breach{"a keeper has all that its retention covers and that any node has",
-                    keeper.node + " lacks event " + std::to_string(number)};
+  auto topic_bytes = bytes_by_topic(past);
+  for (std::uint64_t number = 0; number < past.events.size(); ++number) {
+    const auto& e = past.events[number];
+    if (keeper.events.contains(number) || !covers(retention, e, topic_bytes[e.topic], now_ms)) continue;
+    const auto detail = keeper.node + " lacks event " + std::to_string(number);
+    if (held.contains(number))
+      return breach{"a keeper has all that its retention covers and that any node has", detail};
+    if (e.result == outcome::confirmed && e.is_promised && !e.may_be_lost && !e.may_expire)
+      return breach{"no node drops the last copy of an event that a retention covers", detail};
   }
   return std::nullopt;
 }

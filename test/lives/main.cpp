@@ -245,6 +245,52 @@ void sync_file(step& s) {
   s.f.w.run_for(40'000);
 }
 
+/// Returns three different nodes in a random order, or none if there are fewer.
+std::vector<site*> three_sites(step& s) {
+  s.f.calm_down();
+  auto all = s.f.members();
+  std::rotate(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(s.random.below(all.size())), all.end());
+  all.resize(all.size() < 3 ? 0 : 3);
+  return all;
+}
+
+hanse::topic_retention retention_of_laptop(step& s) {
+  return s.one_in(3) ? hanse::topic_retention{.size_bytes = 500} : hanse::topic_retention{.age_ms = 30 * day_ms};
+}
+
+/// A laptop keeps less than the server. It writes without a link, and stays shut for five weeks.
+void holiday(step& s) {
+  const auto three = three_sites(s);
+  if (three.empty()) return;
+  auto &server = *three[0], &laptop = *three[1];
+  s.f.keep(server, {});
+  s.f.keep(laptop, retention_of_laptop(s));
+  s.f.calm_down();
+  let_meet(s.f, laptop, s.one_in(2) ? laptop : *three[2]);
+  s.f.publish(laptop, {s.any_event(), s.any_event(), s.any_event()});
+  s.f.w.run_for(5'000);
+  s.f.kill(laptop);
+  s.f.w.sleep(35 * day_ms);
+}
+
+/// The old server ends while the new one lacks the history. Until then, it meets only a laptop that keeps less.
+void hasty_handover(step& s) {
+  const auto three = three_sites(s);
+  if (three.empty()) return;
+  auto &old = *three[0], &laptop = *three[1], &next = *three[2];
+  for (auto* at : {&old, &next}) s.f.keep(*at, {});
+  s.f.keep(laptop, retention_of_laptop(s));
+  s.f.calm_down();
+  let_meet(s.f, old, laptop);
+  s.f.w.run_for(2'000);
+  s.f.publish(s.one_in(2) ? old : laptop, {s.any_event(), s.any_event(), s.any_event()});
+  s.f.w.run_for(10'000);
+  s.f.w.sleep(35 * day_ms);
+  s.f.w.run_for(10'000);
+  s.f.end_keeping(old);
+  s.f.w.run_for(10'000);
+}
+
 void restored_backup(step& s) {
   if (s.f.past.kept_ms == never) s.f.calm_down();
   auto& at = s.ready_site();
@@ -303,6 +349,9 @@ constexpr std::array<feature, 22> features{{
 /// These follow the steps, in this order.
 constexpr std::array<feature, 3> last_features{
     {{"sync_file", 200, sync_file}, {"meetings", 400, meetings}, {"new_keeper", 300, keeper}}};
+
+/// And then these, in which the retentions differ.
+constexpr std::array<feature, 2> uneven_features{{{"holiday", 150, holiday}, {"hasty_handover", 150, hasty_handover}}};
 
 /// What all runs have done, so that a reader of the output sees that the judge had work.
 struct totals {
@@ -371,10 +420,15 @@ void live(hanse::test::world& w, totals& seen) {
     if (i == 3 && f.past.kept_ms == never) f.calm_down();
   }
   for (const auto& second_half : std::exchange(pending, {})) second_half();
-  for (const auto& last : last_features) {
-    step s{f, hanse::seeded_random{more.next_u64()}, pending, has_answers};
-    if (more.below(1000) < last.permille && !has_many_topics && w.number_fault(last.name)) last.perform(s);
-  }
+  const auto perform = [&](const auto& all, hanse::seeded_random& random) {
+    for (const auto& last : all) {
+      step s{f, hanse::seeded_random{random.next_u64()}, pending, has_answers};
+      if (random.below(1000) < last.permille && !has_many_topics && w.number_fault(last.name)) last.perform(s);
+    }
+  };
+  perform(last_features, more);
+  hanse::seeded_random uneven{copy.next_u64()};
+  perform(uneven_features, uneven);
   heal_and_judge(f);
   seen.add(f);
   draw_ending(f, more);

@@ -71,6 +71,7 @@ private:
     if (!is_current()) return;
     hanse::subscribe_options options{.history = reader_.got.history};
     options.cursor = reader_.cursor;
+    options.wait_for_replicas = reader_.got.insists;
     options.on_lost = [this](const hanse::topic_gap& gap) { unstored_.push_back({0, gap, fleet_.w.wall_ms()}); };
     options.on_cursor = [this](const hanse::topic_cursor& cursor) { store(cursor); };
     const auto subscribed = [this](const hanse::subscription& made) {

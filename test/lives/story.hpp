@@ -35,9 +35,12 @@ struct event {
   time_ms at_ms = 0;
   numbers after = {}; ///< its causes
   outcome result = outcome::unknown;
-  bool is_promised = false; ///< its node knew that the topic is kept
-  bool may_vanish = false;  ///< a disk was lost or went back in time, and no disk that had to hold it was left
-  bool may_repeat = false;  ///< a restored backup had it in an engine's outbox
+  bool is_promised = false;     ///< its node knew that the topic is kept
+  bool may_vanish = false;      ///< a disk was lost or went back in time, and no disk that had to hold it was left
+  bool may_be_lost = false;     ///< likewise, but not because a keeper has ended; its log must survive that
+  bool may_expire = false;      ///< for a while, the retention of no keeper that all nodes knew has covered it
+  bool has_lost_holder = false; ///< a disk or a quota has failed it, so it may go with the shortest retention
+  bool may_repeat = false;      ///< a restored backup had it in an engine's outbox
   std::set<hanse::chain_mark> places = {}; ///< as far as readers have seen them
 };
 
@@ -61,6 +64,7 @@ struct reading {
   std::uint64_t first_near = 0;    ///< the first event that began after it
   std::uint64_t first_new = never; ///< the first event that began after its `subscribe` had returned
   std::vector<item> items = {};
+  bool insists = false; ///< on waiting for absent keepers
 };
 
 /// What a keeper has on its disk.
@@ -86,11 +90,15 @@ struct breach {
   std::string detail;
 };
 
+/// Sets `may_expire` for the events that none of these retentions covers.
+void note_expiries(story& past, const std::vector<hanse::topic_retention>& promised, time_ms now_ms);
+
 /// Returns the first promise to a reader that does not hold if the story ends now.
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms);
 
-/// Returns the first event that a keeper lacks, although its `retention` covers it and some node has it.
+/// Returns the first event that a keeper lacks, although its `retention` covers it. Some node has that event, or else
+/// no node had the right to drop its last copy.
 std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms);
 

@@ -1,5 +1,6 @@
 // Large Plumtree domains of real nodes in a simulated network. HANSE_SCALE_SEEDS runs more seeds of the random test,
 // and HANSE_SCALE_MEMBERS makes the crowd that joins at once larger.
+#include "hanse/actors/domain_news.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -344,4 +345,39 @@ TEST_CASE("idle topics of a small domain cost few messages and fewer signatures,
   c.publish("n2", topics.front());
   c.w.run_for(1000);
   for (const auto& name : c.names) CHECK(c.delivered(name, topics.front()) == 2);
+}
+
+TEST_CASE("the first import of a sync file costs traffic in proportion to its topics") {
+  const auto bytes_of_import = [](std::size_t topic_count) {
+    crowd c{3, 1};
+    std::vector<identity> topics;
+    for (std::size_t i = 0; i < topic_count; ++i) topics.push_back(c.keep("t" + std::to_string(i), c.names));
+    c.w.run_for(5000);
+    c.w.network().partition({"n2"}, {"n0", "n1"}, false, c.w.now_ms());
+    for (const auto& topic : topics) c.publish("n2", topic);
+    bytes file;
+    REQUIRE(write_news(c.parts("n2"), {c.config.domain}, [&file](byte_view part) {
+      append(file, part);
+      return ok();
+    }));
+    c.w.run_for(60'000);
+    const auto sent = [&c] {
+      return c.at("n0").core()->services->counters.bytes_sent.value +
+             c.at("n1").core()->services->counters.bytes_sent.value;
+    };
+    const auto before = sent();
+    REQUIRE(
+        read_news(c.parts("n0"), [rest = byte_view{file}](std::span<std::byte> out) mutable -> expected<std::size_t> {
+          const auto size = std::min(out.size(), rest.size());
+          std::ranges::copy(rest.first(size), out.begin());
+          rest = rest.subspan(size);
+          return size;
+        }));
+    c.w.run_for(10'000);
+    for (const auto& topic : topics) REQUIRE(c.parts("n1").topics->report(topic)->archive->events == 1);
+    return sent() - before;
+  };
+  const auto few = bytes_of_import(10), many = bytes_of_import(100);
+  MESSAGE(few, " bytes for 10 topics, and ", many, " for 100");
+  CHECK(many < 13 * few);
 }

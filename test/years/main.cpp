@@ -404,6 +404,106 @@ void full_quota(step& s) {
     c.done(c.at(*f.owner).blocks->remove(c.domain(), f.capability), "a member removes a file");
 }
 
+/// Returns how many blocks the members have been offered since their starts.
+std::uint64_t offered_blocks(club& c, const people& group) {
+  std::uint64_t count = 0;
+  for (const auto* p : group) {
+    const auto stats = c.done(c.at(*p).blocks->report(), "a node reports its blocks").store;
+    count += stats.puts + stats.refused;
+  }
+  return count;
+}
+
+/// Nodes restart, but nothing changes. Some content may fit into no member's share.
+void quiet_time(step& s) {
+  auto& c = s.c;
+  const auto& owner = s.any_of(c.members());
+  const auto others = s.others_than(owner);
+  const auto stored_bytes = [&] {
+    std::uint64_t size = 0;
+    for (const auto* p : others)
+      for (const auto& d : c.done(c.at(*p).blocks->report(), "a node reports its blocks").domains)
+        size += d.usage.bytes;
+    return size;
+  };
+  for (const auto* p : c.members()) c.restart(*p); // what is due gets repaired
+  c.w.run_for(60'000);
+  if (others.size() > 1 && s.one_in(2)) {
+    const auto before = stored_bytes();
+    c.put(owner, quota_bytes * 4 / 10, 2);
+    c.await("a refused copy leaves no fragments", [&] { return stored_bytes() <= before; });
+  }
+  for (int i = 0; i < 2; ++i) {
+    auto group = c.members();
+    const auto& restarted = i == 0 ? owner : s.any_of(group);
+    std::erase(group, &restarted);
+    const auto before = offered_blocks(c, group);
+    c.restart(restarted);
+    c.w.run_for(20'000);
+    c.w.expect(offered_blocks(c, c.members()) == before, "a domain in which nothing changes sends no content");
+  }
+}
+
+/// All members but the owner of a file leave the predecessor.
+void abandoned_predecessor(step& s) {
+  auto& c = s.c;
+  const auto& owner = s.any_guest();
+  c.files.push_back(c.put(owner, 3'000, 1));
+  const auto old = c.domain();
+  c.change_owner([] {});
+  c.await_agreement();
+  for (const auto* p : s.others_than(owner)) c.done(c.at(*p).domains->leave(old), "a member leaves the predecessor");
+}
+
+// --- topics ---
+
+/// One member removes a topic, and another one creates it again and then loses the permission. A third has been away
+/// since the removal.
+void retired_creator(step& s) {
+  auto& c = s.c;
+  auto& creator = s.any_guest();
+  auto guests = s.others_than(creator);
+  std::erase(guests, c.introducer);
+  const auto &remover = *c.introducer, &away = s.any_of(guests);
+  const auto set_level = [&](hanse::member_level level) {
+    creator.level = level;
+    c.await("the introducer changes a level",
+            [&] { return c.at(remover).domains->promote(c.domain(), creator.id, level).has_value(); });
+  };
+  c.config.permissions.level_max.at(static_cast<std::size_t>(hanse::domain_action::expel)) = 2;
+  c.publish(remover);
+  set_level(2);
+  c.await_agreement();
+  const auto topic_at = [&](const person& p) {
+    return c.done(c.w[p.name].domain(to_string(c.domain())), "a node is in the domain").topic<news_actor>("twice");
+  };
+  const auto& keeper = s.one_in(2) ? remover : creator;
+  const auto topic = topic_at(keeper).id();
+  c.done(topic_at(keeper).keep(), "a node keeps a topic");
+  c.done(topic_at(away).publish("first"), "a node publishes");
+  c.w.run_for(5'000);
+  const auto advert = c.done(c.at(keeper).topics->report(topic), "a node knows the topic").info.advert;
+  c.done(c.at(remover).topics->add(advert), "the introducer knows the topic");
+  c.done(c.at(remover).topics->remove(topic), "the introducer removes a topic");
+  c.w.run_for(15'000);
+  c.w.crash(away.name);
+  c.done(c.at(creator).topics->add(advert), "a member creates the topic again");
+  c.w.run_for(15'000);
+  c.done(topic_at(keeper).publish("second"), "a node publishes in the new topic");
+  set_level(hanse::level_default);
+  c.w.run_for(5'000);
+  c.restart(away);
+  c.w.run_for(30'000);
+  for (const auto* p : {&keeper, &away}) {
+    auto& topics = *c.at(*p).topics;
+    const auto token = c.done(topics.open({.topic = topic, .history = 10}), "an ended removal stays ended");
+    std::size_t events = 0;
+    c.await("a removal erases only the topic that it removed",
+            [&] { return (events += c.done(topics.fetch(token, 10, 0), "a member fetches").events.size()) == 1; });
+    topics.unsubscribe(token);
+  }
+}
+
 // --- files of news ---
 
 /// A member lives on a ship, and has no connection for a year. Files go to and fro, and some come late, twice or
@@ -603,7 +703,11 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
   step last{c, hanse::seeded_random{plan.next_u64()}}; // so that the seeds of mended defects mean the same
   if (last.one_in(3) && w.number_fault("lost_replica")) lost_replica(last);
   c.await_agreement();
+  if (last.one_in(8) && w.number_fault("retired_creator")) retired_creator(last);
+  if (last.one_in(8) && w.number_fault("abandoned_predecessor")) abandoned_predecessor(last);
+  c.await_agreement();
   judge_newcomer(c);
+  if (last.one_in(2) && w.number_fault("quiet_time")) quiet_time(last);
   lived_ms += w.wall_ms() - began_ms;
 }
 

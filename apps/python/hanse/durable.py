@@ -203,7 +203,7 @@ class Context:
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
     def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None,
-                  on_gap: str | None = None) -> None:
+                  on_gap: str | None = None, wait_for_replicas: bool = False) -> None:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
@@ -211,8 +211,10 @@ class Context:
         reaches every handler. An engine with rules is warned of that, unless it passes False.
 
         `on_gap` names a method that gets a `Gap` in place of the events that a kept topic has lost. It runs as a turn, and
-        takes no caller. Begin its name with "_", so that no message reaches it."""
+        takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
         step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history)}
+        if wait_for_replicas:
+            step["wait_for_replicas"] = True
         if on_gap is not None:
             step["on_gap"] = text_of(on_gap, "the name of a method")
             self._gap_methods.add(on_gap)

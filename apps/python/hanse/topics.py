@@ -73,10 +73,12 @@ class Subscription:
     with its cursor."""
 
     def __init__(self, link: Link, topic: str, history: int, cursor: str | None = None, gaps: bool = False,
-                 keeper_timeout: float | None = None):
+                 keeper_timeout: float | None = None, wait_for_replicas: bool = False):
         self.link = link
-        self._timeout: Line = {} if keeper_timeout is None or keeper_timeout == math.inf else {
+        self._waiting: Line = {} if keeper_timeout is None or keeper_timeout == math.inf else {
             "keeper_timeout_ms": _limit("keeper_timeout", keeper_timeout, 1000)}
+        if wait_for_replicas:
+            self._waiting["wait_for_replicas"] = True
         self.cursor: Cursor | None = None  # None until the node has accepted the subscription
         self._topic = topic
         self._history = history
@@ -94,7 +96,7 @@ class Subscription:
         if self._has_place:
             start = {"cursor": str(self.cursor or self._given_cursor)}
         try:
-            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._timeout)
+            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._waiting)
         except Error as e:
             if "notices: unknown key" in e.detail:
                 raise Error("unsupported_version", "the node is older than this package; upgrade and restart the node") from None
@@ -254,21 +256,23 @@ class Topic:
 
     @overload
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False,
-                        keeper_timeout: float | None = None) -> Events: ...
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events: ...
 
     @overload
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool,
-                        keeper_timeout: float | None = None) -> Events | EventsAndGaps: ...
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events | EventsAndGaps: ...
 
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool = False,
-                        keeper_timeout: float | None = None) -> Events | EventsAndGaps:
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events | EventsAndGaps:
         """Returns `history` earlier events and all that are published from now on, or all events after a `cursor`.
 
         With `gaps`, the stream has a `Gap` in the place of events that it will not get. Otherwise, it raises "missed" there,
-        and goes on afterwards. It waits for an absent log replica that may have missing events, for at most `keeper_timeout` seconds."""
+        and goes on afterwards. It waits for an absent log replica that may have missing events, for at most `keeper_timeout` seconds.
+        A replica that has read a sync file speaks for those that it has not met since, unless you set `wait_for_replicas`."""
         if cursor is not None and not isinstance(cursor, str):
             raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
-        subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout)
+        subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout,
+                                    wait_for_replicas)
         try:
             await subscription.open()
             await subscription.await_joined()

@@ -8,7 +8,8 @@ namespace hanse::internal {
 /// Serves one decision. The company and the obstacles must outlive it.
 class absent_keepers {
 public:
-  absent_keepers(const log_company& company, time_ms now) : company_(company), now_(now) {}
+  absent_keepers(const log_company& company, bool insists, time_ms now)
+      : company_(company), insists_(insists), now_(now) {}
 
   void note_absence(const identity& keeper) { absent_.push_back(keeper); }
 
@@ -30,6 +31,7 @@ private:
   bool is_beyond_retention(const chain_range& range, time_ms stored_ms, const topic_retention& retention) const;
 
   const log_company& company_;
+  const bool insists_; ///< the subscriber
   const time_ms now_;
   std::vector<identity> absent_;
   std::vector<std::pair<identity, const std::vector<log_obstacle>*>> answers_;

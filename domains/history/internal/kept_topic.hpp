@@ -1,8 +1,8 @@
 // A kept topic at one node. Start here. Sans-IO.
 //
 // Every node that takes part has a log (topic_log.hpp). A keeper's log is whole. Any other one is a tail, which has the
-// latest events and all that no keeper has yet. A log takes an event only after all that it depends on, so a node that
-// hands over its own events can also hand over their past.
+// latest events. Both also hold the events that they owe to other keepers (log_custody.hpp). A log takes an event only
+// after all that it depends on, so a node that hands over its own events can also hand over their past.
 //
 // Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
 // fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
@@ -16,7 +16,7 @@
 
 namespace hanse::internal {
 
-inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail drops what a keeper has
+inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail drops what it does not owe
 
 /// Where the multicast has an event from.
 enum class live_origin : std::uint8_t {
@@ -60,7 +60,7 @@ public:
 
   /// Offers the whole log to the keepers, because they may lack what earlier keepers or disks have confirmed.
   void offer_to_keepers(time_ms now);
-  bool is_offering() const noexcept { return !offered_.empty(); } ///< no keeper has confirmed all of it yet
+  bool is_offering() const noexcept { return !offered_.empty(); } ///< it still owes some of that
 
   /// Errors: those of log_publishing::add, and of the disk.
   expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
@@ -79,12 +79,16 @@ public:
   expected<std::pair<std::uint64_t, std::uint64_t>> take_news(const identity& author, std::span<const bytes> items,
                                                               time_ms now);
 
+  /// Takes the word of a file's writer for a receipt. Its log ends at `tops`, and has holes from `before` to `after`.
+  void take_holdings(const identity& author, const topic_cursor& tops, const topic_cursor& before,
+                     const topic_cursor& after);
+
   // --- as those of log_readers ---
 
-  void subscribe(std::uint64_t token, topic_cursor from, time_ms timeout_ms = 0) {
-    readers_.open(token, std::move(from), timeout_ms);
+  void subscribe(std::uint64_t token, topic_cursor from, keeper_wait wait = {}) {
+    readers_.open(token, std::move(from), wait);
   }
-  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, time_ms timeout_ms = 0);
+  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, keeper_wait wait = {});
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
@@ -134,9 +138,12 @@ private:
   void poll_soon(time_ms delay_ms, time_ms now);
   time_ms busy_pause_ms() const;
   void reconcile(time_ms now);
-  std::vector<chain_key> wanted_receipts() const;
+  std::optional<topic_retention> longest_retention_of(const identity& node) const;
+  void ask_longest_keepers(time_ms now);
+  std::vector<chain_key> wanted_receipts(const identity& from) const;
   void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
-  bool counts_as_keeper(const identity& node, log_medium medium) const;
+  void take_receipts(const identity& from, const log_answer& answer);
+  void give_receipts(const identity& to, const log_ask& ask, log_answer& answer, time_ms now);
   void skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now);
   void take(const identity& from, log_answer answer, time_ms now);
   void take(const identity& from, log_ask ask, time_ms now);
@@ -162,9 +169,10 @@ private:
   std::size_t early_bytes_ = 0;
   time_ms early_ms_ = UINT64_MAX; ///< when they are tried again
 
-  time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0;
+  time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
   bool may_skip_ = true;
-  std::map<chain_key, std::uint64_t> offered_;          ///< the tops of `offer_to_keepers` that no keeper has confirmed
+  std::uint64_t offer_ticket_ = 0;                      ///< the last one before `offer_to_keepers`
+  std::map<chain_key, std::uint64_t> offered_;          ///< the tops of `offer_to_keepers` that it still owes
   std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
   time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
   std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom

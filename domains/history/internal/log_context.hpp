@@ -38,6 +38,15 @@ struct log_company {
   bool is_unused = false;                        ///< this node takes part only until a keeper has its events
   std::map<identity, keeper_facts> facts = {};   ///< of the keepers; this node's are under the empty identity
   time_ms erased_ms = 0;                         ///< see topics::erased_ms
+
+  /// Returns the retention of another keeper whose receipts count. One without a disk counts only if none has a disk.
+  std::optional<topic_retention> retention_of(const identity& node) const;
+};
+
+/// How a subscriber waits for absent keepers. See subscribe_options.
+struct keeper_wait {
+  time_ms timeout_ms = 0; ///< 0: none
+  bool insists = false;
 };
 
 using publication_done = std::function<void(const expected<unit>&)>;

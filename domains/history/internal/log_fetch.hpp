@@ -11,9 +11,8 @@ namespace hanse::internal {
 /// Not thread-safe.
 class log_fetch {
 public:
-  /// `timeout_ms`: how long a subscriber waits for keepers that do not answer; 0: until they do.
-  log_fetch(log_context& context, std::uint64_t reader, time_ms timeout_ms = 0)
-      : context_(context), reader_(reader), timeout_ms_(timeout_ms) {}
+  log_fetch(log_context& context, std::uint64_t reader, keeper_wait wait = {})
+      : context_(context), reader_(reader), timeout_ms_(wait.timeout_ms), insists_(wait.insists) {}
 
   time_ms timeout_ms() const noexcept { return timeout_ms_; }
 
@@ -80,6 +79,7 @@ private:
   log_context& context_;
   const std::uint64_t reader_;
   const time_ms timeout_ms_;
+  const bool insists_;
   bool has_timed_out_ = false;
   std::map<identity, source> sources_;
   std::uint64_t last_rank_ = 0;

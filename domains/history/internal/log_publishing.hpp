@@ -35,8 +35,8 @@ public:
   /// Signs the queued events in as few parcels as possible, and appends them.
   void seal(topic_log& log, time_ms now);
 
-  /// Another node has this chain on its disk, up to the mark.
-  void note_receipt(const chain_mark& mark);
+  /// Another node has these events on its disk.
+  void note_receipt(const chain_range& range);
 
   /// Reports the events that are on a disk now.
   void confirm(const topic_log& log, time_ms now);

@@ -25,11 +25,10 @@ public:
   void set_current();
   bool is_current() const noexcept { return is_current_; }
 
-  /// `timeout_ms`: see log_fetch.
-  void open(std::uint64_t token, topic_cursor from, time_ms timeout_ms);
+  void open(std::uint64_t token, topic_cursor from, keeper_wait wait);
 
   /// Begins with the last `history` events before `began_ms`.
-  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms timeout_ms, time_ms now);
+  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, keeper_wait wait, time_ms now);
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
 

@@ -3,6 +3,7 @@
 // of chains and holes, and not with that of events. kept_topic.hpp feeds it, and log_rows.hpp has the layout.
 #pragma once
 
+#include "hanse/domains/history/internal/log_custody.hpp"
 #include "hanse/domains/history/internal/log_entry.hpp"
 #include "hanse/protocols/wire/durable.hpp"
 
@@ -107,7 +108,14 @@ public:
 
   // --- what keepers have ---
 
-  void note_safe(const chain_key& chain, std::uint64_t seq);
+  /// Returns the last event of a chain that this log has dropped or skipped, and will not fetch again.
+  std::uint64_t last_missing(const chain_key& chain, time_ms now) const;
+
+  /// Whether this log has none of the events of a chain after `seq` and until `last`.
+  bool has_none_between(const chain_key& chain, std::uint64_t seq, std::uint64_t last) const;
+
+  /// Notes that some keeper has these events. It counts only if keepers also have the earlier ones of this log.
+  void note_safe(const chain_range& range);
   std::uint64_t safe_top(const chain_key& chain) const;
 
   /// Chains with events that no keeper is known to have, those of this node first.
@@ -119,7 +127,22 @@ public:
 
   // --- retention ---
 
-  void set_retention(const topic_retention& retention);
+  /// Beyond its retention, a log holds the events that it owes to `others`, while it has at most `reserve_bytes`.
+  void set_retention(const topic_retention& retention, const std::vector<topic_retention>& others,
+                     std::uint64_t reserve_bytes);
+
+  const log_custody& custody() const noexcept { return custody_; }
+  void note_receipt(const topic_retention& of_giver, chain_mark mark);
+  void forget_receipts() { custody_.forget_receipts(); }
+
+  /// Returns the chains with events that a replica with this retention has yet to confirm.
+  std::vector<chain_key> owed_chains(const topic_retention& retention) const;
+
+  /// Whether it holds events beyond its retention because it owes them.
+  bool is_overdue() const noexcept { return is_overdue_; }
+
+  /// Returns how many owed events it had to drop since the last call.
+  std::uint64_t take_forced_drops() noexcept { return std::exchange(forced_drops_, 0); }
 
   /// Erases the events that were published until this date, and takes none of them again.
   void erase_until(time_ms date_ms);
@@ -128,7 +151,7 @@ public:
   /// Returns the entry, or a gap in its place if its events are erased.
   entry_ptr unless_erased(const entry_ptr& entry) const;
 
-  /// Drops some of what is erased or exceeds the retention. For its retention, a tail drops only what a keeper has.
+  /// Drops some of what is erased or exceeds the retention. Not even a quota makes a tail drop what no keeper has got.
   expected<unit> trim(time_ms now);
   time_ms next_trim_ms() const noexcept { return trim_ms_; }
 
@@ -233,8 +256,11 @@ private:
   void trim_soon() noexcept { trim_ms_ = 0; }
   expected<bool> erase_an_entry();
   expected<bool> may_drop(const chain_key& key, const chain& c) const;
+  time_ms owed_until(const chain_key& key, const entry_key& entry) const;
   void drop_first(const chain_key& key, chain& c);
-  expected<bool> forget_a_chain();
+  void give_up_first(const chain_key& key, chain& c, time_ms now);
+  expected<bool> forget_a_chain(time_ms now);
+  expected<unit> drop_or_plan(time_ms now);
 
   log_disk disk_;
   log_label label_;
@@ -246,8 +272,10 @@ private:
   log_totals totals_;
   std::uint64_t end_ = 0; ///< the position of the last event
   topic_retention retention_;
+  log_custody custody_;
+  std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
-  bool have_holes_changed_ = true;
+  bool have_holes_changed_ = true, is_overdue_ = false;
 
   log_writes writes_;
   std::set<chain_key> changed_;

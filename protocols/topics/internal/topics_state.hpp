@@ -206,8 +206,10 @@ public:
 
   // topics_rulings.cpp
   const internal::kept_ruling* ruling_of(const topic_advert& advert) const; ///< null unless it is valid
+  bool is_in_force(const topic_domain& view, const topic_ruling& ruling) const;
   bool is_removed(const topic_advert& advert) const;
   expected<unit> check_renaming(byte_view wire) const;
+  expected<unit> check_removal(byte_view wire) const;
   topic_standing standing_of(const topic_advert& advert) const;
   void follow_tags(const topic_advert& advert, time_ms now, topics_effects& out);
   void keep_ruling(signed_topic_ruling ruling, time_ms now, topics_effects& out);
@@ -227,6 +229,7 @@ public:
   // topics_replicas.cpp
   bool is_valid(const replica_record& record) const;
   time_ms latest_in_records(const identity& topic, time_ms replica_record::*date) const;
+  time_ms ended_removal_ms(const identity& topic) const;
   time_ms erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const;
   bool store_replica_record(signed_replica_record record);
   std::vector<byte_view> valid_replica_records(const identity& domain) const;

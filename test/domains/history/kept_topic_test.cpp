@@ -383,7 +383,7 @@ TEST_CASE_FIXTURE(log_fixture, "a reader waits for an absent keeper, unless fact
   run_for(1000);
   say(server, "new");
   CHECK(read_all(server, 60'000).events.empty());
-  time_ms timeout_ms = 0;
+  keeper_wait wait;
   texts wanted{"new"};
   SUBCASE("its record has the hole") {
     laptop.recorded_holes = {lost};
@@ -403,10 +403,20 @@ TEST_CASE_FIXTURE(log_fixture, "a reader waits for an absent keeper, unless fact
     wanted.clear();
   }
   SUBCASE("the reader has a timeout") {
-    timeout_ms = 5000;
+    wait.timeout_ms = 5000;
+  }
+  SUBCASE("the server has had only files of it, but the reader insists") {
+    server.linked.emplace();
+    wait.insists = true;
+    wanted.clear();
+  }
+  SUBCASE("its retention ends sooner, but it may hold the events for the server, and the reader insists") {
+    laptop.keeps->age_ms = 30'000;
+    wait.insists = true;
+    wanted.clear();
   }
   introduce();
-  server.log->subscribe(first_reader, topic_cursor{the_topic}, timeout_ms);
+  server.log->subscribe(first_reader, topic_cursor{the_topic}, wait);
   CHECK(read_on(server, 10'000).events == wanted);
 }
 
@@ -478,6 +488,89 @@ TEST_CASE_FIXTURE(log_fixture, "a publisher holds events for an absent keeper, a
   CHECK(read_all(keeper).events.size() == confirmed);
   run_for(3000);
   CHECK(publisher.log->log().totals().size_bytes <= 1000);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper holds an event beyond its retention until one that keeps it longer has it") {
+  auto &server = add(), &laptop = add();
+  SUBCASE("by age") {
+    laptop.keeps->age_ms = 5000;
+  }
+  SUBCASE("by size") {
+    laptop.keeps->size_bytes = 100;
+  }
+  SUBCASE("by size, although its own age is the highest") {
+    laptop.keeps = {topic_retention::unlimited, 100};
+  }
+  set_away(laptop, true);
+  say(laptop, "offline");
+  run_for(10'000);
+  restart(laptop);
+  set_away(laptop, false);
+  run_for(3000);
+  CHECK(server.log->log().totals().events == 1);
+  CHECK(laptop.log->log().totals().events == 0);
+  CHECK(laptop.warnings.empty());
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper drops an event that no retention covers, although the others are away") {
+  add(topic_retention{.age_ms = 10'000});
+  auto& laptop = add(topic_retention{.age_ms = 5000});
+  set_away(laptop, true);
+  say(laptop, "offline");
+  run_for(9000);
+  CHECK(laptop.log->log().totals().events == 1);
+  run_for(2000);
+  CHECK(laptop.log->log().totals().events == 0);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper that has ended takes no receipt for the events that its giver has dropped") {
+  limits.kept_event_bytes = 1000;
+  auto &old = add(), &laptop = add(topic_retention{.age_ms = 5000}), &next = add();
+  set_away(next, true);
+  for (int i = 0; i < 40; ++i) {
+    say(i % 2 == 0 ? old : laptop, std::string(300, 'x'));
+    run_for(200);
+  }
+  run_for(10'000);
+  REQUIRE(laptop.log->log().totals().events == 0);
+  old.keeps.reset();
+  introduce();
+  run_for(10'000);
+  CHECK(old.log->log().unsafe_own_events() == 40);
+  set_away(next, false);
+  run_for(30'000);
+  CHECK(next.log->log().totals().events == 40);
+  CHECK(old.log->log().totals().size_bytes <= 1000);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "while the longest keeper is away, a publisher goes on, and says what its quota drops") {
+  limits.kept_event_bytes = 1000;
+  auto &server = add(), &laptop = add(topic_retention{.age_ms = 600'000}), &publisher = add(std::nullopt);
+  set_away(server, true);
+  for (int i = 1; i <= 30; ++i) {
+    say(publisher, std::string(300, 'x'));
+    run_for(2000);
+    if (i == 8) CHECK(publisher.log->log().totals().events == 8);
+  }
+  CHECK(publisher.warnings == texts{"topic_events_dropped"});
+  CHECK(laptop.log->log().totals().events == 30);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a sync file is a receipt for the events that its writer has") {
+  auto &server = add(), &ship = add(topic_retention{.age_ms = 5000});
+  set_away(ship, true);
+  for (const auto* text : {"one", "two", "three"}) say(ship, text);
+  run_for(10'000);
+  const auto tops = ship.log->log().tops();
+  topic_cursor before{the_topic}, after{the_topic};
+  before.pass(tops.marks.begin()->first, 1);
+  after.pass(tops.marks.begin()->first, 2);
+  ship.log->take_holdings(server.id, tops, before, after);
+  run_for(1000);
+  CHECK(ship.log->log().totals().events == 2);
+  ship.log->take_holdings(server.id, tops, {}, {});
+  run_for(1000);
+  CHECK(ship.log->log().totals().events == 0);
 }
 
 TEST_CASE_FIXTURE(log_fixture, "a history includes the event that a tail has dropped from among the last ones") {

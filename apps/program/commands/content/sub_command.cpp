@@ -22,6 +22,7 @@ struct sub_options {
   std::uint32_t history = 0;
   std::uint64_t count = 0; ///< 0: no end
   time_ms keeper_timeout_ms = 0;
+  bool wait_for_replicas = false;
   bool gaps = false;
 };
 
@@ -83,6 +84,7 @@ private:
     else
       request.update({{"domain", o_.domain}, {"tag", o_.tag}});
     if (o_.keeper_timeout_ms != 0) request["keeper_timeout_ms"] = o_.keeper_timeout_ms;
+    if (o_.wait_for_replicas) request["wait_for_replicas"] = true;
     if (has_place_)
       request["cursor"] = to_string(cursor_);
     else if (began_ms_ != 0)
@@ -256,6 +258,8 @@ void add_sub_command(CLI::App& parent, command_context& context) {
   sub.add_option("--keeper-timeout", wanted.keeper_timeout_ms,
                  "Milliseconds to wait for an absent log replica before its events become a gap; without it, wait")
       ->check(CLI::Range(time_ms{1}, wire_number_max));
+  sub.add_flag("--wait-for-replicas", wanted.wait_for_replicas,
+               "Wait for every absent log replica that may have missing events, also after a sync file was imported");
   sub.add_flag("--gaps", wanted.gaps, "With --json, print gaps among the events instead of on standard error");
   sub.add_option("--count", wanted.count, "End after this many events");
 }

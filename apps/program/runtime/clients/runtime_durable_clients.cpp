@@ -116,6 +116,7 @@ private:
     std::uint32_t history = 0;
     bool checks_callers = false;
     std::string on_gap = {}; ///< empty: the program gets no gaps
+    bool wait_for_replicas = false;
   };
 
   /// What the open turn does to the subscription of one topic, if it commits.
@@ -383,7 +384,7 @@ private:
   }
 
   expected<unit> subscribe(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "topic", "history", "checks_callers", "on_gap"}));
+    HANSE_CHECK(check_keys(step, {"do", "topic", "history", "checks_callers", "on_gap", "wait_for_replicas"}));
     HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.at("topic").get<std::string>()));
     const auto history = step.value("history", std::int64_t{0});
     if (history < 0 || history > std::int64_t{topic_history_max})
@@ -393,8 +394,9 @@ private:
           log_level::warning, "topic_reaches_closed_handlers",
           {{"engine", options_.name},
            {"reason", "every publisher of the topic reaches all handlers; subscribe with checks_callers"}});
-    changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(history),
-                                                step.value("checks_callers", false), step.value("on_gap", "")};
+    changes_[topic].begins =
+        subscription_terms{static_cast<std::uint32_t>(history), step.value("checks_callers", false),
+                           step.value("on_gap", ""), step.value("wait_for_replicas", false)};
     return ok();
   }
 
@@ -403,7 +405,8 @@ private:
     for (auto& [topic, change] : changes_) {
       if (change.ends) HANSE_CHECK(engine_->unsubscribe(topic));
       if (!change.begins) continue;
-      change.request = {.topic = topic, .history = change.begins->history};
+      change.request = {
+          .topic = topic, .history = change.begins->history, .wait_for_replicas = change.begins->wait_for_replicas};
       HANSE_TRY(change.is_resumed, internal::subscribe_engine(*engine_, *host_.core(), change.request));
     }
     return ok();

@@ -257,6 +257,7 @@ control_result topic_subscribe(const node_parts& n, program_subscriptions& of_pr
   request.began_ms = r.in.number("began_ms", 0, wire_number_max, 0);
   request.takes_notices = r.in.flag("notices");
   request.keeper_timeout_ms = r.in.number("keeper_timeout_ms", 0, wire_number_max, 0);
+  request.wait_for_replicas = r.in.flag("wait_for_replicas");
   json answer{{"began_ms", request.began_ms == 0 ? now_ms : request.began_ms}};
   if (request.tag.empty()) {
     const auto cursor = r.in.text("cursor");
