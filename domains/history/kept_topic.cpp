@@ -145,8 +145,13 @@ void kept_topic::follow_role() {
   for (const auto& [node, has_disk] : context_.company.keepers)
     if (const auto theirs = context_.company.retention_of(node)) others.push_back(*theirs);
   const topic_retention of_tail{tail_age_ms, context_.host.limits.kept_event_bytes.size()};
+  const auto is_shorter = [&retention](const topic_retention& other) {
+    return retention && other != *retention && other.age_ms <= retention->age_ms &&
+           other.size_bytes <= retention->size_bytes;
+  };
   // The last quarter is left for new events, so that publishers go on while any keeper takes them.
-  log_->set_retention(retention.value_or(of_tail), others, unkept_bytes_max(context_.host) / 4 * 3);
+  const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
+  log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
   log_->erase_until(context_.company.erased_ms);
 }
 

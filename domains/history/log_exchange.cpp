@@ -189,7 +189,7 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
     const auto missing = r + 1 != answer.receipts.end() && (r + 1)->chain == chain ? r++->seq : 0;
     const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
     if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
-    if (theirs) log_->note_safe(held);
+    if (theirs) log_->note_safe(theirs == context_.company.retention ? chain_range{chain, 1, r->seq} : held);
     if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that keeper may have ended since
     log_->note_receipt(*theirs, *r);
     const auto o = offered_.find(chain);

@@ -95,9 +95,12 @@ void kept_topic::take_holdings(const identity& author, const topic_cursor& tops,
                                const topic_cursor& after) {
   const auto theirs = context_.company.retention_of(author);
   if (!theirs) return;
+  const bool is_as_long = theirs == context_.company.retention || log_->custody().is_longest(*theirs);
   for (const auto& [chain, top] : tops.marks) {
     const bool can_fill = !log_->has_none_between(chain, before.mark_of(chain), after.mark_of(chain));
-    log_->note_receipt(*theirs, {chain, can_fill ? before.mark_of(chain) : top});
+    const auto confirmed = can_fill ? before.mark_of(chain) : top;
+    log_->note_receipt(*theirs, {chain, confirmed});
+    if (is_as_long) log_->note_safe({chain, 1, confirmed});
   }
 }
 

@@ -552,6 +552,11 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;
     }
+    // While this node was away, the other keeper's retention may have grown.
+    if (!is_full && reserve_bytes_ != 0 && c->second.is_own && first.size != 0 && first.last > c->second.safe) {
+      is_overdue_ = true;
+      continue;
+    }
     const bool is_largest = c->first.publisher == largest;
     auto rank = expiry_ms <= now ? too_old : is_largest ? of_largest : of_others;
     if (owed_ms > now) {

@@ -219,6 +219,11 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
   for (const auto& [key, c] : chains_) {
     if (c.top.stored_ms < since_ms) continue;
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
+    if (since_ms != 0 && later.first < c.top.last && c.floor_ms < since_ms) { // was it in use at that time?
+      HANSE_TRY(const auto recent,
+                find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
+      if (recent.first == later.first) continue;
+    }
     if (later.first > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
   }
   return cursor;

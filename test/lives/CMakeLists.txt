@@ -31,6 +31,7 @@ foreach(seed IN ITEMS
     30596 # a new reader's node sees an older chain arrive, and its start passes a later one
     31461 # a new keeper has got old events late, and is asked where a short history begins
     50067 # a power cut follows an expulsion at once
+    1798979000770 # the node that is asked where a reader begins has just got an old event
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -192,6 +192,28 @@ void meeting_after_a_file(fleet& f) {
              "a sync file makes no reader skip what a keeper has");
 }
 
+/// Two keepers keep for a month. One publishes alone and is shut, and the other one then begins to keep for longer.
+void retention_raised_behind_a_keeper(fleet& f) {
+  constexpr hanse::topic_retention month{.age_ms = 30ULL * 86'400'000};
+  auto &founder = founder_of(f), &laptop = *f.members().back();
+  if (&laptop == &founder) return;
+  leave_it_to_the_founder(f);
+  for (auto* at : {&founder, &laptop}) f.keep(*at, month);
+  f.calm_down();
+  f.w.run_for(news_ms);
+  for (auto* at : f.members())
+    if (at != &laptop) f.kill(*at);
+  const auto number = publish_one(f, laptop);
+  f.kill(laptop);
+  f.repair(founder);
+  f.keep(founder, {});
+  f.w.sleep(month.age_ms + 86'400'000);
+  f.calm_down();
+  f.w.expect(history_at(f, founder, number).contains(number), "an event that only one keeper has had does not expire");
+  f.w.run_for(news_ms);
+  f.w.expect(!f.stored_at(laptop).contains(number), "it expires when another keeper has it");
+}
+
 void expired_large_event(fleet& f) {
   auto& founder = founder_of(f);
   leave_it_to_the_founder(f);
@@ -209,15 +231,16 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 9> endings{{{"removed_topic", removed_topic},
-                                         {"ended_keeping", ended_keeping},
-                                         {"departed_keeper", departed_keeper},
-                                         {"expiry_behind_a_keeper", expiry_behind_a_keeper},
-                                         {"loss_behind_a_keeper", loss_behind_a_keeper},
-                                         {"expired_large_event", expired_large_event},
-                                         {"keeper_behind_a_departure", keeper_behind_a_departure},
-                                         {"ended_under_a_fast_clock", ended_under_a_fast_clock},
-                                         {"meeting_after_a_file", meeting_after_a_file}}};
+constexpr std::array<ending, 10> endings{{{"removed_topic", removed_topic},
+                                          {"ended_keeping", ended_keeping},
+                                          {"departed_keeper", departed_keeper},
+                                          {"expiry_behind_a_keeper", expiry_behind_a_keeper},
+                                          {"loss_behind_a_keeper", loss_behind_a_keeper},
+                                          {"expired_large_event", expired_large_event},
+                                          {"keeper_behind_a_departure", keeper_behind_a_departure},
+                                          {"ended_under_a_fast_clock", ended_under_a_fast_clock},
+                                          {"meeting_after_a_file", meeting_after_a_file},
+                                          {"retention_raised_behind_a_keeper", retention_raised_behind_a_keeper}}};
 
 } // namespace
 

@@ -11,6 +11,7 @@ foreach(replay IN ITEMS
     701395:1,2,3,4,5,6,7,8,10,11,12,13,14,15,17,18,20,21 # the only holder of a file does not know a newcomer yet
     50398:1,3,4,5,6,7,8,9,10,11,13,16,17,19 # a newcomer is first pointed to an archive that nobody has
     1798917740150:1,2,3,4,5,6,7,8,11,12,13 # a new introducer admits a member whose promotion it does not know yet
+    1798979000332:13,14,15,17,18 # members still download an archive when the quiet time begins
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})
   add_test(NAME sim_years_seed_${seed} COMMAND years)

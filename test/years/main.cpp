@@ -428,6 +428,10 @@ void quiet_time(step& s) {
   };
   for (const auto* p : c.members()) c.restart(*p); // what is due gets repaired
   c.w.run_for(60'000);
+  const auto downloads = [&c](const person* p) { // such as that of a checkpoint's archive
+    return c.done(c.at(*p).blocks->report(), "a node reports its blocks").gets != 0;
+  };
+  for (int i = 0; i < 20 && std::ranges::any_of(c.members(), downloads); ++i) c.w.run_for(15'000);
   if (others.size() > 1 && s.one_in(2)) {
     const auto before = stored_bytes();
     c.put(owner, quota_bytes * 4 / 10, 2);
