@@ -512,14 +512,20 @@ TEST_CASE_FIXTURE(log_fixture, "a keeper holds an event beyond its retention unt
   CHECK(laptop.warnings.empty());
 }
 
-TEST_CASE_FIXTURE(log_fixture, "a keeper drops an event that no retention covers, although the others are away") {
-  add(topic_retention{.age_ms = 10'000});
-  auto& laptop = add(topic_retention{.age_ms = 5000});
+TEST_CASE_FIXTURE(log_fixture, "a keeper drops an event that no retention covers, unless no other node has had it") {
+  auto &server = add(topic_retention{.age_ms = 10'000}), &laptop = add(topic_retention{.age_ms = 5000});
+  auto& publisher = add(std::nullopt);
+  set_away(server, true);
+  say(publisher, "of another node");
+  run_for(1000);
   set_away(laptop, true);
   say(laptop, "offline");
-  run_for(9000);
+  run_for(8000);
+  CHECK(laptop.log->log().totals().events == 2);
+  run_for(4000);
   CHECK(laptop.log->log().totals().events == 1);
-  run_for(2000);
+  for (auto* returning : {&server, &laptop}) set_away(*returning, false);
+  run_for(60'000);
   CHECK(laptop.log->log().totals().events == 0);
 }
 
