@@ -125,9 +125,9 @@ class Sites(Case):
         self.plug(LAPTOPS, "room", "192.168.1.{}/24")
         self.follow(0, 1, 2)
         self.plug(["dave"], "ship", "10.9.0.{}/24")
-        self.plug(["alice"], "camp", "10.3.0.{}/24")
         self.at("alice", "hanse topic keep notes --age 1s; hanse pub notes --body '[\"old\"]'")
-        self.until(lambda: '"events":0' in self.at("alice", "hanse --json topic show notes").replace(" ", ""))
+        self.until(lambda: '"events":0' in self.at("alice", "hanse --json topic show notes").replace(" ", ""))  # once others have it
+        self.plug(["alice"], "camp", "10.3.0.{}/24")
         self.at("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'")
         self.enter("alice", "hanse domain export lab --out a.news")
         self.at("dave", "hanse domain import a.news")
