@@ -149,7 +149,8 @@ void kept_topic::follow_role() {
     return retention && other != *retention && other.age_ms <= retention->age_ms &&
            other.size_bytes <= retention->size_bytes;
   };
-  // The last quarter is left for new events, so that publishers go on while any keeper takes them.
+  // A log that keeps longer than all others holds nothing for them. Any other log leaves a quarter of its room for new
+  // events, so that publishers go on while any keeper takes them.
   const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
   log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
   log_->erase_until(context_.company.erased_ms);

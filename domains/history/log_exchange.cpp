@@ -189,6 +189,7 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
     const auto missing = r + 1 != answer.receipts.end() && (r + 1)->chain == chain ? r++->seq : 0;
     const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
     if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
+    // A keeper with this log's retention has dropped only what this log may drop, too.
     if (theirs) log_->note_safe(theirs == context_.company.retention ? chain_range{chain, 1, r->seq} : held);
     if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that keeper may have ended since
     log_->note_receipt(*theirs, *r);

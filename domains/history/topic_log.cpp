@@ -552,7 +552,8 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;
     }
-    // While this node was away, the other keeper's retention may have grown.
+    // An own event that no other keeper has had does not expire, because a retention may have grown while this node was
+    // away. The reserve is 0 if all other keepers keep less.
     if (!is_full && reserve_bytes_ != 0 && c->second.is_own && first.size != 0 && first.last > c->second.safe) {
       is_overdue_ = true;
       continue;

@@ -155,7 +155,7 @@ public:
   virtual expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) {
     return expel(member, now, out);
   }
-  /// Returns the error with which an expulsion would fail now. Optional.
+  /// Checks whether `expel` would succeed now, and changes nothing. A protocol need not override it.
   virtual expected<unit> check_expulsion(const identity& /*member*/, time_ms /*now*/) const { return ok(); }
   /// Sets a register that all members see.
   virtual expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) = 0;

@@ -201,7 +201,8 @@ public:
   /// `permission_denied`.
   expected<unit> remove(const identity& topic, const key_pair& key, time_ms now, topics_effects& out);
   bool is_removed(const identity& topic) const;
-  /// Whether a removal is in force only because all members that have ended it have lost their permission.
+  /// Whether the topic was created again after its removal. That removal still hides the topic if all members that
+  /// recorded the new creation have lost their permission.
   bool was_created_again(const identity& topic) const;
 
   /// Restores what a `topic_ruled` had. Errors: those of decode_topic_ruling.

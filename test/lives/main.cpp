@@ -350,7 +350,7 @@ constexpr std::array<feature, 22> features{{
 constexpr std::array<feature, 3> last_features{
     {{"sync_file", 200, sync_file}, {"meetings", 400, meetings}, {"new_keeper", 300, keeper}}};
 
-/// And then these, in which the retentions differ.
+/// Steps in which the keepers' retentions differ. They come after `last_features`.
 constexpr std::array<feature, 2> uneven_features{{{"holiday", 150, holiday}, {"hasty_handover", 150, hasty_handover}}};
 
 /// What all runs have done, so that a reader of the output sees that the judge had work.

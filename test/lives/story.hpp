@@ -97,8 +97,8 @@ void note_expiries(story& past, const std::vector<hanse::topic_retention>& promi
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms);
 
-/// Returns the first event that a keeper lacks, although its `retention` covers it. Some node has that event, or else
-/// no node had the right to drop its last copy.
+/// Returns the first event that a keeper lacks, although its `retention` covers it. An event that no node has counts,
+/// too, unless a lost disk or an expiry excuses that.
 std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms);
 

@@ -6,11 +6,12 @@
 
 namespace hanse::internal {
 
-/// Knows which events of a log are still owed to other replicas. Receipts are only in memory, because their givers may
-/// end or lose their disks while this node is off. Not thread-safe.
+/// Knows which events of a log other replicas still need. It keeps their receipts only in memory, because a replica may
+/// end or lose its disk while this node is off. Not thread-safe.
 class log_custody {
 public:
-  /// `own`: none for a tail. The receipts stay unless the longest retentions change.
+  /// Sets the retentions of the other replicas and of this log. A tail has no `own`.
+  /// A retention that is still among the longest keeps its receipts.
   void set_retentions(const std::vector<topic_retention>& others, const std::optional<topic_retention>& own);
 
   /// Whether this log owes its events to a replica with this retention. If one retention has the highest age and

@@ -4,7 +4,7 @@
 #include <caf/telemetry/collector/prometheus.hpp>
 #include <caf/telemetry/metric_registry.hpp>
 
-// A program with Qt has these macros. CAF 0.18 must come before them.
+// Qt defines these macros. They break the headers of CAF 0.18, so a program includes those first.
 #define emit
 #define slots
 #define signals public

@@ -27,8 +27,8 @@ public:
   std::uint64_t own_messages() const noexcept { return own_messages_; }
   std::uint64_t other_messages() const noexcept { return other_messages_; }
 
-  /// Returns the messages by the names of their protocols. Hanse's own never count for the protocol of an engine,
-  /// whose messages count when they are sent, even if they never leave.
+  /// Returns the messages for each protocol's name. An engine's message counts when it is sent, even if it never leaves
+  /// the node. Hanse's own messages do not count for an engine's protocol.
   std::map<std::string, amount> protocols() const;
 
   using node_observer::performs;
