@@ -287,7 +287,8 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [this] { return shell_.next_epoch(); },
       [&machine, topic](const identity& publisher) { return machine.may_publish(topic, publisher); },
       [&machine, topic](const identity& node) { return machine.may_vouch(topic, node); },
-      [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); }};
+      [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); },
+      [&machine, domain](time_ms since_ms) { return machine.agreement_on_keepers(domain, since_ms); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
   open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now()), shell_.now()});

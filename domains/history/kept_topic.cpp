@@ -11,6 +11,9 @@ constexpr time_ms early_retry_ms = 250;
 constexpr time_ms unlogged_patience_ms = 1000; ///< how long an event of 0.5 waits for other logs to supply its past
 constexpr time_ms early_life_ms = 60'000;
 constexpr time_ms drop_warning_pause_ms = 60'000;
+constexpr time_ms timer_delay_max_ms = 60'000; ///< a later timer shows that the node has slept
+/// How long expiry waits for further members, because the first one that answers may have been away, too.
+constexpr time_ms further_members_ms = 60'000;
 
 } // namespace
 
@@ -156,6 +159,17 @@ void kept_topic::follow_role() {
   log_->erase_until(context_.company.erased_ms);
 }
 
+/// Lets no event of a keeper expire on the strength of records from before its start or its sleep.
+void kept_topic::follow_absence(time_ms now) {
+  if (now > poll_ms_ + timer_delay_max_ms) absence_ = absence{poll_ms_ + timer_delay_max_ms};
+  if (absence_) {
+    const auto agreement = context_.host.agreement(absence_->at_ms);
+    if (agreement == keeper_agreement::some) absence_->over_ms = std::min(absence_->over_ms, now + further_members_ms);
+    if (agreement == keeper_agreement::all || now >= absence_->over_ms) absence_.reset();
+  }
+  log_->suspend_expiry(absence_ && context_.company.retention);
+}
+
 /// Copies a page of the second log, and ends that log when all of it is committed here.
 void kept_topic::take_second_log(time_ms now) {
   while (second_log_ && !is_committing_ && log_->is_committed()) {
@@ -216,6 +230,7 @@ void kept_topic::committed(time_ms now) {
 
 log_effects kept_topic::take_effects(time_ms now) {
   if (failure_.code == errc::none) {
+    follow_absence(now); // before the poll, whose lateness shows a sleep
     if (!is_paused()) {
       take_second_log(now);
       reconcile(now);
@@ -239,6 +254,7 @@ time_ms kept_topic::next_timer() const {
   if (has_room()) next = std::min(next, fetch_.next_timer());
   if (!log_->is_filling()) next = std::min(next, healing_.next_timer());
   if (publishing_.awaits_receipts(*log_)) next = std::min(next, receipt_ms_);
+  if (absence_ && log_->is_overdue()) next = std::min(next, absence_->over_ms);
   if (is_committing_) return next;
   if (news_) next = std::min(next, news_ms_);
   return std::min(next, log_->next_trim_ms());

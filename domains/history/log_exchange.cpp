@@ -43,6 +43,8 @@ void kept_topic::set_company(log_company company, time_ms now) {
   if (!met.empty() || c.keepers != before.keepers || c.facts != before.facts || c.erased_ms != before.erased_ms ||
       c.near != before.near)
     readers_.wake(met, now);
+  // An operator who shortens the retention wants events to go, whether or not another member is in reach.
+  if (c.retention && before.retention && c.retention->age_ms < before.retention->age_ms) absence_.reset();
   follow_role();
   if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
   if (c.is_unused && !before.is_unused && is_offering()) look(now);

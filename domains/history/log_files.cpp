@@ -93,6 +93,7 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
 
 void kept_topic::take_holdings(const identity& author, const topic_cursor& tops, const topic_cursor& before,
                                const topic_cursor& after) {
+  absence_.reset(); // the file has brought its writer's records
   const auto theirs = context_.company.retention_of(author);
   if (!theirs) return;
   const bool is_as_long = theirs == context_.company.retention || log_->custody().is_longest(*theirs);

@@ -421,6 +421,10 @@ void topic_log::set_retention(const topic_retention& retention, const std::vecto
   trim_soon();
 }
 
+void topic_log::suspend_expiry(bool is_suspended) {
+  if (std::exchange(is_expiry_suspended_, is_suspended) && !is_suspended && is_overdue_) trim_soon();
+}
+
 void topic_log::note_receipt(const topic_retention& of_giver, chain_mark mark) {
   const auto c = chains_.find(mark.chain);
   mark.seq = c == chains_.end() ? 0 : std::min(mark.seq, c->second.top.last);
@@ -554,7 +558,8 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
     }
     // An own event that no other keeper has had does not expire, because a retention may have grown while this node was
     // away. The reserve is 0 if all other keepers keep less.
-    if (!is_full && reserve_bytes_ != 0 && c->second.is_own && first.size != 0 && first.last > c->second.safe) {
+    const bool is_only_copy = reserve_bytes_ != 0 && c->second.is_own && first.size != 0 && first.last > c->second.safe;
+    if (!is_full && (is_only_copy || is_expiry_suspended_)) {
       is_overdue_ = true;
       continue;
     }

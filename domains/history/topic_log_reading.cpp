@@ -113,24 +113,24 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     waiting.pop_back();
     return resumed;
   };
-  // What a missing event depends on is unknown. So a filled entry that builds on one lets older entries go first.
-  const auto is_missing = [this](const chain_mark& event) {
-    const auto c = chains_.find(event.chain);
-    if (c == chains_.end() || event.seq == 0) return false;
-    const auto h = c->second.holes.lower_bound(event.seq);
-    return event.seq <= c->second.stored_floor || (h != c->second.holes.end() && h->second.first <= event.seq);
+  // What a missing event depends on is unknown. So an entry that builds on one lets older entries go first, unless its
+  // position is from before the loss. A keeper has pieced together what follows a lost event from several logs.
+  const auto hides_order = [this](const chain_mark& event, bool is_filled) {
+    const auto found = chains_.find(event.chain);
+    if (found == chains_.end() || event.seq == 0) return false;
+    const auto& c = found->second;
+    const auto h = c.holes.lower_bound(event.seq);
+    if (event.seq > c.stored_floor && (h == c.holes.end() || h->second.first > event.seq)) return false;
+    const auto reason = event.seq <= c.stored_floor ? c.floor_reason : h->second.reason;
+    return is_filled || (label_.kind == log_kind::whole && reason == gap_reason::lost);
   };
-  const auto lane_older_than = [&](time_ms date_ms) {
-    return std::ranges::find_if(lanes, [&](auto& other) {
-      auto& l = other.second;
-      if (l.date_ms == 0) {
-        auto stored = read_entry(l.key, l.keys.front());
-        const auto entry =
-            stored && !stored->gap ? open_entry(label_.topic, std::move(stored->packed)) : errc::not_found;
-        l.date_ms = entry ? (*entry)->events.front().published_ms : any_date_ms;
-      }
-      return l.date_ms < date_ms;
-    });
+  const auto date_of = [this](lane& l) {
+    if (l.date_ms == 0) {
+      auto stored = read_entry(l.key, l.keys.front());
+      const auto entry = stored && !stored->gap ? open_entry(label_.topic, std::move(stored->packed)) : errc::not_found;
+      l.date_ms = entry ? (*entry)->events.front().published_ms : any_date_ms;
+    }
+    return l.date_ms;
   };
   bool has_given_way = false;
   log_page page;
@@ -146,10 +146,15 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
       HANSE_TRY(auto stored, read_entry(l.key, next));
-      if (next.published_ms != 0 && waiting.empty() &&
-          (is_missing({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_missing)))
-        if (const auto older = lane_older_than(next.published_ms); older != lanes.end()) {
-          lanes.emplace(older->first, std::move(l));
+      const auto is_unordered = [&](const chain_mark& need) { return hides_order(need, next.published_ms != 0); };
+      const auto is_older = [&](auto& other) { return date_of(other.second) < date_of(l); };
+      if (!stored.gap && waiting.empty() &&
+          (is_unordered({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_unordered)))
+        if (const auto older = std::ranges::find_if(lanes, is_older); older != lanes.end()) {
+          const auto front = lanes.begin()->first;
+          auto first = lanes.extract(older);
+          lanes.emplace_hint(lanes.begin(), front, std::move(l));
+          lanes.emplace_hint(lanes.begin(), front, std::move(first.mapped()));
           has_given_way = true;
           continue;
         }
@@ -224,6 +229,13 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
                 find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
       if (recent.first == later.first) continue;
     }
+    // Without a keeper, a tail may just have got a part of an old chain. A mark would make the rest count as new.
+    if (since_ms != 0 && label_.kind == log_kind::tail && later.first > std::max(c.safe, c.stored_floor)) {
+      HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
+      HANSE_TRY(auto stored, read_entry(key, rows.front()));
+      const auto entry = stored.gap ? errc::not_found : open_entry(label_.topic, std::move(stored.packed));
+      if (entry && (*entry)->events.back().published_ms < since_ms) continue;
+    }
     if (later.first > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
   }
   return cursor;
@@ -264,6 +276,7 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
   };
   std::multimap<std::pair<time_ms, std::uint64_t>, lane, std::greater<>> lanes; // no earlier than their last entry
   for (const auto& [key, c] : chains_) lanes.emplace(std::pair{c.top.stored_ms, c.top.position}, lane{key, c});
+  const auto end = at;
   const bool may_lack_some = label_.kind == log_kind::tail && has_gaps();
   while (events > 0 && !lanes.empty()) {
     auto node = lanes.extract(lanes.begin());
@@ -300,7 +313,15 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     }
     lanes.insert(std::move(node));
   }
-  return events == 0 ? std::optional{std::move(at)} : std::nullopt;
+  if (events != 0) return std::optional<topic_cursor>{};
+  // A filled hole can be older than events that the log has dropped. A reader that begins there must hear of those.
+  identity begun;
+  for (const auto& [key, c] : chains_) {
+    const auto mark = at.mark_of(key);
+    if (key.publisher == begun && mark <= c.stored_floor) at.marks[key] = 0;
+    if (mark < end.mark_of(key)) begun = key.publisher;
+  }
+  return std::optional{std::move(at)};
 }
 
 } // namespace hanse::internal

@@ -51,4 +51,7 @@ signed_replica_record sign(const replica_record& record, const key_pair& key);
 expected<signed_replica_record> decode_replica_record(byte_view wire);
 expected<replica_record> read_unverified_replica_record(byte_view wire);
 
+/// How many of the other members know of no keeper that this node lacks.
+enum class keeper_agreement : std::uint8_t { none, some, all };
+
 } // namespace hanse

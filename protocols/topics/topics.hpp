@@ -295,6 +295,9 @@ public:
   /// Whether a member is out of touch, and so may keep a topic without this node's knowledge.
   bool may_miss_keepers(const identity& domain) const;
 
+  /// Returns how many other members have shown since `since_ms` that this node has all their keepings.
+  keeper_agreement agreement_on_keepers(const identity& domain, time_ms since_ms) const;
+
   topic_company company_of(const identity& topic) const;
 
   /// Whether a node takes part in the topic with a release that has no logs.

@@ -46,7 +46,7 @@ bool topics::impl::knows_keepers(const domain_state& d, time_ms now) const {
     const auto& theirs = m.second.statements[statement_kind::keepings];
     return theirs.digest && theirs.tries <= keepings_awaited_tries;
   };
-  const auto is_heard = [](const auto& m) { return m.second.has_sent_roster; };
+  const auto is_heard = [](const auto& m) { return m.second.roster_ms.has_value(); };
   if (d.statements[statement_kind::keepings].differs && std::ranges::any_of(d.members, is_asked)) return false;
   return now >= d.began_ms + config_.roster_wait_ms || d.members.empty() || std::ranges::any_of(d.members, is_heard);
 }
@@ -59,11 +59,22 @@ bool topics::knows_keepers(const identity& domain, time_ms now) const {
 bool topics::may_miss_keepers(const identity& domain) const {
   const auto is_out_of_touch = [](const auto& member) {
     const auto& m = member.second;
-    return m.is_distant ? m.is_away : !m.has_sent_roster || m.down_ms.has_value();
+    return m.is_distant ? m.is_away : !m.roster_ms || m.down_ms.has_value();
   };
   const auto d = impl_->domains_.find(domain);
   return d != impl_->domains_.end() && (d->second.statements[statement_kind::keepings].differs ||
                                         std::ranges::any_of(d->second.members, is_out_of_touch));
+}
+
+keeper_agreement topics::agreement_on_keepers(const identity& domain, time_ms since_ms) const {
+  const auto d = impl_->domains_.find(domain);
+  if (d == impl_->domains_.end()) return keeper_agreement::none;
+  const auto agrees = [since_ms](const auto& member) {
+    const auto& theirs = member.second.statements[statement_kind::keepings];
+    return member.second.roster_ms >= since_ms && !theirs.digest && !theirs.is_unanswered;
+  };
+  if (std::ranges::all_of(d->second.members, agrees)) return keeper_agreement::all;
+  return std::ranges::any_of(d->second.members, agrees) ? keeper_agreement::some : keeper_agreement::none;
 }
 
 void topics::impl::review(const instance& i, topics_effects& out) const {
@@ -141,7 +152,8 @@ expected<internal::statement_fate> topics::impl::take_keeping(const identity& do
                                                               topics_effects& out) {
   using enum internal::statement_fate;
   HANSE_TRY(const auto claim, read_unverified_keeping(wire));
-  if (claim.domain != domain || !is_valid(claim)) return ignored;
+  if (claim.domain != domain) return ignored;
+  if (!is_valid(claim)) return too_early; // the admission of its signer may be on its way
   const auto all = keepings_.find({domain, claim.topic});
   if (all != keepings_.end() && all->second.contains(claim.by) && all->second.at(claim.by).value.at_ms >= claim.at_ms)
     return ignored;

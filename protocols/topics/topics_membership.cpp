@@ -234,7 +234,7 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
                                                              version, catalogue_of(domain))});
   compare_catalogue(domain, *d, from, catalogue, now, out);
   compare_statements(domain, *d, from, listed, now, out);
-  m.has_sent_roster = true;
+  m.roster_ms = now;
   if (known != d->version ||
       (is_first && digest_of(internal::statement_kind::keepings, domain))) { // it needs our roster, or its marks
     m.acked = 0;

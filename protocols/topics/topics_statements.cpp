@@ -131,6 +131,7 @@ void topics::impl::compare_statements(const identity& domain, domain_state& d, c
     if (found == listed.end()) continue;
     const auto digest = listed.extract(found).value();
     auto& theirs = d.members.at(from).statements[kind];
+    theirs.is_unanswered = false;
     if (theirs.digest == digest || digest == digest_of(kind, domain)) continue;
     theirs.digest = digest;
     theirs.tries = 0;
@@ -151,7 +152,8 @@ void topics::impl::want_statements(statement_kind kind, const identity& domain, 
     std::uint32_t fewest = statements_tries_max;
     for (auto& [id, m] : d.members) {
       auto& theirs = m.statements[kind];
-      if (theirs.digest == ours || theirs.tries == statements_tries_max) theirs.digest = {};
+      if (theirs.digest == ours) theirs.digest = {};
+      if (theirs.tries == statements_tries_max && std::exchange(theirs.digest, {})) theirs.is_unanswered = true;
       if (!theirs.digest || theirs.tries >= fewest) continue;
       next = &id;
       fewest = theirs.tries;

@@ -32,6 +32,11 @@ foreach(seed IN ITEMS
     31461 # a new keeper has got old events late, and is asked where a short history begins
     50067 # a power cut follows an expulsion at once
     1798979000770 # the node that is asked where a reader begins has just got an old event
+    1799000000030 # members hear of a longer retention after they have sent their rosters
+    1799000000238 # a short history reaches a filled hole that lies before expired events
+    1799000000318 # a reader without history begins while an old chain has arrived in part
+    1799000000843 # a keeper with a new disk gets an event before a cause that only lost events name
+    1799000001658 # likewise, for a reader that comes later
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -214,6 +214,44 @@ void retention_raised_behind_a_keeper(fleet& f) {
   f.w.expect(!f.stored_at(laptop).contains(number), "it expires when another keeper has it");
 }
 
+/// The only keeper keeps for a month and is away for longer. Meanwhile, another node begins to keep for a year.
+void begin_behind_the_only_keeper(fleet& f, bool is_asleep) {
+  constexpr hanse::topic_retention month{.age_ms = 30ULL * 86'400'000};
+  auto &laptop = founder_of(f), &server = *f.members().back();
+  if (&laptop == &server) return;
+  leave_it_to_the_founder(f);
+  f.keep(laptop, month);
+  f.calm_down();
+  f.w.run_for(news_ms);
+  for (auto* at : f.members())
+    if (at != &laptop) f.kill(*at);
+  const auto number = publish_one(f, laptop);
+  if (is_asleep)
+    f.w.pause(laptop.name, true);
+  else
+    f.kill(laptop);
+  f.repair(server);
+  f.keep(server, {});
+  f.w.run_for(2'000);
+  f.kill(server);
+  f.w.sleep(month.age_ms + 86'400'000);
+  f.repair(laptop);
+  f.w.run_for(3 * news_ms);
+  f.w.expect(f.stored_at(laptop).contains(number), "a keeper that was away lets nothing expire while it is alone");
+  f.calm_down();
+  f.w.expect(history_at(f, server, number).contains(number), "a keeper that has begun meanwhile gets the event");
+  for (int second = 0; second < patience_s && f.stored_at(laptop).contains(number); second += 10) f.w.run_for(10'000);
+  f.w.expect(!f.stored_at(laptop).contains(number), "it expires when that keeper has it");
+}
+
+void keeper_behind_a_stop(fleet& f) {
+  begin_behind_the_only_keeper(f, false);
+}
+
+void keeper_behind_a_sleep(fleet& f) {
+  begin_behind_the_only_keeper(f, true);
+}
+
 void expired_large_event(fleet& f) {
   auto& founder = founder_of(f);
   leave_it_to_the_founder(f);
@@ -231,7 +269,7 @@ struct ending {
   void (*perform)(fleet&);
 };
 
-constexpr std::array<ending, 10> endings{{{"removed_topic", removed_topic},
+constexpr std::array<ending, 12> endings{{{"removed_topic", removed_topic},
                                           {"ended_keeping", ended_keeping},
                                           {"departed_keeper", departed_keeper},
                                           {"expiry_behind_a_keeper", expiry_behind_a_keeper},
@@ -240,7 +278,9 @@ constexpr std::array<ending, 10> endings{{{"removed_topic", removed_topic},
                                           {"keeper_behind_a_departure", keeper_behind_a_departure},
                                           {"ended_under_a_fast_clock", ended_under_a_fast_clock},
                                           {"meeting_after_a_file", meeting_after_a_file},
-                                          {"retention_raised_behind_a_keeper", retention_raised_behind_a_keeper}}};
+                                          {"retention_raised_behind_a_keeper", retention_raised_behind_a_keeper},
+                                          {"keeper_behind_a_stop", keeper_behind_a_stop},
+                                          {"keeper_behind_a_sleep", keeper_behind_a_sleep}}};
 
 } // namespace
 

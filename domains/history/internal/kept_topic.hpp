@@ -117,6 +117,11 @@ private:
     live_origin origin = live_origin::logged;
     time_ms came_ms = 0;
   };
+  /// A time in which this node was off or asleep, and may have missed a new keeper or a longer retention.
+  struct absence {
+    time_ms at_ms = 0;            ///< what members have said before this time is out of date
+    time_ms over_ms = UINT64_MAX; ///< when it stops waiting for further members
+  };
   struct served {
     time_ms since_ms = 0;
     std::size_t size_bytes = 0;
@@ -130,6 +135,7 @@ private:
   bool place(const early_entry& e, time_ms now);
   void place_early(time_ms now);
   void follow_role();
+  void follow_absence(time_ms now);
   void take_second_log(time_ms now);
   void heal(time_ms now);
   void submit(time_ms now);
@@ -164,6 +170,7 @@ private:
   error failure_;
   import_stage import_ = import_stage::none;
   bool is_committing_ = false;
+  std::optional<absence> absence_ = absence{0, UINT64_MAX}; ///< until this node has heard what it has missed
 
   std::deque<early_entry> early_; ///< in the order of their arrival
   std::size_t early_bytes_ = 0;

@@ -3,6 +3,7 @@
 
 #include "hanse/domains/history/internal/log_message.hpp"
 #include "hanse/protocols/dissemination/dissemination.hpp"
+#include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/wire/capacity.hpp"
 
 namespace hanse::internal {
@@ -17,8 +18,9 @@ struct log_host {
   random_source& random;
   std::function<std::uint64_t()> next_number; ///< for epochs and logs; it rises across restarts
   std::function<bool(const identity& publisher)> may_publish;
-  std::function<bool(const identity& node)> may_vouch;      ///< see topics::may_vouch
-  std::function<std::uint64_t(const chain_key&)> live_mark; ///< how far the multicast has delivered a chain
+  std::function<bool(const identity& node)> may_vouch;         ///< see topics::may_vouch
+  std::function<std::uint64_t(const chain_key&)> live_mark;    ///< how far the multicast has delivered a chain
+  std::function<keeper_agreement(time_ms since_ms)> agreement; ///< see topics::agreement_on_keepers
 };
 
 /// What a keeper has signed. Readers go by it while that keeper is absent.

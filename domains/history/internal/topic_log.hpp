@@ -131,6 +131,9 @@ public:
   void set_retention(const topic_retention& retention, const std::vector<topic_retention>& others,
                      std::uint64_t reserve_bytes);
 
+  /// While expiry is suspended, only the size of the retention drops events.
+  void suspend_expiry(bool is_suspended);
+
   const log_custody& custody() const noexcept { return custody_; }
   void note_receipt(const topic_retention& of_giver, chain_mark mark);
   void forget_receipts() { custody_.forget_receipts(); }
@@ -138,7 +141,7 @@ public:
   /// Returns the chains with events that a replica with this retention has yet to confirm.
   std::vector<chain_key> owed_chains(const topic_retention& retention) const;
 
-  /// Whether it holds events beyond its retention because it owes them.
+  /// Whether it holds events beyond its retention because it owes them, or may owe them.
   bool is_overdue() const noexcept { return is_overdue_; }
 
   /// Returns how many owed events it had to drop since the last call.
@@ -275,7 +278,7 @@ private:
   log_custody custody_;
   std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
-  bool have_holes_changed_ = true, is_overdue_ = false;
+  bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;
 
   log_writes writes_;
   std::set<chain_key> changed_;

@@ -52,7 +52,8 @@ struct own_statements {
 
 /// Those that another member has.
 struct member_statements {
-  identity digest; ///< while we ask for them
+  identity digest;            ///< while we ask for them
+  bool is_unanswered = false; ///< we have given up asking, until its next roster
   std::uint32_t tries = 0;
   time_ms answer_at = 0; ///< the earliest time at which it gets ours again
 };
@@ -108,7 +109,7 @@ struct roster_entry {
   bool is_distant = false;         ///< the domain's overlay carries its roster and ours
   bool is_away = false;            ///< the overlay does not reach it
   by_statement_kind<member_statements> statements;
-  bool has_sent_roster = false; ///< itself, so with its marks
+  std::optional<time_ms> roster_ms; ///< when it last sent a roster itself, so with its digests
   // delivery of our roster to it
   std::uint64_t sent = 0;
   std::uint64_t acked = 0;

@@ -45,6 +45,7 @@ struct log_fixture {
   std::deque<logger> nodes;
   std::set<identity> away, banned, not_believed;
   time_ms erased_ms = 0;
+  keeper_agreement agreement = keeper_agreement::all;
 
   logger& add(std::optional<topic_retention> keeps = topic_retention{}) {
     auto& n = nodes.emplace_back(logger{fake_identity(100 + nodes.size()), keeps});
@@ -66,7 +67,7 @@ struct log_fixture {
         log_host{the_topic, fake_identity(2), disk, true, limits, verifier, random, [this] { return ++numbers; },
                  [this](const identity& publisher) { return !banned.contains(publisher); },
                  [this](const identity& node) { return !not_believed.contains(node); },
-                 [](const chain_key&) { return std::uint64_t{0}; }},
+                 [](const chain_key&) { return std::uint64_t{0}; }, [this](time_ms) { return agreement; }},
         *read_labels(disk), now);
     introduce();
   }
@@ -607,6 +608,35 @@ TEST_CASE_FIXTURE(log_fixture, "a tail offers its log until a keeper that has lo
   run_for(10'000);
   CHECK_FALSE(tail.log->is_offering());
   CHECK(keeper.log->log().totals().events == 1);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper that was away lets events expire once it has heard what it has missed") {
+  auto& laptop = add(topic_retention{.age_ms = 600'000});
+  run_for(3000);
+  say(laptop, "old");
+  run_for(3000);
+  const auto events = [&laptop] { return laptop.log->log().totals().events; };
+  agreement = keeper_agreement::none;
+  now += 3'600'000;
+  run_for(90'000);
+  REQUIRE(events() == 1);
+  SUBCASE("from all members") {
+    agreement = keeper_agreement::all;
+  }
+  SUBCASE("from one member, when the others have had a minute") {
+    agreement = keeper_agreement::some;
+    run_for(59'500);
+    CHECK(events() == 1);
+  }
+  SUBCASE("from a sync file") {
+    laptop.log->take_holdings(fake_identity(7), {the_topic}, {the_topic}, {the_topic});
+  }
+  SUBCASE("or when its operator shortens the retention") {
+    laptop.keeps = topic_retention{.age_ms = 500'000};
+    introduce();
+  }
+  run_for(1000);
+  CHECK(events() == 0);
 }
 
 TEST_CASE_FIXTURE(log_fixture, "a log forgets the oldest chains of a publisher that has too many, and says so") {
