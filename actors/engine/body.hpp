@@ -139,6 +139,10 @@ bool inspect(Inspector& f, digest& x) {
 
 } // namespace hanse
 
+/// Reads a `char` from a machine of either kind. CAF takes it for an `int8_t` on x86, and for a `uint8_t` on ARM.
+template <>
+bool caf::deserializer::value<char>(char& x) noexcept;
+
 /// Writes bytes in one piece. CAF would call a virtual function for each of them.
 template <class Byte>
 requires(hanse::internal::is_byte_v<Byte>) struct caf::inspector_access<std::vector<Byte>>

@@ -76,6 +76,12 @@ public:
 
   const std::byte* position() noexcept { return in().rest().data(); }
 
+  /// Binary data fits only this machine's unsigned types. Otherwise, it could begin to fit a second handler.
+  bool is_next_char_signed() noexcept {
+    if (!lists_.empty() && lists_.back().form == list::binary) return std::is_signed_v<char>;
+    return in().peek() == token_kind::negative_integer;
+  }
+
   /// An empty value travels as an empty struct. Skips that struct if `inspect` has read nothing since `at`.
   bool skip_if_empty(const std::byte* at) {
     if (position() == at) in().array_exactly(0);
@@ -583,3 +589,17 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
 }
 
 } // namespace hanse
+
+template <>
+bool caf::deserializer::value<char>(char& x) noexcept {
+  const auto read_as = [&](auto number) {
+    if (!value(number)) return false;
+    x = static_cast<char>(number);
+    return true;
+  };
+  // The bytes that are stored and signed must not change, so writers keep their machine's sign and readers take both.
+  const bool is_signed = hanse::internal::reader_of(*this) != nullptr
+                             ? static_cast<hanse::body_loader&>(*this).is_next_char_signed()
+                             : std::is_signed_v<char>;
+  return is_signed ? read_as(std::int8_t{}) : read_as(std::uint8_t{});
+}

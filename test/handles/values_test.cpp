@@ -40,6 +40,17 @@ TEST_CASE("an inspect may write nothing, or a sequence as one span") {
   }
 }
 
+TEST_CASE("a char arrives from a machine where it is signed, and from one where it is not") {
+  for (const int written : {-61, 195}) {
+    const auto got = decode_body<char, std::vector<char>>(*encode_body(written, std::vector{76, written}));
+    REQUIRE(got);
+    CHECK((*got == std::tuple{'\xc3', std::vector{'L', '\xc3'}}));
+  }
+  for (const int written : {-129, 256}) CHECK_FALSE(decode_body<char>(*encode_body(written)));
+  CHECK_FALSE(decode_body<std::int8_t>(*encode_body(195)));
+  CHECK_FALSE(decode_body<std::uint8_t>(*encode_body(-61)));
+}
+
 TEST_CASE("a body that fits two handlers is refused with both of them, unless it names one") {
   const auto body = *encode_body(shop::deposit{100});
   const auto refused = decode_message(handlers_of<subject_actor>(), body);
