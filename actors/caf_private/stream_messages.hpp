@@ -1,4 +1,4 @@
-// Reads and makes the messages with which two actors of CAF 1.x open and end a stream. CAF 0.18 has no such messages.
+// Reads and makes the messages with which two actors open and end a stream. CAF has them from 0.19 on.
 #pragma once
 
 #include "hanse/actors/caf_private/actor_access.hpp"
@@ -28,7 +28,7 @@ struct stream_step {
 };
 
 inline stream_step stream_step_of([[maybe_unused]] const caf::message& content) {
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
   if (content.size() != 1) return {};
   switch (content.type_at(0)) {
   case caf::type_id_v<caf::stream_open_msg>:
@@ -55,7 +55,7 @@ inline stream_step stream_step_of([[maybe_unused]] const caf::message& content) 
 
 /// Returns the message that ends a stream at the actor that has sent `step`.
 inline caf::message end_of_stream([[maybe_unused]] const stream_step& step, [[maybe_unused]] const caf::error& why) {
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
   if (step.what == stream_step::kind::opens) return caf::make_message(caf::stream_abort_msg{step.reader_flow, why});
   return caf::make_message(caf::stream_cancel_msg{step.source_flow});
 #else

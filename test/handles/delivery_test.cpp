@@ -1,7 +1,7 @@
 // A message that a handle has accepted arrives, or somebody is told.
 #include "handles/subject.hpp"
 
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
 #include <caf/flow/multicaster.hpp>
 #include <caf/scheduled_actor/flow.hpp>
 #include <caf/stream.hpp>
@@ -12,14 +12,14 @@ HANSE_PROTOCOL(streaming_actor, "streaming/1.0")
 
 namespace handles_test {
 
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
 TEST_CASE("the source and the reader of a stream are both told when their nodes lose each other") {
   two_sides s;
   const streaming_actor source = s.w.actors().spawn([](streaming_actor::pointer self) {
     const auto numbers = std::make_shared<caf::flow::multicaster<std::int32_t>>(self);
-    return streaming_actor::behavior_type{[numbers](caf::open_atom) {
-                                            return numbers->as_observable().to_stream("numbers",
-                                                                                      std::chrono::seconds{1}, 10);
+    return streaming_actor::behavior_type{[self, numbers](caf::open_atom) {
+                                            return stream_of(self, numbers->as_observable(), std::chrono::seconds{1},
+                                                             10);
                                           },
                                           [numbers](caf::get_atom) { return numbers->has_observers(); }};
   });

@@ -6,7 +6,7 @@
 
 #include <caf/scoped_actor.hpp>
 
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
 #include <caf/flow/multicaster.hpp>
 #include <caf/scheduled_actor/flow.hpp>
 #include <caf/stream.hpp>
@@ -356,7 +356,7 @@ TEST_CASE("a node that is not simulated refuses an actor system that does not ru
   CHECK(node::start(w.actors(), {}).code() == errc::bad_config);
 }
 
-#ifdef HANSE_HAS_ANON_MAIL
+#if __has_include(<caf/typed_stream.hpp>)
 namespace {
 
 using source_actor = caf::typed_actor<caf::result<caf::stream>(caf::open_atom, bool)>;
@@ -366,11 +366,8 @@ source_actor::behavior_type numbers(source_actor::pointer self) {
     const auto item = [has_bad_item](std::int64_t i) {
       return has_bad_item && i == 50 ? caf::make_message(shop::local_only{}) : caf::make_message(i);
     };
-    return self->make_observable()
-        .interval(std::chrono::milliseconds{10})
-        .take(200)
-        .map(item)
-        .to_stream("numbers", std::chrono::milliseconds{50}, 5);
+    auto items = self->make_observable().interval(std::chrono::milliseconds{10}).take(200).map(item);
+    return stream_of(self, std::move(items), std::chrono::milliseconds{50}, 5);
   }};
 }
 
@@ -380,7 +377,7 @@ using feed_actor = caf::typed_actor<caf::result<caf::stream>(caf::open_atom),
 /// Emits so many texts of a size on request, each in a batch of its own. Then it tells the sender how many they were.
 feed_actor::behavior_type feed(feed_actor::pointer self) {
   const auto items = std::make_shared<caf::flow::multicaster<std::string>>(self);
-  return {[items](caf::open_atom) { return items->as_observable().to_stream("feed", std::chrono::seconds{1}, 1); },
+  return {[self, items](caf::open_atom) { return stream_of(self, items->as_observable(), std::chrono::seconds{1}, 1); },
           [self, items](caf::put_atom, std::int32_t count, std::int32_t size) {
             for (std::int32_t i = 0; i < count; ++i) items->push(std::string(static_cast<std::size_t>(size), 'x'));
             self->run_delayed(std::chrono::milliseconds{1}, [self, count, to = self->current_sender()] {
@@ -402,6 +399,9 @@ TEST_CASE("a stream is complete and in order, or ends with an error") {
   for (std::uint64_t run = 0; run < 8 * mishaps; ++run) {
     const auto seed = test::seed() + run;
     const auto mishap = run % mishaps;
+#ifndef HANSE_HAS_ANON_MAIL
+    if (mishap >= quit) continue; // CAF 0.19 itself completes the flows of an actor that quits
+#endif
     INFO("seed ", seed, ", mishap ", mishap);
     seeded_random random{seed};
     std::int64_t count = 0;

@@ -35,6 +35,15 @@ namespace handles_test {
 using namespace hanse;
 using journal = std::vector<std::string>;
 
+/// An actor makes a stream in CAF 0.19, and an observable does in CAF 1.x.
+auto stream_of([[maybe_unused]] auto* self, auto items, caf::timespan delay, std::size_t batch_size) {
+#ifdef HANSE_HAS_ANON_MAIL
+  return std::move(items).to_stream("items", delay, batch_size);
+#else
+  return self->to_stream("items", delay, batch_size, std::move(items));
+#endif
+}
+
 /// The types of a message, and what CAF's own serializer makes of its values.
 inline std::string text_of(const caf::message& m) {
   caf::byte_buffer buffer;

@@ -34,6 +34,15 @@ inline caf::scheduled_actor* actor_in(caf::resumable* job) {
   return is_actor ? static_cast<caf::scheduled_actor*>(job) : nullptr;
 }
 
+/// Whether an actor has quit and yet lives on. In CAF 0.19, its streams keep it alive even after a kill.
+inline bool is_lingering([[maybe_unused]] const caf::scheduled_actor& actor) {
+#if __has_include(<caf/typed_stream.hpp>) && !__has_include(<caf/anon_mail.hpp>)
+  return actor.getf(caf::abstract_actor::is_shutting_down_flag);
+#else
+  return false;
+#endif
+}
+
 /// Returns the message that the actor of a job handles next, or null.
 inline const caf::mailbox_element* next_message_of(caf::resumable* job) {
   auto* actor = actor_in(job);
@@ -41,6 +50,13 @@ inline const caf::mailbox_element* next_message_of(caf::resumable* job) {
 }
 
 #if __has_include(<caf/scheduler/test_coordinator.hpp>)
+
+auto& timers_of(auto& clock) {
+  if constexpr (requires { clock.actions; }) // CAF 0.19
+    return clock.actions;
+  else
+    return clock.schedule;
+}
 
 class stepped_system {
 public:
@@ -56,7 +72,7 @@ public:
 
   void run_front() { scheduler.run_once(); }
   auto& time() { return clock.current_time; }
-  auto& timers() { return clock.schedule; }
+  auto& timers() { return timers_of(clock); }
   void fire_timers() { clock.advance_time({}); }
 };
 

@@ -86,7 +86,8 @@ void seeded_system::run(std::size_t job) {
 }
 
 void seeded_system::kill(std::size_t job) {
-  if (auto* actor = internal::actor_in(impl_->jobs[job])) { // urgent messages come first
+  auto* actor = internal::actor_in(impl_->jobs[job]);
+  if (actor != nullptr && !internal::is_lingering(*actor)) { // urgent messages come first
     const bool is_open =
         actor->enqueue(compat::make_element(nullptr, caf::make_message_id(caf::message_priority::high),
                                             caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill})),
