@@ -271,4 +271,43 @@ class LocalNetworks(Restricted):
         self.assertIn("igmp_max_memberships", self.faults("a")["lan_deaf"])
 
 
+class ReadOnlyFiles(Restricted):
+    """Root may write to every file, so another user runs these commands."""
+
+    def hanse(self, *words: Any) -> str:
+        said: str = self.call(PROGRAM, *words, preexec_fn=become_user)
+        return said
+
+    def run_as_user(self, name: str) -> subprocess.Popen[str]:
+        return self.start_as(become_user, PROGRAM, "node", "run", name)
+
+    def setUp(self) -> None:
+        super().setUp()
+        os.chown(self.work, USER, USER)
+        self.env["HANSE_SOCKET"] = "a/data/control.sock"
+        self.hanse("node", "init", "a", "--no-passphrase")
+        self.process = self.run_as_user("a")
+        self.hanse("engine", "spawn", "kept", "--type", "echo")
+
+    def assert_restores(self, backup: str) -> None:
+        self.hanse("node", "check", backup)
+        self.hanse("node", "restore", backup, f"{backup}-node")
+        self.run_as_user(f"{backup}-node")
+        self.assertIn("kept", self.hanse("--socket", f"{backup}-node/data/control.sock", "engine", "list"))
+
+    def test_a_node_runs_from_a_backup_that_was_made_read_only(self) -> None:
+        for backup, mode in ("private", "a-w"), ("public", "a=rX"):
+            self.hanse("node", "backup", backup)
+            shell(f"chmod -R {mode} {backup}")
+            self.assert_restores(backup)
+
+    def test_the_read_only_folder_of_a_crashed_node_is_checked_and_backed_up(self) -> None:
+        self.process.kill()
+        self.process.wait()
+        shell("chmod -R a-w a")
+        self.hanse("node", "check", "a")
+        self.hanse("node", "backup", "copy", "--stopped", "a")
+        self.assert_restores("copy")
+
+
 main()

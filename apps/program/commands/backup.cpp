@@ -214,9 +214,24 @@ std::optional<std::string_view> row_of(const identity& engine, const record& r) 
   return as_text(r.key).substr(identity::size_bytes);
 }
 
+/// Gives the copies the permissions that a node needs. Their originals may have been made read-only, or readable to
+/// all.
+void copy_as_private(const fs::path& from, const fs::path& to, std::error_code& failed) {
+  if (!fs::is_directory(from, failed)) {
+    if (fs::copy_file(from, to, failed)) fs::permissions(to, fs::perms::owner_read | fs::perms::owner_write, failed);
+    return;
+  }
+  if (fs::create_directory(to, failed)) fs::permissions(to, fs::perms::owner_all, failed);
+  if (failed) return;
+  for (fs::directory_iterator i{from, failed}, end; !failed && i != end;) {
+    copy_as_private(i->path(), to / i->path().filename(), failed);
+    if (!failed) i.increment(failed);
+  }
+}
+
 expected<unit> copy_durably(const fs::path& from, const fs::path& to) {
   std::error_code failed;
-  fs::copy(from, to, fs::copy_options::recursive, failed);
+  copy_as_private(from, to, failed);
   std::error_code unknown;
   if (failed && fs::space(to.parent_path(), unknown).available == 0) // fs::copy reports a short write as EIO
     return io_failure(to, ENOSPC);
