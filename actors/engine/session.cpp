@@ -237,7 +237,7 @@ std::optional<time_ms> session::oldest_unconfirmed_ms() {
 session::departure session::take_chunks(std::uint64_t& last_token) {
   const std::lock_guard guard{mutex_};
   is_announced_ = false;
-  departure out{.broken = broken_};
+  departure out{.chunks = {}, .broken = broken_};
   while (!is_paused_ && broken_.code == errc::none) {
     auto chunk = machine_.next_chunk(++last_token);
     if (!chunk) break;

@@ -283,7 +283,7 @@ expected<unit> session_table::take_message(const session_ptr& s, session_frame&&
   if (frame.from && !s->has_signed(frame.from)) return error{errc::wrong_signer, "an engine has not signed"};
   const auto gateway = gateway_for(frame);
   const auto size = frame.body.size() + mailbox_overhead(frame);
-  inbound in{.peer = s->peer};
+  inbound in{.message = {}, .peer = s->peer};
   auto& m = in.message;
   m.source = frame.from ? frame.from : s->peer;
   m.destination = frame.to ? frame.to : self_;
@@ -323,7 +323,9 @@ expected<unit> session_table::take_word(const session_ptr& s, const session_fram
   switch (frame.is) {
   case frame_kind::reply:
   case frame_kind::fault: {
-    answer a{.body = frame.body, .node = s->peer};
+    answer a;
+    a.body = frame.body;
+    a.node = s->peer;
     if (frame.is == frame_kind::fault) {
       HANSE_TRY(a.fault, decode_fault(frame.body.view()));
     }
