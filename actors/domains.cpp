@@ -39,7 +39,7 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
         options.protocols.membership.add(id, internal::with_waiting_blocks_within(*found.factory, waiting_bytes_max)));
   }
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
-                                               options.machine);
+                                               options.machine, core->services->capacity().nodes);
   const auto complain = [&](std::string_view event, const error& why) {
     core->services->log(log_level::error, event, {{"reason", to_string(why)}});
   };

@@ -54,10 +54,10 @@ expected<unit> check_form(const signed_domain_advert* known, const domain_config
 } // namespace
 
 domain_node::domain_node(const key_pair& own, random_source& random, domain_protocols protocols,
-                         domain_node_config config)
+                         domain_node_config config, const internal::standings_ptr& nodes)
     : own_(own), self_(own.identity()), random_(random), protocols_(std::move(protocols)), config_(config),
-      adverts_(config.adverts), introducer_(self_, random, config.introducer),
-      requester_(self_, random, config.requester), search_(self_, random, config.search) {}
+      adverts_(config.adverts, nodes), introducer_(self_, random, config.introducer, nodes),
+      requester_(self_, random, config.requester), search_(self_, random, config.search, nodes) {}
 
 domain_node::~domain_node() = default;
 

@@ -52,7 +52,8 @@ struct enrolment {
 /// file, and then `start`. Always perform the returned effects in order.
 class domain_node {
 public:
-  domain_node(const key_pair& own, random_source& random, domain_protocols protocols, domain_node_config config = {});
+  domain_node(const key_pair& own, random_source& random, domain_protocols protocols, domain_node_config config = {},
+              const internal::standings_ptr& nodes = {});
   ~domain_node();
   domain_node(const domain_node&) = delete;
   domain_node& operator=(const domain_node&) = delete;

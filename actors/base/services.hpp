@@ -110,6 +110,7 @@ public:
 
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }
+  account account_of(const identity& node) const { return {node, capacity().nodes->is_established(node)}; }
   const internal::capacity& capacity() const noexcept { return environment_.capacity; }
   const std::shared_ptr<internal::own_threads>& threads() const noexcept { return environment_.threads; }
   const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }

@@ -23,13 +23,7 @@ bool has_link(const transport_host& host, const identity& node) {
 } // namespace
 
 circuit_forwarder::circuit_forwarder(const node_options& options)
-    : forwards_(options.relay.forwards), relay_(rates_of(options.relay), options.limits.memory_bytes) {
-  if (!forwards_) return;
-  for (const auto& [node, trust] : options.trust)
-    if (trust > trust_default) established_.insert(node);
-  for (const auto& ticket : options.peers)
-    if (const auto advert = parse_ticket(ticket)) established_.insert(advert->value.node);
-}
+    : forwards_(options.relay.forwards), relay_(rates_of(options.relay), options.limits.memory_bytes) {}
 
 expected<unit> circuit_forwarder::take(transport_host& host, const inbound& in, const circuit_message& m) {
   const bool opens = m.what == circuit_message::kind::open;
@@ -49,7 +43,7 @@ expected<unit> circuit_forwarder::open(transport_host& host, const circuit_lane&
   if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
   if (id.to == id.from || id.to == host.core().services->self || id.to.kind() != identity_kind::individual)
     return error{errc::bad_value, "a circuit leads to a third node"};
-  HANSE_CHECK(relay_.open(id, established_.contains(id.from), host.now(), out_));
+  HANSE_CHECK(relay_.open(id, host.core().services->account_of(id.from).established, host.now(), out_));
   if (has_link(host, id.to)) {
     pass_on_open(host, id, ttl_default_ms);
     return ok();
@@ -71,7 +65,7 @@ void circuit_forwarder::dial(transport_host& host, const circuit_lane& id,
     end(host, id, {errc::no_address, "that node has no link to the relay, and the relay knows no address of it"});
   else if (std::ranges::any_of(addresses, is_here))
     end(host, id, {errc::unreachable, "that node is behind a NAT, and has no link to its relay at the moment"});
-  else if (dials_.take(id.from, host.now()) != 0)
+  else if (dials_.take_for(host.core().services->account_of(id.from), host.now()) != 0)
     end(host, id, {errc::rate_limited, "the relay has dialled too many nodes for you; try again in a minute"});
   else
     pass_on_open(host, id, circuit_dial_ms - 1000);

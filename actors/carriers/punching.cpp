@@ -141,7 +141,7 @@ private:
     if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
     HANSE_TRY(const auto here, ends_of_link(in.peer));
     HANSE_TRY(const auto there, ends_of_link(m.other));
-    if (introductions_.take(in.peer, host().now()) != 0) return errc::rate_limited;
+    if (introductions_.take_for(services().account_of(in.peer), host().now()) != 0) return errc::rate_limited;
     auto request = in.message;
     request.body = {};
     const auto own = here.remote.host == there.remote.host ? m.at : ip_endpoint{};
@@ -171,7 +171,7 @@ private:
 
   expected<unit> consent(const inbound& in, const punch_message& m) {
     if (!services().gauge_of(m.other)) return error{errc::permission_denied, "this node has no link to that one"};
-    if (consents_.take(m.other, host().now()) != 0) return errc::rate_limited;
+    if (consents_.take_for(services().account_of(m.other), host().now()) != 0) return errc::rate_limited;
     if (const auto link = ends_of_link(in.peer); link && is_next_door(m.at))
       host().tell(in.peer, punch_message{kind::offer, m.other, link->local}.encoded());
     host().respond(in.message);
@@ -180,7 +180,7 @@ private:
 
   expected<unit> take_accept(const identity& relay, const punch_message& m) {
     HANSE_TRY(const auto ends, ends_towards(relay, m.at));
-    if (accepts_.take(relay, host().now()) != 0) return errc::rate_limited;
+    if (accepts_.take_for(services().account_of(relay), host().now()) != 0) return errc::rate_limited;
     ++*running_;
     const caf::weak_actor_ptr actor{host().self()->ctrl()};
     run_in_background(host().core().system, [this, ends, actor, running = running_, has_stopped = has_stopped_] {

@@ -18,7 +18,8 @@ expected<transport_listener> relay_shell::listen(const transport_address&) {
 
 expected<unit> relay_shell::start_with_node() {
   const auto& core = host().core();
-  machine_.emplace(*core.key, options_.config, core.services->random(), core.services->capacity().relayed_messages);
+  const auto& limits = core.services->capacity();
+  machine_.emplace(*core.key, options_.config, core.services->random(), limits.relayed_messages, limits.nodes);
   for (const auto& node : options_.through)
     compat::send(host().self(), core.router, keep_link_atom_v, node, std::string{});
   return ok();
@@ -26,7 +27,7 @@ expected<unit> relay_shell::start_with_node() {
 
 /// Our adverts go along until the recipient has acknowledged them.
 void relay_shell::carry(parcel p) {
-  if (open_ >= relay_open_max) return host().give_back(std::move(p), {errc::queue_full, "relayed messages under way"});
+  if (!open_.has_room({})) return host().give_back(std::move(p), {errc::queue_full, "relayed messages under way"});
   const auto adverts = blake2b_256(encode_adverts(p.adverts));
   const auto told = told_.find(p.to);
   const bool tells =
@@ -37,7 +38,7 @@ void relay_shell::carry(parcel p) {
       machine_->send(p.to, p.relays, std::exchange(p.payload, {}), host().now(), life_ms, std::exchange(p.adverts, {}));
   if (!wrapped) return host().give_back(std::move(p), wrapped.error());
   host().core().services->counters.bundles_sent.inc();
-  pass_to(*std::move(wrapped), life_ms, [this, p = std::move(p), adverts, tells](const error& why) mutable {
+  pass_to(*std::move(wrapped), {}, life_ms, [this, p = std::move(p), adverts, tells](const error& why) mutable {
     if (why != errc::none) {
       told_.erase(p.to);
       return host().give_back(std::move(p), why);
@@ -55,9 +56,10 @@ expected<unit> relay_shell::on_node_message(const inbound& in) {
   machine_->receive(in.peer, in.message.body.view(), host().now(), effects);
   for (auto& effect : effects) {
     if (auto* next = std::get_if<peer_message>(&effect)) {
-      if (open_ >= relay_open_max) return error{errc::queue_full, "relayed messages under way"};
+      if (!open_.has_room(in.peer, 1, host().core().services->account_of(in.peer).established))
+        return error{errc::queue_full, "relayed messages under way"};
       host().core().services->counters.relayed.inc();
-      pass_to(std::move(*next), std::min(time_left(request.expires_ms()), relay_patience_ms), respond);
+      pass_to(std::move(*next), in.peer, std::min(time_left(request.expires_ms()), relay_patience_ms), respond);
     } else if (auto* here = std::get_if<relay_deliver>(&effect)) {
       host().deliver({.content = std::move(here->content), .bringer = in.peer, .charge = in.credit, .then = respond});
     } else {
@@ -77,10 +79,11 @@ std::uint32_t relay_shell::time_left(time_ms expires_ms) const {
 }
 
 /// An error names the relay that has refused the message.
-void relay_shell::pass_to(peer_message next, std::uint32_t ttl_ms, std::function<void(const error&)> then) {
-  ++open_;
-  host().ask(next.to, std::move(next.body), ttl_ms, [this, to = next.to, then = std::move(then)](error why) {
-    --open_;
+void relay_shell::pass_to(peer_message next, const identity& from, std::uint32_t ttl_ms,
+                          std::function<void(const error&)> then) {
+  open_.restore(from);
+  host().ask(next.to, std::move(next.body), ttl_ms, [this, from, to = next.to, then = std::move(then)](error why) {
+    open_.give_back(from);
     if (why == errc::link_closed) why.code = errc::unreachable;
     if (why != errc::none && !why.detail.starts_with("relay "))
       why.detail = "relay " + to_short_string(to) + ": " + why.detail;

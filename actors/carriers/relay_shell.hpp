@@ -30,11 +30,11 @@ public:
 
 private:
   std::uint32_t time_left(time_ms expires_ms) const;
-  void pass_to(peer_message next, std::uint32_t ttl_ms, std::function<void(const error&)> then);
+  void pass_to(peer_message next, const identity& from, std::uint32_t ttl_ms, std::function<void(const error&)> then);
 
   relay_options options_;
   std::optional<relay> machine_;
-  std::size_t open_ = 0;                                ///< messages that wait for the answer of the next node
+  quota<> open_{relay_open_max};                        ///< messages that wait for the answer of the next node
   std::map<identity, std::pair<digest, time_ms>> told_; ///< recipient -> the adverts that it acknowledged, and when
 };
 

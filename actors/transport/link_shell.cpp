@@ -23,6 +23,9 @@ constexpr std::size_t adverts_at_once = 8;
 constexpr std::size_t advert_weight_bytes = link_under_way_max / adverts_at_once; ///< so that more pause the reading
 constexpr std::size_t unsent_part_of_memory = 4;    ///< the outboxes of all links get the node's bound divided by this
 constexpr std::size_t unhandled_part_of_memory = 8; ///< likewise, their input that is under way
+constexpr std::size_t frames_part_of_memory = 8;    ///< likewise, their incomplete frames
+/// A link reads so much of a frame without a claim. Smaller: short calls wait behind the uploads of other peers.
+constexpr std::size_t unclaimed_bytes_max = 16 * 1024;
 /// A link may have so many bytes under way in each direction, however much the others hold. Smaller: pings and short
 /// calls suffer from stalled peers. Larger: many links together exceed the bound.
 constexpr std::size_t link_bytes_min = 64 * 1024;
@@ -52,6 +55,8 @@ expected<session_maker> tls_sessions(const key_pair& key) {
         return role == link_role::dialer ? tls->dial(config.expected_peer) : tls->accept();
       }};
 }
+
+link_memory::link_memory(std::size_t bound) : bound(bound), frames(bound / frames_part_of_memory) {}
 
 link_shell::link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions,
                        link_config config, link_wire wire, link_peers peers, std::optional<key_pair> node_key)
@@ -83,6 +88,7 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
 
 link_shell::~link_shell() {
   peers_.memory->unsent -= counted_unsent_;
+  if (claimed_bytes_ != 0) peers_.memory->frames.release(id_);
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -358,6 +364,7 @@ void link_shell::perform(link_effects& effects) {
     if (!messages.empty()) deliver(std::move(messages), size);
   }
   const auto now = services_->now_ms();
+  claim_frame(effects);
   pause_if_due(now);
   if (has_clock_moved()) measure();
   if (effects.closed) end(*effects.closed);
@@ -470,13 +477,40 @@ time_ms link_shell::debt_pause_ms(time_ms now) const {
   return socket_ ? debt_.pause_ms(now) : 0;
 }
 
-/// Stops reading from a peer while too many of its bytes are being handled, or while its debt is too large.
+/// Claims memory for a long frame that has begun to arrive. Each frame queues anew, so that links take turns.
+void link_shell::claim_frame(const link_effects& effects) {
+  if (peers_.memory->bound == 0) return;
+  const auto announced = link_.state() == link_state::closed ? 0 : link_.reader().announced();
+  const auto size = announced > unclaimed_bytes_max ? announced : 0;
+  if (size == claimed_bytes_ && effects.data.empty() && effects.adverts.empty()) return;
+  auto& frames = peers_.memory->frames;
+  if (std::exchange(claimed_bytes_, size) != 0) frames.release(id_);
+  if (size == 0) return;
+  frames.reserve({id_, size, services_->account_of(peer_).established,
+                  [me = link_actor{self_}] { compat::anon_send(me, credit_atom_v); }});
+}
+
+bool link_shell::waits_for_frame_quota() const {
+  return claimed_bytes_ != 0 && !peers_.memory->frames.is_granted(id_);
+}
+
+/// While the memory for frames is short, a read must not reach far into a frame that has no claim yet.
+std::size_t link_shell::read_size_max() const {
+  const auto usual =
+      std::min(under_way_->is_idle ? internal::lone_bytes_max : socket_read_max, debt_.read_max(services_->now_ms()));
+  if (peers_.memory->bound == 0 || !peers_.memory->frames.is_short_of(frame_size_max)) return usual;
+  const auto missing = claimed_bytes_ == 0 || waits_for_frame_quota() ? 0 : claimed_bytes_ - link_.reader().buffered();
+  return std::min(usual, std::max(missing, unclaimed_bytes_max));
+}
+
+/// Stops reading from a peer while too many of its bytes are being handled, while its debt is too large, or while its
+/// frame waits for memory.
 void link_shell::pause_if_due(time_ms now) {
   debt_.add(under_way_->cost_ms.exchange(0), now);
   const auto& all = *peers_.memory;
   const bool is_tight = all.bound != 0 && all.unhandled > all.bound / unhandled_part_of_memory;
   const auto bytes_max = is_tight ? link_bytes_min : link_under_way_max;
-  const bool is_due = under_way_->bytes > bytes_max || debt_pause_ms(now) > 0;
+  const bool is_due = under_way_->bytes > bytes_max || debt_pause_ms(now) > 0 || waits_for_frame_quota();
   if (!is_due || (!socket_ && !simulated_wire_) || ended_ || under_way_->paused) return;
   under_way_->bytes_max = bytes_max;
   if (const auto pause_ms = debt_pause_ms(now))
@@ -488,12 +522,13 @@ void link_shell::pause_if_due(time_ms now) {
   resume_if_due();
 }
 
-/// Reads again, unless there is a reason to wait. In that case, a returned credit or a timer calls this again.
+/// Reads again, unless there is a reason to wait. In that case, a credit, a grant or a timer calls this again.
 void link_shell::resume_if_due() {
   const auto now = services_->now_ms();
   under_way_->paused = true;
   if (const auto pause_ms = debt_pause_ms(now))
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{pause_ms}, credit_atom_v);
+  if (waits_for_frame_quota()) return;
   if (under_way_->bytes > under_way_->bytes_max / 2 || !under_way_->paused.exchange(false)) return;
   link_.set_reading(true, now);
   if (!unread_.empty()) compat::send(self_, self_, resume_atom_v);
@@ -522,8 +557,7 @@ void link_shell::on_socket() {
     return;
   }
   if (!ended_ && !under_way_->paused) {
-    const auto size_max = under_way_->is_idle ? internal::lone_bytes_max : socket_read_max;
-    const auto data = socket_->read(std::min(size_max, debt_.read_max(services_->now_ms())));
+    const auto data = socket_->read(read_size_max());
     if (data) services_->counters.bytes_received.inc(data->size());
     run([&](auto& fx) {
       if (!data) return link_.disconnected(data.error(), fx);

@@ -9,6 +9,7 @@
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/sockets/stream_socket.hpp"
+#include "hanse/actors/transport/internal/frame_quota.hpp"
 #include "hanse/transport/link/link.hpp"
 #include "hanse/transport/link/link_backlog.hpp"
 #include "hanse/transport/link/link_debt.hpp"
@@ -32,9 +33,12 @@ expected<session_maker> tls_sessions(const key_pair& key);
 
 /// What the links of a node hold together. Thread-safe.
 struct link_memory {
-  std::size_t bound = 0;                 ///< of the node's memory; 0: none
+  explicit link_memory(std::size_t bound);
+
+  const std::size_t bound;               ///< of the node's memory; 0: none
   std::atomic<std::size_t> unsent{0};    ///< bytes in the outboxes
   std::atomic<std::size_t> unhandled{0}; ///< bytes that were received and are under way
+  internal::frame_quota frames;          ///< unused without a bound
 };
 
 /// The connection to the peer.
@@ -111,6 +115,9 @@ private:
   void write(bytes& data);
   void wait_for_socket();
   time_ms debt_pause_ms(time_ms now) const;
+  void claim_frame(const link_effects& effects);
+  bool waits_for_frame_quota() const;
+  std::size_t read_size_max() const;
   void pause_if_due(time_ms now);
   void resume_if_due();
   void schedule_tick(time_ms now);
@@ -131,6 +138,7 @@ private:
   caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
   internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
   std::deque<caf::byte_buffer> unread_;               ///< from `far_`; it waits only while reading pauses
+  std::size_t claimed_bytes_ = 0;                     ///< of link_memory::frames, for the frame that is arriving
 
   std::deque<advert_slice> unlearned_; ///< not yet given to the router
   bool is_router_learning_ = false;    ///< it has a full slice

@@ -45,7 +45,6 @@ transport_shell::transport_shell(pointer self, services_ptr services, transport_
                                  std::shared_ptr<const router_actor> router)
     : self_(self), services_(std::move(services)), options_(std::move(options)), router_(std::move(router)),
       life_(services_->random().next_u64()) {
-  memory_->bound = options_.memory_bytes;
   compat::ignore_stray_errors(self_);
   internal::supervise(services_, self_, "the links");
 }

@@ -58,7 +58,7 @@ private:
   transport_options options_;
   std::shared_ptr<const router_actor> router_;
   std::uint64_t life_ = 0;
-  std::shared_ptr<link_memory> memory_ = std::make_shared<link_memory>();
+  std::shared_ptr<link_memory> memory_ = std::make_shared<link_memory>(options_.memory_bytes);
   std::map<link_id, link_actor> links_;
   std::map<link_id, pool_effects::dial_request> dialling_;
   std::shared_ptr<socket_poller> poller_;            ///< made with the first socket

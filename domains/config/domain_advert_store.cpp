@@ -42,7 +42,8 @@ domain_persist write_of(const signed_domain_advert& advert, domain_origin origin
 
 } // namespace
 
-domain_advert_store::domain_advert_store(const domain_store_config& config) : config_(config), bodies_(config.bodies) {}
+domain_advert_store::domain_advert_store(const domain_store_config& config, internal::standings_ptr nodes)
+    : config_(config), bodies_(config.bodies, std::move(nodes)) {}
 
 /// Evicts the oldest learned advert if the table is full. Returns false if there is none.
 bool domain_advert_store::make_room(domain_store_effects& out) {

@@ -54,7 +54,7 @@ using domain_store_effects = std::vector<domain_store_effect>;
 
 class domain_advert_store {
 public:
-  explicit domain_advert_store(const domain_store_config& config = {});
+  explicit domain_advert_store(const domain_store_config& config = {}, internal::standings_ptr nodes = {});
 
   /// Stores a verified advert. `kept` is permanent; it also marks an advert that is already known.
   /// Errors: `stale` (older than the known one), `already_exists` (the same version; the first one stays. The detail

@@ -20,8 +20,9 @@ std::string detail_of(const error& why) {
 
 } // namespace
 
-join_introducer::join_introducer(const identity& self, random_source& random, const join_introducer_config& config)
-    : self_(self), random_(random), config_(config), tries_(config.tries) {}
+join_introducer::join_introducer(const identity& self, random_source& random, const join_introducer_config& config,
+                                 internal::standings_ptr nodes)
+    : self_(self), random_(random), config_(config), tries_(config.tries, std::move(nodes)) {}
 
 expected<unit> join_introducer::serve(introduced_domain domain) {
   const auto& config = domain.advert.value;

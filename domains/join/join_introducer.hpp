@@ -65,7 +65,8 @@ using introducer_effects = std::vector<introducer_effect>;
 class join_introducer {
 public:
   /// `random` must outlive the machine.
-  join_introducer(const identity& self, random_source& random, const join_introducer_config& config = {});
+  join_introducer(const identity& self, random_source& random, const join_introducer_config& config = {},
+                  internal::standings_ptr nodes = {});
 
   /// Starts to admit members to a domain, or replaces its advert, keys and level.
   /// Errors: `stale` (an older version than before), `bad_config` (auth psk without keys), `table_full`.

@@ -41,8 +41,10 @@ identity search_alias_of(const identity& id) {
   return identity::trusted(identity_kind::composite, blake2b_256({as_byte_view("hanse-alias-v1"), id.wire()}).bytes);
 }
 
-place_search::place_search(const identity& self, random_source& random, const place_search_config& config)
-    : self_(self), place_(search_place_of(self)), random_(random), config_(config), asked_(config.asked) {}
+place_search::place_search(const identity& self, random_source& random, const place_search_config& config,
+                           internal::standings_ptr nodes)
+    : self_(self), place_(search_place_of(self)), random_(random), config_(config),
+      asked_(config.asked, std::move(nodes)) {}
 
 /// When there are enough contacts at a distance, a new one replaces only a silent one, and a proven one also one that
 /// is not. Nodes that have been up for long tend to stay up, and a flood of new identities pushes out nobody.

@@ -80,7 +80,8 @@ enum class search_by : std::uint8_t { identity, alias };
 /// The machine. Not thread-safe. `random` must outlive it.
 class place_search {
 public:
-  place_search(const identity& self, random_source& random, const place_search_config& config = {});
+  place_search(const identity& self, random_source& random, const place_search_config& config = {},
+               internal::standings_ptr nodes = {});
 
   /// There is a link to this node. `advert`: its signed advert; empty if it is not known yet.
   void add(const identity& node, bytes advert, time_ms now, bool is_proven = true);

@@ -33,6 +33,8 @@ public:
   virtual bool is_established(const identity& node) const = 0;
 };
 
+using standings_ptr = std::shared_ptr<const standings>;
+
 /// What all tables with one limit hold together. Machines in several threads share it, so their node provides it.
 class limit_book {
 public:

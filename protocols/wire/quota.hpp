@@ -155,23 +155,30 @@ struct rate_limit {
 /// window.
 class rate_limiter {
 public:
-  explicit rate_limiter(const rate_limit& limit = {})
-      : window_ms_(limit.window_ms), tries_(limit.together, limit.per_peer) {}
+  /// `nodes` says which peers may use the reserved quarter. Without it, `take` lets all of them.
+  explicit rate_limiter(const rate_limit& limit = {}, internal::standings_ptr nodes = {})
+      : window_ms_(limit.window_ms), tries_(limit.together, limit.per_peer), nodes_(std::move(nodes)) {}
 
   /// Counts a try of `who`, or `amount` bytes of it. Returns 0 if it is within the limits. Otherwise it is not counted,
   /// and the result is the time in ms until the next window.
   std::uint64_t take(const identity& who, time_ms now, std::size_t amount = 1) {
+    return take_for({who, !nodes_ || nodes_->is_established(who)}, now, amount);
+  }
+
+  /// The same, for a caller that knows whether the peer is established.
+  std::uint64_t take_for(const account& who, time_ms now, std::size_t amount = 1) {
     if (now >= began_ + window_ms_) {
       began_ = now;
       tries_.clear();
     }
-    return tries_.take(who, amount) ? 0 : began_ + window_ms_ - now;
+    return tries_.take(who.node, amount, who.established) ? 0 : began_ + window_ms_ - now;
   }
 
 private:
   std::uint64_t window_ms_;
   time_ms began_ = 0;
   quota<> tries_;
+  internal::standings_ptr nodes_;
 };
 
 } // namespace hanse

@@ -14,7 +14,7 @@ from unittest import skipIf
 from scenario_kit import HANSE, Case, main
 
 PROGRAM = Path(HANSE).read_bytes()
-HAS_SANITIZER = b"__asan_init" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes
+HAS_SANITIZER = b"__asan_handle_no_return" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes
 LONG_KEY = "k" * 20_000
 MIB = 1 << 20
 # The command that reads f.json, and how many bytes it allows.

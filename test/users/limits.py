@@ -104,7 +104,7 @@ TESTS = {
 }
 SECONDS_MAX = 1 if os.environ.get("HANSE_OPTIMISED") == "1" else 5
 PROGRAM = Path(HANSE).read_bytes()
-HAS_SANITIZER = b"__asan_init" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes and are slow
+HAS_SANITIZER = b"__asan_handle_no_return" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes and are slow
 
 
 def cap_memory_and_time():

@@ -40,7 +40,7 @@ circuit_relay::circuit_relay(const circuit_rates& rates, std::size_t memory_byte
 expected<unit> circuit_relay::open(const circuit_lane& id, bool is_established, time_ms now, messages& out) {
   assert(id.from != id.to);
   if (lanes_.contains(id)) return error{errc::already_exists, "a circuit has this number"};
-  if (opens_.take(id.from, now) != 0) return error{errc::rate_limited, "too many new circuits"};
+  if (opens_.take_for({id.from, is_established}, now) != 0) return error{errc::rate_limited, "too many new circuits"};
   const auto first = lanes_.lower_bound({id.from, id.to, 0}), last = lanes_.upper_bound({id.from, id.to, UINT64_MAX});
   if (static_cast<std::size_t>(std::distance(first, last)) >= relayed_circuits_per_pair_max)
     end(circuit_lane{first->first}, {errc::table_full, "too many circuits between these two nodes"}, out);

@@ -38,10 +38,11 @@ using relay_effect = std::variant<peer_message, relay_deliver, relay_refused>;
 /// The relay machine of one node: sends, forwards, receives. Not thread-safe. `random` must outlive it.
 class relay {
 public:
-  relay(key_pair self, relay_config config, random_source& random, internal::limit seen = relay_seen_max)
+  relay(key_pair self, relay_config config, random_source& random, internal::limit seen = relay_seen_max,
+        const internal::standings_ptr& nodes = {})
       : self_(std::move(self)), forwards_(config.forwards), random_(random),
-        bytes_({config.bytes_per_minute, config.bytes_per_minute_in_all, relay_quota_ms}),
-        adverts_({relay_adverts_max, 4 * relay_adverts_max, relay_quota_ms}), shares_(std::move(seen)) {}
+        bytes_({config.bytes_per_minute, config.bytes_per_minute_in_all, relay_quota_ms}, nodes),
+        adverts_({relay_adverts_max, 4 * relay_adverts_max, relay_quota_ms}, nodes), shares_(std::move(seen)) {}
 
   /// Sends a signed payload to `recipient` through `relays`, nearest first, 1..relay_hops_max, all different.
   /// Errors: `hop_limit`, `bad_value` (relays), and those of make_bundle.

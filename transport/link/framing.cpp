@@ -87,6 +87,10 @@ expected<std::optional<frame_view>> frame_reader::next() {
   return std::optional{frame_view{static_cast<frame_kind>(kind), rest.subspan(frame_header_size, length)}};
 }
 
+std::size_t frame_reader::announced() const noexcept {
+  return buffered() < frame_header_size ? 0 : frame_header_size + read_u32(view().subspan(read_));
+}
+
 shared_bytes frame_reader::share(byte_view payload) {
   if (frozen_.empty()) {
     // Moving a vector keeps its bytes where they are, so views into it stay valid.

@@ -70,6 +70,9 @@ public:
   /// Buffered bytes of frames that were not returned yet.
   std::size_t buffered() const noexcept { return view().size() - read_; }
 
+  /// The size that the next frame announces, with its header. It is 0 until that header has arrived.
+  std::size_t announced() const noexcept;
+
 private:
   byte_view view() const noexcept { return frozen_.empty() ? byte_view{filling_.data(), filled_} : frozen_.view(); }
   void compact();

@@ -121,6 +121,7 @@ public:
   batch_form batches() const noexcept { return batches_; }          ///< the newest form that the peer reads
   link_role role() const noexcept { return role_; }
   const identity& peer() const noexcept { return session_->peer(); }
+  const frame_reader& reader() const noexcept { return reader_; }
   const link_metrics& metrics() const noexcept { return metrics_; }
   const secure_session& session() const noexcept { return *session_; }
 

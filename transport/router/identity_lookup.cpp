@@ -25,7 +25,8 @@ constexpr std::uint64_t last_search_kind = 4; ///< referrals are for private dom
 } // namespace
 
 identity_lookup::identity_lookup(directory& known, random_source& random)
-    : directory_(known), random_(random), search_(known.scope_.self, random, identity_search_config),
+    : directory_(known), random_(random),
+      search_(known.scope_.self, random, identity_search_config, known.scope_.limits.nodes),
       sources_(known.scope_.limits.sought_identities), tellers_(known.scope_.limits.kept_adverts) {}
 
 const bytes* identity_lookup::advert_of(const identity& subject) const {

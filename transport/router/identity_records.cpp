@@ -120,7 +120,7 @@ void identity_lookup::published(const identity& subject, const std::vector<ident
 }
 
 void identity_lookup::redirect(const identity& peer, const identity& engine) {
-  if (!directory_.flood().publishes() || redirects_.take(peer, now()) != 0) return;
+  if (!directory_.flood().publishes() || redirects_.take_for(directory_.account_of(peer), now()) != 0) return;
   if (const auto host = directory_.host_of(engine); host && host != self())
     tell(peer, engine, false);
   else
@@ -137,7 +137,8 @@ expected<unit> identity_lookup::keep(const identity& from, const std::vector<byt
   (void)directory_.take(record, from);
   if (const auto host = directory_.host_of(offered.subject); host_before && host_before != offered.node) {
     const auto loser = host == offered.node ? host_before : offered.node;
-    if (loser != self() && looks_up(directory_.store_.node(loser)) && redirects_.take(from, now()) == 0)
+    if (loser != self() && looks_up(directory_.store_.node(loser)) &&
+        redirects_.take_for(directory_.account_of(from), now()) == 0)
       tell(loser, offered.subject, true);
   }
   if (kept_.empty()) expire_ms_ = now() + expire_kept_ms;
@@ -201,7 +202,7 @@ void identity_lookup::answer(const search_asked& asked) {
 
 /// A node that searches for its own place may be new. It gets the records for which it is now one of the nearest nodes.
 void identity_lookup::hand_over(const identity& node) {
-  if (kept_.empty() || !may_keep(node) || hand_overs_.take(node, now()) != 0) return;
+  if (kept_.empty() || !may_keep(node) || hand_overs_.take_for(directory_.account_of(node), now()) != 0) return;
   const auto theirs = search_place_of(node), ours = search_place_of(self());
   std::size_t count = 0;
   for (const auto& [subject, kept] : kept_) {

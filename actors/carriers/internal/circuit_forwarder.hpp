@@ -31,7 +31,6 @@ private:
   void flush(transport_host& host);
 
   const bool forwards_;
-  std::set<identity> established_; ///< the nodes that the operator has named
   circuit_relay relay_;
   circuit_relay::messages out_;
   rate_limiter dials_{{32, 512, 60'000}}; ///< of nodes without a link, by the opener of the circuit

@@ -12,6 +12,10 @@ import hanse
 PROGRAM = os.environ["HANSE_PROGRAM"]
 
 
+def is_sanitized():
+    return any(mark in pathlib.Path(PROGRAM).read_bytes() for mark in (b"__asan_handle_no_return", b"__tsan_init"))
+
+
 def has_ended(pid):
     try:
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"

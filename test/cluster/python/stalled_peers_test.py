@@ -3,20 +3,18 @@
 import asyncio
 import json
 import os
-import pathlib
 import signal
 import subprocess
 import unittest
 from typing import Any
 
-from kit import PROGRAM, NodeTest, has_ended
+from kit import PROGRAM, NodeTest, has_ended, is_sanitized
 
 MIB = 1 << 20
-IS_SANITIZED = any(mark in pathlib.Path(PROGRAM).read_bytes() for mark in (b"__asan_init", b"__tsan_init"))
 
 
 class StalledPeersTest(NodeTest):
-    @unittest.skipIf(IS_SANITIZED, "a sanitizer needs more memory than the bound")
+    @unittest.skipIf(is_sanitized(), "a sanitizer needs more memory than the bound")
     async def test_partners_that_take_no_answers_leave_room_for_another(self) -> None:
         node = await self.start(limits={"memory_bytes": 64 * MIB, "heartbeat_ms": 30_000})
         asked, answered = asyncio.Semaphore(0), asyncio.Event()
