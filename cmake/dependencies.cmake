@@ -22,6 +22,11 @@ if(hanse_problems) # nothing else can be tried with these
   message(FATAL_ERROR "${hanse_problems} Name another compiler in CXX.")
 endif()
 
+# A macro keeps the policies of the place where it is defined.
+if(POLICY CMP0167) # msgpack-cxx looks for Boost, whose headers may come without files for CMake
+  cmake_policy(SET CMP0167 OLD)
+endif()
+
 # hanse_find(PACKAGE ARGUMENTS…) is find_package, but goes on if the package is missing.
 macro(hanse_find package)
   find_package(${package} ${ARGN} QUIET)
@@ -42,9 +47,6 @@ if(TARGET SQLite::SQLite3) # CMake 4 deprecates this name, but it is the only on
   set_property(TARGET SQLite::SQLite3 PROPERTY DEPRECATION)
 endif()
 hanse_find(nlohmann_json)
-if(POLICY CMP0167) # msgpack-cxx looks for Boost, whose headers may come without files for CMake
-  cmake_policy(SET CMP0167 OLD)
-endif()
 # Debian 12 installs msgpack-cxx 4 as folder msgpackc-cxx with msgpack-config.cmake; upstream calls it msgpack-cxx.
 hanse_find(msgpack NAMES msgpack-cxx msgpackc-cxx msgpack)
 if(TARGET msgpack-cxx AND NOT TARGET msgpackc-cxx)
