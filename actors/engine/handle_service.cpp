@@ -1,11 +1,13 @@
 // The service for actors_protocol. It passes messages for references to the node's gateway, and the reports of the
 // router to the handle_table.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/caf_private/internal/awaited_responses.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 #include "hanse/actors/engine/internal/session_table.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/turns/durable_engine.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -39,13 +41,22 @@ private:
 
 /// Belongs to an action in a mailbox. An actor that ends destroys the action without running it.
 struct mailbox_mark {
-  explicit mailbox_mark(std::function<void(bool)> done) : done(std::move(done)) {}
+  mailbox_mark(const caf::strong_actor_ptr& actor, std::function<void(bool)> done)
+      : actor(actor.get()), done(std::move(done)) {}
   mailbox_mark(const mailbox_mark&) = delete;
   mailbox_mark& operator=(const mailbox_mark&) = delete;
-  ~mailbox_mark() { done(is_reached); }
+  ~mailbox_mark() { done(is_reached && !(is_held && is_ending(actor.lock()))); }
 
+  void reach() {
+    is_reached = true;
+    // A durable engine has a mailbox of its own, which takes nothing from other nodes during such a wait.
+    is_held = durable_engine::current() == nullptr && hold_action_while_awaiting(actor.lock());
+  }
+
+  caf::weak_actor_ptr actor;
   std::function<void(bool)> done;
   bool is_reached = false;
+  bool is_held = false; ///< behind skipped messages
 };
 
 } // namespace
@@ -76,9 +87,9 @@ caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interfac
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
                    compat::host_type* host) {
   if (compat::is_blocking(actor)) return done(true);
-  auto mark = std::make_shared<mailbox_mark>(std::move(done));
+  auto mark = std::make_shared<mailbox_mark>(actor, std::move(done));
   compat::deliver(actor, nullptr, caf::make_message_id(),
-                  caf::make_message(caf::make_action([mark = std::move(mark)] { mark->is_reached = true; })), host);
+                  caf::make_message(caf::make_action([mark = std::move(mark)] { mark->reach(); })), host);
 }
 
 void when(progress point, const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,

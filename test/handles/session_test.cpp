@@ -37,6 +37,24 @@ void without_links_between_workers(const std::string& name, node_options& option
 
 } // namespace
 
+TEST_CASE("a message is not handled while its receiver awaits a response, nor if the receiver ends meanwhile") {
+  for (const bool ends : {false, true}) {
+    std::optional<caf::error> outcome;
+    crew c{test::seed(), {}};
+    c.in("a", [&outcome](hand& self) {
+      compat::send(&self, self.known["hub"], caf::idle_atom_v, 3000);
+      self.put(self.known["hub"], 1);
+      when_handled(&self, self.known["hub"], [&outcome](const caf::error& why) { outcome = why; });
+    });
+    c.w.run_for(2000);
+    CHECK_FALSE(outcome.has_value());
+    if (ends) caf::anon_send_exit(c.hands["hub"], caf::exit_reason::kill);
+    c.w.run_for(3000);
+    REQUIRE(outcome.has_value());
+    CHECK((outcome == caf::error{}) == c.saw("hub from a", "0:1")); // CAF 0.18 lets the kill wait, too
+  }
+}
+
 TEST_CASE("a burst beyond a node's bound on memory ends the session for both sides, after a prefix") {
   for (const auto* bounded : {"a", "hub"}) {
     INFO("the bound is at ", bounded);
