@@ -45,7 +45,9 @@ class Figures(Case):
         self.assertEqual([(run["variant"], run["seed"], run["ok"]) for run in runs],
                          [(f"n={n}", seed, "1") for n in "23" for seed in "12"])
 
-        alone = self.run_scenario("sim", json.loads(Path("servers.json").read_text()), "--set", "n=3", "--seed", "2")
+        # As the guide says, a scenario with faults repeats a compared run only if it declares a figure.
+        scenario = json.loads(Path("servers.json").read_text()) | {"figures": [{"name": "echoes", "protocol": "echo"}]}
+        alone = self.run_scenario("sim", scenario, "--set", "n=3", "--seed", "2")
         (figures,) = [step["figures"] for step in alone["steps"] if step["do"] == "load"]
         self.assertEqual([float(runs[3][name]) for name in ("calls", "failures", "p50_ms", "faults:crash")],
                          [figures["calls"], figures["failed"], figures["p50_us"] / 1000, 1])

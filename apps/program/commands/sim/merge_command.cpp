@@ -123,6 +123,8 @@ void report_merged(command_context& c, const shard_results& results, const std::
   if (failed) return c.fail("write the results", io_failure(out, failed.value()));
   const bool is_search = first.at("command") == "search";
   auto summary = is_search ? merge_searches(results, out) : merge_comparisons(results, out, lacks);
+  if (summary.code() == errc::permission_denied)
+    return c.fail("write the results", {summary.code(), summary.error().detail + "; name another folder with --out"});
   if (!summary) return c.fail("write the results", summary.error());
   // A failure stands whatever the other shards find, but they may have the evidence that is lacking.
   const bool is_open = !missing.empty() && verdict_in(*summary) < verdict_kind::could_not_run;
