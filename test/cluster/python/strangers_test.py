@@ -75,22 +75,22 @@ class StrangersTest(NodeTest):
         open_circuit(self.friend, others[0])
 
     async def test_a_friend_looks_up_when_strangers_have_used_up_their_questions(self):
-        def answers_to(peer, questions):
+        def answers_to(peer, questions, silence_s=0.05):
             for _ in range(questions):
                 peer.send(peer.node.identity, LOOKUP, [3, 1, peer.key.identity, 0], wire.TELL)
             peer.send(peer.node.identity, wire.NODE, ["ping"])
             kinds = []
-            while frame := peer.link.receive(0.05 if wire.REPLY in kinds else 60):
+            while frame := peer.link.receive(silence_s if wire.REPLY in kinds else 60):
                 messages = wire.read_payload(frame[1]) if frame[0] == wire.DATA else []
                 kinds += ["near" if m.protocol == LOOKUP and wire.unpack(m.body)[0] == 4 else m.kind for m in messages]
             return kinds.count("near")
 
-        questions = 1200
+        answers = 1200  # the most that one peer gets in a minute
         for _ in range(200):
-            if (questions := answers_to(self.peer(), questions)) == 0:
+            if (answers := answers_to(self.peer(), min(2 * answers, 1200))) == 0:
                 break
-        self.assertEqual(questions, 0)
-        self.assertGreater(answers_to(self.friend, 100), 50)
+        self.assertEqual(answers, 0)
+        self.assertEqual(answers_to(self.friend, 100, silence_s=2), 100)
 
 
 if __name__ == "__main__":
