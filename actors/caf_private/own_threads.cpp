@@ -10,7 +10,6 @@
 #include <thread>
 
 namespace hanse::internal {
-namespace {
 
 /// Then an actor makes way for others. Larger: an actor that it has woken may wait longer for an idle thread.
 constexpr std::size_t messages_per_resume = 4;
@@ -39,6 +38,8 @@ public:
 private:
   std::function<void(caf::resumable*)> pass_;
 };
+
+namespace {
 
 struct only_behavior {
   only_behavior(caf::event_based_actor* self, std::function<caf::behavior(caf::event_based_actor*)> make)

@@ -67,19 +67,26 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
   compat::ignore_stray_errors(self_);
   note_marks(config.ours);
   if (wire.fd < 0) return;
+  socket_fd socket{wire.fd};
+  if (auto* filter = internal::link_filter_of(*services_)) {
+    socket = filter->carry(id_, std::move(socket));
+    if (config.expected_peer && !marks_.is_relayed) filter->identify(id_, *config.expected_peer);
+  }
+  unwatched_ = {std::move(wire.poller), std::move(socket)};
+}
+
+/// The constructor must not do this. The poller reports a broken socket at once, and would wake a half-built actor.
+void link_shell::watch_socket() {
+  auto [poller, socket] = std::move(unwatched_);
+  if (!poller) return;
   const auto on_ready = [me = link_actor{self_}, work = under_way_](std::uint64_t) {
     if (work->is_idle && socket_poller::is_only_one_ready())
       internal::tell_on_this_thread(me, nullptr, resume_atom_v);
     else
       compat::anon_send(me, resume_atom_v);
   };
-  socket_fd socket{wire.fd};
-  if (auto* filter = internal::link_filter_of(*services_)) {
-    socket = filter->carry(id_, std::move(socket));
-    if (config.expected_peer && !marks_.is_relayed) filter->identify(id_, *config.expected_peer);
-  }
   try {
-    socket_.emplace(std::move(wire.poller), std::move(socket), on_ready);
+    socket_.emplace(std::move(poller), std::move(socket), on_ready);
     services_->note_trouble("socket_not_watched", "", {});
   } catch (const std::system_error& e) { // the socket is closed, and the handshake times out
     services_->note_trouble("socket_not_watched", "", {errc::io_error, e.what()});
@@ -92,6 +99,7 @@ link_shell::~link_shell() {
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
+  watch_socket();
   return {
       [this](std::vector<outbound>& messages) { take(std::move(messages)); },
       [this](resume_atom) { on_socket(); },

@@ -83,6 +83,7 @@ private:
     credit_ptr charged; ///< for their whole frame
   };
 
+  void watch_socket();
   void set_far(caf::strong_actor_ptr far);
   void take(std::vector<outbound> messages);
   std::vector<outbound> take_beyond_share(std::vector<outbound>& messages) const;
@@ -134,6 +135,7 @@ private:
   link_peers peers_;
   hanse::link link_;
   identity peer_;
+  std::pair<std::shared_ptr<socket_poller>, socket_fd> unwatched_; ///< until the actor runs
   std::optional<stream_socket> socket_;
   caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
   internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
