@@ -14,6 +14,12 @@ constexpr std::uint64_t events_back_max = 256;   ///< whose keys a step back rea
 constexpr std::size_t entry_overhead_bytes = 80; ///< in a page, beside its parcel
 constexpr std::size_t entry_row_size_max = event_content_max + 8 * parcel_size_max;
 
+/// Returns when a stored entry was published. A gap has no date, and damage is reported when a reader gets there.
+time_ms date_in(const identity& topic, auto stored) {
+  const auto entry = stored && !stored->gap ? open_entry(topic, std::move(stored->packed)) : errc::not_found;
+  return entry ? (*entry)->events.front().published_ms : no_date_ms;
+}
+
 } // namespace
 
 /// Returns the keys of the entries that end at `seq` or later. Error: `bad_checksum` if there is none.
@@ -125,12 +131,8 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     return is_filled || (label_.kind == log_kind::whole && reason == gap_reason::lost);
   };
   const auto date_of = [this](lane& l) {
-    if (l.date_ms == 0) {
-      auto stored = read_entry(l.key, l.keys.front());
-      const auto entry = stored && !stored->gap ? open_entry(label_.topic, std::move(stored->packed)) : errc::not_found;
-      l.date_ms = entry ? (*entry)->events.front().published_ms : any_date_ms;
-    }
-    return l.date_ms;
+    if (l.date_ms == no_date_ms) l.date_ms = date_in(label_.topic, read_entry(l.key, l.keys.front()));
+    return l.date_ms != no_date_ms ? l.date_ms : any_date_ms;
   };
   bool has_given_way = false;
   log_page page;
@@ -232,9 +234,8 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
     // Without a keeper, a tail may just have got a part of an old chain. A mark would make the rest count as new.
     if (since_ms != 0 && label_.kind == log_kind::tail && later.first > std::max(c.safe, c.stored_floor)) {
       HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
-      HANSE_TRY(auto stored, read_entry(key, rows.front()));
-      const auto entry = stored.gap ? errc::not_found : open_entry(label_.topic, std::move(stored.packed));
-      if (entry && (*entry)->events.back().published_ms < since_ms) continue;
+      const auto date_ms = date_in(label_.topic, read_entry(key, rows.front()));
+      if (date_ms != no_date_ms && date_ms < since_ms) continue;
     }
     if (later.first > c.stored_floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
   }
@@ -275,8 +276,14 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     std::vector<entry_key> keys = {};
   };
   std::multimap<std::pair<time_ms, std::uint64_t>, lane, std::greater<>> lanes; // no earlier than their last entry
-  for (const auto& [key, c] : chains_) lanes.emplace(std::pair{c.top.stored_ms, c.top.position}, lane{key, c});
   const auto end = at;
+  const auto begin_at_end = [&, all = events, last = position] {
+    std::tie(at, events, position) = std::tie(end, all, last);
+    lanes.clear();
+    for (const auto& [key, c] : chains_) lanes.emplace(std::pair{c.top.stored_ms, c.top.position}, lane{key, c});
+  };
+  begin_at_end();
+  bool goes_by_dates = false;
   const bool may_lack_some = label_.kind == log_kind::tail && has_gaps();
   while (events > 0 && !lanes.empty()) {
     auto node = lanes.extract(lanes.begin());
@@ -298,6 +305,11 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
       while (l.keys.size() > 1 && l.keys[l.keys.size() - 2].last >= mark) l.keys.pop_back();
     } else if (const auto entry = l.keys.back(); entry.size != 0) {
       if (may_lack_some && entry.position - (entry.last - mark) != position) return std::optional<topic_cursor>{};
+      // A filled entry has a date, but no time of arrival. Mixing the two could put a cause behind its effect.
+      if (entry.published_ms != 0 && !may_lack_some && !std::exchange(goes_by_dates, true)) {
+        begin_at_end();
+        continue;
+      }
       l.keys.pop_back();
       const auto count = std::min(events, mark - (l.keys.empty() ? l.low : l.keys.back().last));
       for (auto* number : {&mark, &events, &position}) *number -= count;
@@ -309,7 +321,8 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     }
     if (!l.keys.empty()) {
       const auto& entry = l.keys.back();
-      node.key() = {entry.published_ms != 0 ? entry.published_ms : entry.stored_ms, entry.position};
+      const auto date_ms = goes_by_dates ? date_in(label_.topic, read_entry(l.key, entry)) : entry.published_ms;
+      node.key() = {date_ms != no_date_ms ? date_ms : entry.stored_ms, entry.position};
     }
     lanes.insert(std::move(node));
   }

@@ -176,7 +176,7 @@ void fleet::subscribe(reader& r) {
       const auto stored = r.got.history == 0 || !other->keeps ? at.known : log_in(w.disk_of(other->name).tables);
       std::erase_if(r.got.old, [&stored](std::uint64_t number) { return !stored.contains(number); });
     }
-    r.got.had = r.got.old;
+    r.got.had = at.known;
     r.got.first_near = past.events.size();
     r.got.first_new = never;
     w.run_for(1); // the old events are older than the subscription
@@ -226,6 +226,10 @@ void fleet::keep(site& at, const hanse::topic_retention& retention) {
   past.keeping_nodes.insert(at.name);
   for (auto& r : readers) // a new keeper may get old events late, and then decide where a reader has begun
     if (!at.keeps && r.is_polling && !r.has_start && r.got.history != 0) r.got.old.clear();
+  // A tail has also forgotten when it got the events that it has dropped, and now fetches again.
+  const auto is_dropped = [stored = stored_at(at)](std::uint64_t number) { return !stored.contains(number); };
+  for (auto& r : readers)
+    if (!at.keeps && r.node == at.name && r.is_polling && !r.has_start) std::erase_if(r.got.old, is_dropped);
   if (auto& p = at.promised) p = {std::min(p->age_ms, retention.age_ms), std::min(p->size_bytes, retention.size_bytes)};
   at.keeps = retention;
   state_keeping(at);
@@ -351,6 +355,7 @@ void fleet::expel(site& at) {
   auto& founder = sites.front();
   repair(founder);
   w.note(at.name + " is expelled");
+  expelling_ = at.id;
   // After a restart, the founder changes the domain only when other members have answered.
   for (int tries = 0; !w[founder.name].parts()->domains->expel(founder.domain->id(), at.id); ++tries) {
     w.expect(tries < 60, "the founder expels a node");
@@ -358,6 +363,7 @@ void fleet::expel(site& at) {
     for (auto& other : sites) repair(other);
     w.run_for(1'000);
   }
+  expelling_ = {};
   founder.has_backup = false; // restoring it could undo the expulsion
   for (auto& r : readers)
     if (r.node == at.name) move_reader(r, founder);
@@ -489,6 +495,7 @@ bool fleet::knows_keepers(const site& at) {
     if (!report) return false;
     std::set<hanse::identity> listed;
     for (const auto& keeping : report->keepers) listed.insert(keeping.by);
+    listed.erase(expelling_);
     return listed == keepers;
   });
 }

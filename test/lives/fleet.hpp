@@ -127,7 +127,8 @@ private:
   std::optional<breach> first_breach();
 
   std::string ticket_;
-  bool has_amnesia_ = false; ///< a node has lost data since the last `calm_down`, and may not know the keepers
+  hanse::identity expelling_; ///< still counts as a keeper, because the founder has yet to succeed
+  bool has_amnesia_ = false;  ///< a node has lost data since the last `calm_down`, and may not know the keepers
   bool has_exceeded_quota_ = false;
   std::size_t trace_read_ = 0;
   std::vector<caf::actor> publishers_;

@@ -59,7 +59,7 @@ struct reading {
   std::size_t topic = 0;
   std::uint32_t history = 0;
   time_ms began_ms = 0;
-  numbers had = {};                ///< like `old`, but a restart does not clear it
+  numbers had = {};                ///< all that its node had when it began, whether or not a keeper had it
   numbers old = {};                ///< events that its node had before it began
   std::uint64_t first_near = 0;    ///< the first event that began after it
   std::uint64_t first_new = never; ///< the first event that began after its `subscribe` had returned
