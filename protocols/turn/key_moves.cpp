@@ -372,13 +372,16 @@ expected<unit> key_moves::answer_restored(const identity& from) {
     answer(spread_->earlier, spread_->from);
   else
     answer({}, {});
-  if (!is_sibling(from)) return ok();
-  // The sibling may have forgotten a claim, and that it has kept a key.
-  const bool has_sent_all = !m_.outbox.has_sibling_messages_to(from);
+  return is_sibling(from) ? repeat_claims(from) : ok();
+}
+
+/// A restored sibling may have forgotten a claim, and that it has kept a key. Its reminders end with its own part of
+/// the change, so a claim is repeated even if the first one may still be on its way.
+expected<unit> key_moves::repeat_claims(const identity& from) {
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, SIZE_MAX));
   for (const auto& [key, is, other] : marks) {
     if (other != from || is_congested(from)) continue;
-    if (is == key_mark::kind::claimed && has_sent_all) tell(from, sibling_word::claim, key);
+    if (is == key_mark::kind::claimed) tell(from, sibling_word::claim, key);
     if (is == key_mark::kind::lent && !m_.state.exceeds_quota()) HANSE_CHECK(claim(from, key));
   }
   return ok();

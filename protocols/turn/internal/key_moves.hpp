@@ -164,6 +164,7 @@ private:
 
   expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
+  expected<unit> repeat_claims(const identity& from);
   expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
   expected<unit> share_old_keys();
   expected<unit> give_keys(const identity& to);
