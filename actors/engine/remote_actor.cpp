@@ -329,7 +329,9 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   }
   const bool is_refused = is_gone() && message.number_in_stream == 0; // a reader has to learn that its stream has ended
   if (is_refused && (message.request || message.done)) {
-    fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
+    // A handle for which the node had no room has ended at once, although its receiver may be well.
+    const auto why = exclusive_critical_section([this] { return fail_state_; });
+    fail(std::move(message), why == errc::table_full ? why : caf::make_error(caf::sec::request_receiver_down), host);
     return false;
   }
   if (is_refused && (where.ref || ends_at_loss || message.kind != call_kind::call))
