@@ -195,6 +195,8 @@ TEST_CASE("random mixtures of faults violate no invariant") {
       1798568921748,  // a member called the domain before the idle member had entered it
       17463576357076, // the quickest member of a domain hung, and got all calls
       2806968942170,  // nodes with full tables passed evicted adverts around for ever
+      1798993590767,  // a crash hid that an expulsion was committed
+      1798993592564,  // a full table of handles made a receiver seem down
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

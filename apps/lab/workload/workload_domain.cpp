@@ -120,7 +120,8 @@ void workload_node::rule(const action& a) {
     return count_operation(parts_.domains->promote(d.domain(), target, static_cast<member_level>(a.x)), "promotions",
                            a.what, 0);
   const auto done = parts_.domains->expel(d.domain(), target);
-  if (done) foresee(a);
+  // A crash breaks the promise of an answer, and may come after the commit.
+  if (done || done.code() == errc::engine_error) foresee(a);
   count_operation(done, "removals", a.what, 0);
 }
 
