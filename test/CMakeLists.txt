@@ -9,7 +9,7 @@ target_compile_definitions(hanse_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSE
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
   # There, doctest names tests by their lines, which clash when several files are compiled as one.
   target_compile_definitions(hanse_test_main PUBLIC DOCTEST_COUNTER=__COUNTER__)
-  target_compile_options(hanse_test_main PUBLIC -Wno-c2y-extensions)
+  target_compile_options(hanse_test_main PUBLIC -Wpedantic -Wno-c2y-extensions) # a later -Wpedantic would undo it
 endif()
 if(HANSE_SANITIZE)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED)
