@@ -143,7 +143,10 @@ void kept_topic::place_early(time_ms now) {
 
 void kept_topic::follow_role() {
   const auto& retention = context_.company.retention;
-  if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) log_->set_kind(kind);
+  if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) {
+    log_->set_kind(kind);
+    context_.is_healing |= retention && log_->has_gaps(); // a subscriber may come before `heal` has seen the holes
+  }
   std::vector<topic_retention> others;
   for (const auto& [node, has_disk] : context_.company.keepers)
     if (const auto theirs = context_.company.retention_of(node)) others.push_back(*theirs);

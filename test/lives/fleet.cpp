@@ -486,6 +486,18 @@ void fleet::calm_down() {
   has_amnesia_ &= !are_all_known;
 }
 
+std::set<std::string> fleet::unheard_keepers(const site& at) {
+  std::set<std::string> names;
+  for (const auto* other : members())
+    if (other != &at && other->keeps && other->known_ms == never) names.insert(other->name);
+  for (const auto& [table, rows] : w.disk_of(at.name).tables)
+    for (const auto& [key, value] : rows)
+      if (const auto keeping = names.empty() ? hanse::errc::not_found : hanse::read_unverified_keeping(value))
+        std::erase_if(names,
+                      [&](const std::string& name) { return keeping->keeps && site_of(name).id == keeping->by; });
+  return names;
+}
+
 bool fleet::knows_keepers(const site& at) {
   std::set<hanse::identity> keepers;
   for (const auto* other : members())

@@ -100,6 +100,7 @@ public:
 
   std::uint64_t begin(site& at, event e); ///< returns its number
   void hear(site& at, std::uint64_t number);
+  std::set<std::string> unheard_keepers(const site& at);
 
   hanse::test::world& w;
   story past;

@@ -65,6 +65,10 @@ private:
     if (x.gap->reason == hanse::gap_reason::expired) first_expired_ = std::min(first_expired_, position);
     auto& room = room_[lost.chain.publisher];
     room += lost.last - lost.first + 1;
+    const auto is_at_unheard_keeper = [&](std::uint64_t number) { // a node cannot wait for such a keeper
+      return std::ranges::any_of(
+          keepers_, [&](const keeper_log& k) { return x.unheard.contains(k.node) && k.events.contains(number); });
+    };
     for (const auto number : all_) {
       const auto& e = past_.events[number];
       const auto which = ", event " + std::to_string(number);
@@ -75,6 +79,7 @@ private:
         in_gaps_.insert(number);
         room -= std::min<std::uint64_t>(room, 1);
         if (e.may_repeat) continue; // a keeper may have its other copy
+        if (is_at_unheard_keeper(number)) continue;
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
         require(!reader_.insists || e.may_vanish || !e.is_promised || e.may_expire,
                 "a reader that insists gets what the longest retention covers", x, which);
@@ -87,7 +92,9 @@ private:
         }
       }
     }
-    const auto is_excuse = [this](std::uint64_t number) { return may_be_gone(past_.events[number]); };
+    const auto is_excuse = [&](std::uint64_t number) {
+      return may_be_gone(past_.events[number]) || is_at_unheard_keeper(number);
+    };
     require(past_.has_lost_data || std::any_of(all_.begin(), all_.end(), is_excuse),
             "only retention or a lost disk makes a gap", x);
   }

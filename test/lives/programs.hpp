@@ -72,7 +72,9 @@ private:
     hanse::subscribe_options options{.history = reader_.got.history};
     options.cursor = reader_.cursor;
     options.wait_for_replicas = reader_.got.insists;
-    options.on_lost = [this](const hanse::topic_gap& gap) { unstored_.push_back({0, gap, fleet_.w.wall_ms()}); };
+    options.on_lost = [this](const hanse::topic_gap& gap) {
+      unstored_.push_back({0, gap, fleet_.w.wall_ms(), fleet_.unheard_keepers(site_)});
+    };
     options.on_cursor = [this](const hanse::topic_cursor& cursor) { store(cursor); };
     const auto subscribed = [this](const hanse::subscription& made) {
       if (!is_current()) return made.cancel();
@@ -136,7 +138,9 @@ public:
 private:
   void subscribe() {
     hanse::subscribe_options options{.history = *site_.clerk};
-    options.on_lost = [this](const hanse::topic_gap& gap) { take({0, gap, fleet_.w.wall_ms()}); };
+    options.on_lost = [this](const hanse::topic_gap& gap) {
+      take({0, gap, fleet_.w.wall_ms(), fleet_.unheard_keepers(site_)});
+    };
     const auto subscribed = [this](const hanse::subscription&) {
       if (!context_.store().get<std::string>("began"))
         context_.store().put("began", label("began", fleet_.past.events.size()));

@@ -49,6 +49,7 @@ struct item {
   std::uint64_t number = 0;
   std::optional<hanse::topic_gap> gap = {};
   time_ms at_ms = 0;
+  std::set<std::string> unheard = {}; ///< new keepers of which the node had no record when it decided on the gap
 };
 
 std::string in_words(const item& x);
