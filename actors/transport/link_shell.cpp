@@ -23,7 +23,7 @@ constexpr std::size_t adverts_at_once = 8;
 constexpr std::size_t advert_weight_bytes = link_under_way_max / adverts_at_once; ///< so that more pause the reading
 constexpr std::size_t unsent_part_of_memory = 4;    ///< the outboxes of all links get the node's bound divided by this
 constexpr std::size_t unhandled_part_of_memory = 8; ///< likewise, their input that is under way
-constexpr std::size_t frames_part_of_memory = 8;    ///< likewise, their incomplete frames
+constexpr std::size_t frames_part_of_memory = 16;   ///< likewise, each quota for incomplete frames
 /// A link reads so much of a frame without a claim. Smaller: short calls wait behind the uploads of other peers.
 constexpr std::size_t unclaimed_bytes_max = 16 * 1024;
 /// A link may have so many bytes under way in each direction, however much the others hold. Smaller: pings and short
@@ -56,7 +56,8 @@ expected<session_maker> tls_sessions(const key_pair& key) {
       }};
 }
 
-link_memory::link_memory(std::size_t bound) : bound(bound), frames(bound / frames_part_of_memory) {}
+link_memory::link_memory(std::size_t bound)
+    : bound(bound), direct_frames(bound / frames_part_of_memory), relayed_frames(bound / frames_part_of_memory) {}
 
 link_shell::link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions,
                        link_config config, link_wire wire, link_peers peers, std::optional<key_pair> node_key)
@@ -95,7 +96,7 @@ void link_shell::watch_socket() {
 
 link_shell::~link_shell() {
   peers_.memory->unsent -= counted_unsent_;
-  if (claimed_bytes_ != 0) peers_.memory->frames.release(id_);
+  if (claimed_bytes_ != 0) frames().release(id_);
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -485,28 +486,31 @@ time_ms link_shell::debt_pause_ms(time_ms now) const {
   return socket_ ? debt_.pause_ms(now) : 0;
 }
 
+internal::frame_quota& link_shell::frames() const {
+  return marks_.is_relayed ? peers_.memory->relayed_frames : peers_.memory->direct_frames;
+}
+
 /// Claims memory for a long frame that has begun to arrive. Each frame queues anew, so that links take turns.
 void link_shell::claim_frame(const link_effects& effects) {
   if (peers_.memory->bound == 0) return;
   const auto announced = link_.state() == link_state::closed ? 0 : link_.reader().announced();
   const auto size = announced > unclaimed_bytes_max ? announced : 0;
   if (size == claimed_bytes_ && effects.data.empty() && effects.adverts.empty()) return;
-  auto& frames = peers_.memory->frames;
-  if (std::exchange(claimed_bytes_, size) != 0) frames.release(id_);
+  if (std::exchange(claimed_bytes_, size) != 0) frames().release(id_);
   if (size == 0) return;
-  frames.reserve({id_, size, services_->account_of(peer_).established,
-                  [me = link_actor{self_}] { compat::anon_send(me, credit_atom_v); }});
+  frames().reserve({id_, size, services_->account_of(peer_).established,
+                    [me = link_actor{self_}] { compat::anon_send(me, credit_atom_v); }});
 }
 
 bool link_shell::waits_for_frame_quota() const {
-  return claimed_bytes_ != 0 && !peers_.memory->frames.is_granted(id_);
+  return claimed_bytes_ != 0 && !frames().is_granted(id_);
 }
 
 /// While the memory for frames is short, a read must not reach far into a frame that has no claim yet.
 std::size_t link_shell::read_size_max() const {
   const auto usual =
       std::min(under_way_->is_idle ? internal::lone_bytes_max : socket_read_max, debt_.read_max(services_->now_ms()));
-  if (peers_.memory->bound == 0 || !peers_.memory->frames.is_short_of(frame_size_max)) return usual;
+  if (peers_.memory->bound == 0 || !frames().is_short_of(frame_size_max)) return usual;
   const auto missing = claimed_bytes_ == 0 || waits_for_frame_quota() ? 0 : claimed_bytes_ - link_.reader().buffered();
   return std::min(usual, std::max(missing, unclaimed_bytes_max));
 }

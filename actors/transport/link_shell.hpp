@@ -38,7 +38,9 @@ struct link_memory {
   const std::size_t bound;               ///< of the node's memory; 0: none
   std::atomic<std::size_t> unsent{0};    ///< bytes in the outboxes
   std::atomic<std::size_t> unhandled{0}; ///< bytes that were received and are under way
-  internal::frame_quota frames;          ///< unused without a bound
+  /// Unused without a bound. A relayed frame arrives within the frames of a direct link, so with one quota for both, it
+  /// could hold the memory for which its own rest waits.
+  internal::frame_quota direct_frames, relayed_frames;
 };
 
 /// The connection to the peer.
@@ -116,6 +118,7 @@ private:
   void write(bytes& data);
   void wait_for_socket();
   time_ms debt_pause_ms(time_ms now) const;
+  internal::frame_quota& frames() const;
   void claim_frame(const link_effects& effects);
   bool waits_for_frame_quota() const;
   std::size_t read_size_max() const;
@@ -140,7 +143,7 @@ private:
   caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
   internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
   std::deque<caf::byte_buffer> unread_;               ///< from `far_`; it waits only while reading pauses
-  std::size_t claimed_bytes_ = 0;                     ///< of link_memory::frames, for the frame that is arriving
+  std::size_t claimed_bytes_ = 0;                     ///< of `frames`, for the frame that is arriving
 
   std::deque<advert_slice> unlearned_; ///< not yet given to the router
   bool is_router_learning_ = false;    ///< it has a full slice

@@ -47,6 +47,26 @@ class StalledPeersTest(NodeTest):
                 call.cancel()
             await asyncio.gather(*calls, return_exceptions=True)
 
+    @unittest.skipIf(is_sanitized(), "a sanitizer needs more memory than the bound")
+    async def test_uploads_through_a_relay_leave_memory_for_the_link_that_carries_them(self) -> None:
+        relay = await self.start("relay", relay={"forwards": True, "bytes_per_second": 500_000})  # so that the uploads overlap
+        hidden: dict[str, Any] = {"listen": [], "schemes": ["tls", "circuit"], "relay": {"tickets": [(await relay.status())["ticket"]]}}
+        node = await self.start(limits={"memory_bytes": 64 * MIB}, **hidden)
+
+        class Scale:
+            async def weigh(self, caller: str, data: bytes) -> int:
+                return len(data)
+
+        scale = (await node.engine("scale/1.0", name="scale")(Scale)).identity
+        ticket = (await node.status())["ticket"]
+        peers = [await self.start(f"peer{i}", peers=[ticket], **hidden) for i in range(12)]
+        for peer in peers:
+            await self.shell("trust", (await peer.status())["identity"], 255)
+            await peer.remote(scale, timeout=30, reliable=True).weigh(b"")
+        uploads = [peer.remote(scale, timeout=60).weigh(bytes(900_000)) for peer in peers]
+        outcomes = await asyncio.gather(*uploads, return_exceptions=True)
+        self.assertEqual({x for x in outcomes if "the engine is behind" not in str(x)}, {900_000})  # that refusal shows an arrival, too
+
     def bound_in_group(self, files: dict[str, str], **limits: Any) -> int:
         """Returns the bound of a node in the cgroup /pod/node, where /sys/fs/cgroup has these files. 0 is none."""
         if subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode != 0:
