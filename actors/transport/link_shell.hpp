@@ -38,8 +38,7 @@ struct link_memory {
   const std::size_t bound;               ///< of the node's memory; 0: none
   std::atomic<std::size_t> unsent{0};    ///< bytes in the outboxes
   std::atomic<std::size_t> unhandled{0}; ///< bytes that were received and are under way
-  /// Unused without a bound. A relayed frame arrives within the frames of a direct link, so with one quota for both, it
-  /// could hold the memory for which its own rest waits.
+  /// The quotas of a bounded node. A direct link carries the relayed frames, so those must not use up its quota.
   internal::frame_quota direct_frames, relayed_frames;
 };
 

@@ -162,7 +162,7 @@ void kept_topic::follow_role() {
   log_->erase_until(context_.company.erased_ms);
 }
 
-/// Lets no event of a keeper expire on the strength of records from before its start or its sleep.
+/// Suspends a replica's expiry after a start or a sleep, until other members have told it of new replicas.
 void kept_topic::follow_absence(time_ms now) {
   if (now > poll_ms_ + timer_delay_max_ms) absence_ = absence{poll_ms_ + timer_delay_max_ms};
   if (absence_) {

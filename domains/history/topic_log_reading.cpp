@@ -327,7 +327,7 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     lanes.insert(std::move(node));
   }
   if (events != 0) return std::optional<topic_cursor>{};
-  // A filled hole can be older than events that the log has dropped. A reader that begins there must hear of those.
+  // A filled hole can be older than events that the log has dropped. A reader that begins there needs their gap.
   identity begun;
   for (const auto& [key, c] : chains_) {
     const auto mark = at.mark_of(key);

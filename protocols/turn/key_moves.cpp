@@ -375,8 +375,8 @@ expected<unit> key_moves::answer_restored(const identity& from) {
   return is_sibling(from) ? repeat_claims(from) : ok();
 }
 
-/// A restored sibling may have forgotten a claim, and that it has kept a key. Its reminders end with its own part of
-/// the change, so a claim is repeated even if the first one may still be on its way.
+/// Repeats the claims that a restored sibling may have forgotten. It does not wait for messages that are under way,
+/// because this may be the sibling's last reminder.
 expected<unit> key_moves::repeat_claims(const identity& from) {
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, SIZE_MAX));
   for (const auto& [key, is, other] : marks) {

@@ -214,7 +214,7 @@ void retention_raised_behind_a_keeper(fleet& f) {
   f.w.expect(!f.stored_at(laptop).contains(number), "it expires when another keeper has it");
 }
 
-/// The only keeper keeps for a month and is away for longer. Meanwhile, another node begins to keep for a year.
+/// The only replica is away for longer than its retention. Meanwhile, a replica with a longer one begins.
 void begin_behind_the_only_keeper(fleet& f, bool is_asleep) {
   constexpr hanse::topic_retention month{.age_ms = 30ULL * 86'400'000};
   auto &laptop = founder_of(f), &server = *f.members().back();

@@ -141,7 +141,7 @@ public:
   /// Returns the chains with events that a replica with this retention has yet to confirm.
   std::vector<chain_key> owed_chains(const topic_retention& retention) const;
 
-  /// Whether it holds events beyond its retention because it owes them, or may owe them.
+  /// Whether it holds events beyond its retention because another replica may need them.
   bool is_overdue() const noexcept { return is_overdue_; }
 
   /// Returns how many owed events it had to drop since the last call.
