@@ -28,6 +28,11 @@ bool is_from_old_form(const value_ptr& entry) {
   return entry->value && entry->original.value_or(entry->as_seen()).stamp == 1;
 }
 
+/// Whether its author has signed the entry again with an earlier date; see `date_anew`.
+bool has_new_date(const value_entry& entry) {
+  return entry.original && entry.original->stamp > entry.stamp;
+}
+
 } // namespace
 
 shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync)
@@ -176,7 +181,9 @@ expected<unit> shared_values::write(const std::string& key, const std::optional<
 void shared_values::sign_again(const value_list& entries, const value_ptr& winner, time_ms now) {
   const auto key = entries.front()->key;
   if (!winner) return sign({key}, entries, now);
-  sign({.key = key, .value = winner->value, .original = winner->original.value_or(winner->as_seen())}, entries, now);
+  // Other members have refused the original of an entry with a new date, so their writes would never replace it.
+  const auto original = winner->original && !has_new_date(*winner) ? *winner->original : winner->as_seen();
+  sign({.key = key, .value = winner->value, .original = original}, entries, now);
 }
 
 bool shared_values::carries_for(const identity& author) const {
@@ -229,7 +236,7 @@ void shared_values::date_anew(const value_ptr& own, time_ms now) {
 /// date of such an entry is unknown, so the other value may be the later one.
 void shared_values::give_way(std::string_view key, time_ms now) {
   const auto own = table_.find(key, own_.identity());
-  if (!own || !own->original || own->original->stamp <= own->stamp) return;
+  if (!own || !has_new_date(*own)) return;
   const auto& all = table_.find(key);
   const auto is_rival = [&](const value_ptr& e) { return e != own && e->value && !is_replaced(*e, all); };
   if (winner_of(all) != own || std::none_of(all.begin(), all.end(), is_rival)) return;

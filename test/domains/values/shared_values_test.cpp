@@ -119,6 +119,20 @@ TEST_CASE("a value with a new date gives way to a write that its author hears of
   for (const std::uint64_t n : {11U, 12U, 13U}) CHECK(c.get(n, "k") == "later");
 }
 
+TEST_CASE("a value with a new date stays erased if its author is expelled at the same time") {
+  club c;
+  REQUIRE(c.with(12, [&](auto& m, auto& out) { return m.put(id(1), "k", to_bytes("early"), c.now + 600'000, out); }));
+  c.restart(12);
+  c.run(15'000);
+  REQUIRE(c.get(13, "k") == "early");
+  for (const std::uint64_t n : {11U, 12U}) c.unlink(c.node(n), c.node(13));
+  REQUIRE(c.erase(13, "k"));
+  REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.expel(id(1), id(12), c.now, out); }));
+  c.link(11, 13);
+  c.run(15'000);
+  for (const std::uint64_t n : {11U, 13U}) CHECK(c.get(n, "k") == "none");
+}
+
 TEST_CASE("after all clocks were set back, members overwrite values, and a newcomer gets them") {
   club c;
   const auto ahead = c.now + day_ms;
