@@ -254,13 +254,12 @@ bool block_exchange::somebody_may_give(const wanted_block& w, time_ms now) const
 
 /// Handles open wants that no known member can deliver: asks random members, then searches, then gives up.
 void block_exchange::look_around(time_ms now, block_effects& out) {
-  // A round ends early only if all linked members lack the block. A silent member may have it, and may not yet know
-  // that this node has joined.
+  // A round ends early only if all members lack the block. A silent member may have it: its link may still be coming
+  // up, or it may not yet know that this node has joined.
   const auto is_denied_by_all = [this](const wanted_block& w) {
-    if (w.lacks.empty()) return false;
-    const auto is_silent = [&w](const auto& m) { return m.second.is_present && !w.lacks.contains(m.first); };
-    const auto gives = [&w](const auto& m) { return m.second.gives && w.lacks.contains(m.first); };
-    return std::ranges::none_of(members_, is_silent) && std::ranges::any_of(members_, gives);
+    const auto denies = [&w](const auto& m) { return m.second.is_present && w.lacks.contains(m.first); };
+    const auto gives = [](const auto& m) { return m.second.gives; };
+    return std::ranges::all_of(members_, denies) && std::ranges::any_of(members_, gives);
   };
   std::vector<digest> near, far, missing;
   std::size_t scanned = 0;

@@ -111,7 +111,7 @@ TEST_CASE("the number of wanted blocks is limited, and blocks that are not wante
   CHECK(f.said<blocks_get>().empty());
 }
 
-TEST_CASE("a search ends early only when each linked member has said that it lacks the block") {
+TEST_CASE("a search ends early only when each member, linked or not, has said that it lacks the block") {
   fixture f;
   const std::vector names{blake2b_256(block_of(1))};
   f.exchange.peer_up(key_of(2).identity());
@@ -125,6 +125,8 @@ TEST_CASE("a search ends early only when each linked member has said that it lac
   deny({1});
   CHECK(f.effects<block_missing>().empty());
   deny({1, 2});
+  CHECK(f.effects<block_missing>().empty());
+  deny({1, 2, 3});
   CHECK(f.effects<block_missing>().size() == 1);
 }
 
