@@ -29,6 +29,19 @@ domain_message wrapped(const identity& domain, peer_message&& m) {
   return {m.to, domain_channel::domain, encode(lattice_body{domain, std::move(m.body)})};
 }
 
+/// Whether this node is a member only because an Add is concurrent with its own Remove. An Add after the Remove is
+/// deliberate, for example so that the node can be expelled.
+bool is_departure_overruled(const domain_lattice& lattice, const identity& self) {
+  const auto grant = lattice.map().last_grant(self);
+  if (!lattice.is_member(self) || grant == no_block) return false;
+  const auto& g = lattice.lace().graph();
+  return std::ranges::any_of(lattice.lace().accepted(), [&](block_index b) {
+    if (g[b].bare || g.creator(b) != self || g.in_past(b, grant)) return false;
+    const auto op = decode_map_op(g.payload(b));
+    return op && op->kind == map_op_kind::remove && op->key == map_key{self};
+  });
+}
+
 } // namespace
 
 // --- the network ---
@@ -384,6 +397,9 @@ void domain_node::tick(time_ms now, domain_effects& out) {
     if (!e->is_active()) continue;
     if (flush_overlay(*e, now, out)) view(*e, out);
     e->membership->tick(now, taking<membership_effects>{*this, now, out, e.get()});
+    if (e->role == domain_role::leaving && e->lattice() != nullptr && is_departure_overruled(*e->lattice(), self_) &&
+        e->membership->withdraw(self_, now, taking<membership_effects>{*this, now, out, e.get()}))
+      e->leaves_at = now + config_.leave_ms;
     if (e->role == domain_role::leaving && now >= e->leaves_at) depart(*e, {}, out);
     if (e->role == domain_role::member && now >= e->asks_again_at) end_silence(*e, now, out);
     if (e->removes_at && now >= *e->removes_at) remove_silent(*e, now, out);

@@ -223,6 +223,22 @@ TEST_CASE("a member that leaves is removed everywhere, and can come back") {
   CHECK(w.members(13).size() == 4);
 }
 
+TEST_CASE("a promotion keeps a leaving node among the members only if its author knew that the node had left") {
+  for (const bool knew : {false, true}) {
+    domain_world w;
+    start_two(w);
+    if (!knew)
+      for (const std::uint64_t n : {11U, 13U}) w.unlink(w.node(n), w.node(12));
+    REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.leave(id(1), w.now, out); }));
+    w.run(2'000);
+    REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(12), 5, w.now, out); }));
+    if (!knew) w.link(11, 12);
+    w.run(25'000);
+    CHECK(w.report(12).role == domain_role::outside);
+    for (const std::uint64_t n : {11U, 13U}) CHECK(w.machine(n).membership(id(1))->is_member(id(12)) == knew);
+  }
+}
+
 TEST_CASE("a node that leaves while its request to join is under way does not stay a member") {
   domain_world w{0, {50, 50}};
   auto c = two_instances(auth_mechanism::none);
