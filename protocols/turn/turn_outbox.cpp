@@ -173,11 +173,13 @@ void turn_outbox::give_back(const charge& room) {
 expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const turn_cause& cause) {
   std::vector<charge> taken; // by all but the last message, so that each one sees what those before it leave
   const envelope* refused = nullptr;
+  const bool was_empty = outbox_shares_.used() == 0;
   for (std::size_t i = 0; i < messages.size() && !refused; ++i) {
     const auto& p = *messages[i];
     const bool is_call = !is_any_answer(p.message);
-    const auto room =
-        find_room(p, holder_of(p.message.destination, is_call), is_call, cause, static_cast<bool>(cause.payer));
+    // The turn's calls may exceed its caller's share of an empty outbox. Waiting would never make room for the answer.
+    const bool may_use_reserve = cause.payer || (was_empty && !is_call && i > 0);
+    const auto room = find_room(p, holder_of(p.message.destination, is_call), is_call, cause, may_use_reserve);
     if (!room.to)
       refused = &p.message;
     else if (i + 1 < messages.size())
