@@ -12,6 +12,10 @@ foreach(replay IN ITEMS
     50398:1,3,4,5,6,7,8,9,10,11,13,16,17,19 # a newcomer is first pointed to an archive that nobody has
     1798917740150:1,2,3,4,5,6,7,8,11,12,13 # a new introducer admits a member whose promotion it does not know yet
     1798979000332:13,14,15,17,18 # members still download an archive when the quiet time begins
+    1798993590747:2,3 # after a split, one member still lacks a value that has lost
+    1798993591159:14,16,18 # during a succession, a member erases a value that has got a new date
+    1798993591536:1,5,9,10,11,13,14,15 # a get begins after a sleep, before the holder is linked again
+    1798993591648:2,14,16,18 # a member leaves before it has heard of its promotion
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})
   add_test(NAME sim_years_seed_${seed} COMMAND years)

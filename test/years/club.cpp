@@ -252,8 +252,10 @@ void club::await_agreement() {
   for (const auto* p : members()) await("all members know the members and levels", [&] { return knows_members(*p); });
   await_values(members(), book, "all members have the values");
   const auto state_at = [this](const person* p) { return done(at(*p).domains->report(domain()), "a report").state; };
-  for (const auto* p : members())
-    await("all members report the same state", [&] { return state_at(p) == state_at(introducer); });
+  // All at once, because the introducer may learn more after a member has agreed with it.
+  await("all members report the same state", [&] {
+    return std::ranges::all_of(members(), [&](const person* p) { return state_at(p) == state_at(introducer); });
+  });
 }
 
 std::size_t club::stored_bytes(const person& p) {
