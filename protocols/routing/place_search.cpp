@@ -43,8 +43,8 @@ identity search_alias_of(const identity& id) {
 
 place_search::place_search(const identity& self, random_source& random, const place_search_config& config,
                            internal::standings_ptr nodes)
-    : self_(self), place_(search_place_of(self)), random_(random), config_(config),
-      asked_(config.asked, std::move(nodes)) {}
+    : self_(self), place_(search_place_of(self)), random_(random), config_(config), nodes_(std::move(nodes)),
+      asked_(config.asked, nodes_) {}
 
 /// When there are enough contacts at a distance, a new one replaces only a silent one, and a proven one also one that
 /// is not. Nodes that have been up for long tend to stay up, and a flood of new identities pushes out nobody.
@@ -220,7 +220,9 @@ expected<unit> place_search::take_referrals(const identity& from, const identity
     const auto count = [this](auto field, const identity& id) {
       return static_cast<std::size_t>(std::ranges::count(referrals_, id, field));
     };
-    if (referrals_.size() + count(&referral::node, from) >= config_.referrals_max || // a node gets at most half
+    const bool is_established = !nodes_ || nodes_->is_established(from);
+    if (!internal::fits_share(config_.referrals_max, referrals_.size(), count(&referral::node, from), 1,
+                              is_established) ||
         count(&referral::alias, alias) >= search_nodes_max)
       return error{errc::table_full, "introducers of private domains"};
     referrals_.push_back({alias, from, std::move(named.front().advert), now + config_.referral_ms});

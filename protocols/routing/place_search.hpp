@@ -179,6 +179,7 @@ private:
   std::vector<contact> contacts_;
   std::vector<referral> referrals_;
   lookups lookups_;
+  internal::standings_ptr nodes_; ///< null: all nodes are established
   rate_limiter asked_;
   time_ms refresh_at_ = 0; ///< 0: there is no contact yet
   time_ms usual_ms_ = 0;   ///< how long answers take, smoothed

@@ -273,4 +273,30 @@ TEST_CASE("domain search: unrequested, repeated and malformed messages are refus
   CHECK(a.contacts() == 1); // nodes in an answer become contacts only when they answer themselves
 }
 
+TEST_CASE("domain search: strangers leave a quarter of the referrals to established nodes") {
+  struct listed_standings : internal::standings {
+    std::map<identity, bool> nodes;
+    void set_default(bool) override {}
+    void set(const identity& node, bool is_established) override { nodes[node] = is_established; }
+    bool is_established(const identity& node) const override { return nodes.at(node); }
+  };
+  seeded_random random{7};
+  const auto standings = std::make_shared<listed_standings>();
+  const auto here = random_identity(random);
+  domain_search keeper{here, random, {.referrals_max = 8}, standings};
+  const auto accepted_offers = [&](bool are_established) {
+    int count = 0;
+    for (int i = 0; i < 10; ++i) {
+      const auto node = random_identity(random);
+      standings->set(node, are_established);
+      search_effects offer, out;
+      domain_search{node, random}.offer_referral(here, random_identity(random), to_bytes("advert"), offer);
+      if (keeper.receive(node, std::get<peer_message>(offer.front()).body, 1, out)) ++count;
+    }
+    return count;
+  };
+  CHECK(accepted_offers(false) == 6);
+  CHECK(accepted_offers(true) == 2);
+}
+
 } // namespace domain_search_test
