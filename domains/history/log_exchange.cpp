@@ -47,7 +47,10 @@ void kept_topic::set_company(log_company company, time_ms now) {
   if (c.retention && before.retention && c.retention->age_ms < before.retention->age_ms) absence_.reset();
   follow_role();
   if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
-  if (c.is_unused && !before.is_unused && is_offering()) look(now);
+  if (c.is_unused && !before.is_unused) {
+    offer_unconfirmed();
+    if (is_offering()) look(now);
+  }
 }
 
 /// A question names all chains, so with many chains it is asked more rarely.
@@ -77,6 +80,12 @@ void kept_topic::offer_to_keepers(time_ms now) {
   offer_ticket_ = context_.last_ticket;
   if (!context_.company.retention) offered_ = log_->tops().marks;
   if (is_offering()) look(now);
+}
+
+/// Adds the events that no keeper has confirmed to the offer. An unused log closes when its offer ends, and keepers
+/// could then get those events only from their publishers, which may lose their disks.
+void kept_topic::offer_unconfirmed() {
+  for (const auto& chain : log_->unsafe_chains(SIZE_MAX)) offered_[chain] = log_->tops().mark_of(chain);
 }
 
 /// Returns the retention of a keeper, if this log owes its events to such keepers.
@@ -160,6 +169,8 @@ void kept_topic::reconcile(time_ms now) {
     auto ask = fetch_.ask(next->second, log_->tops());
     if (is_full()) ask.page_bytes = 0;
     ask.may_skip = may_skip_ && !company.retention;
+    // The offer grows with each question. If it grew with each event, it would never end in a busy topic.
+    if (company.is_unused && is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
     context_.send(next->first, ask);
   }

@@ -348,6 +348,27 @@ TEST_CASE("a new keeper gets the events of a node that no longer takes part") {
   CHECK(t.heard == "word");
 }
 
+TEST_CASE("a node whose subscriber has ended stays in the topic until a keeper has its events") {
+  plain_topic_world t{{"keeper", "publisher", "witness"}};
+  REQUIRE(t.words_at("keeper").keep());
+  const auto topic = t.words_at("witness").id();
+  auto& topics = *t.w["witness"].parts()->topics;
+  const auto token = topics.open({.topic = topic});
+  REQUIRE(token);
+  t.w.run_for(30'000);
+  t.w.crash("keeper");
+  REQUIRE(t.words_at("publisher").publish("word"));
+  t.w.run_for(30'000);
+  t.w.crash("publisher");
+  topics.unsubscribe(*token);
+  t.w.run_for(300'000);
+  t.restart("keeper");
+  t.subscribe_at("keeper", topic_history_max);
+  t.w.run_for(120'000);
+  CHECK(t.heard == "word");
+  CHECK_FALSE(topics.report(topic)->info.here);
+}
+
 TEST_CASE("a durable subscriber is told how many events are gone") {
   topic_world t{test::seed()};
   REQUIRE(t.words().publish("first "));

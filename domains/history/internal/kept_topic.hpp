@@ -145,6 +145,7 @@ private:
   time_ms busy_pause_ms() const;
   void reconcile(time_ms now);
   std::optional<topic_retention> longest_retention_of(const identity& node) const;
+  void offer_unconfirmed();
   void ask_longest_keepers(time_ms now);
   std::vector<chain_key> wanted_receipts(const identity& from) const;
   void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
@@ -179,7 +180,7 @@ private:
   time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
   bool may_skip_ = true;
   std::uint64_t offer_ticket_ = 0;                      ///< the last one before `offer_to_keepers`
-  std::map<chain_key, std::uint64_t> offered_;          ///< the tops of `offer_to_keepers` that it still owes
+  std::map<chain_key, std::uint64_t> offered_;          ///< the offered tops that it still owes
   std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
   time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
   std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom
