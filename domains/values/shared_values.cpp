@@ -99,7 +99,7 @@ void shared_values::flush_rows(membership_effects& out) {
 
 void shared_values::flush(time_ms now, membership_effects& out) {
   if (!is_started_) return;
-  if (has_compared() && !pull_) date_refused_anew(now);
+  if (!refused_.empty() && !pull_ && (has_compared() || are_all_others_newcomers())) date_refused_anew(now);
   flush_rows(out);
   send_news(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
@@ -243,6 +243,13 @@ void shared_values::give_way(std::string_view key, time_ms now) {
   const auto tombstone = sign_entry(domain_, own_, {key, own->stamp + 1, own->seen});
   table_.add(tombstone, now);
   add_news(tombstone, {});
+}
+
+/// Newcomers wait for the entries that are dated ahead, so this node must not wait to compare its values with theirs.
+bool shared_values::are_all_others_newcomers() const {
+  return std::ranges::all_of(map_.member_ids(), [this](const identity& member) {
+    return member == own_.identity() || newcomers_.contains(member);
+  });
 }
 
 /// An entry that other members may have keeps its date, because it would replace its own new version.

@@ -39,6 +39,7 @@ void shared_values::caught_up(time_ms peer_since_ms) {
   if (peer_since_ms == no_values) return;
   since_ms_ = std::min(since_ms_, peer_since_ms);
   is_in_doubt_ = false;
+  newcomers_.clear();
 }
 
 expected<unit> shared_values::receive(const identity& from, byte_view body, time_ms now) {
@@ -66,6 +67,10 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
 void shared_values::on(const identity& from, const values_summary& summary, time_ms now) {
   const bool is_equal = summary.root == root();
   const bool may_be_stale = is_in_doubt_ && has_joined();
+  if (may_be_stale && summary.since_ms == no_values && map_.is_member(from))
+    newcomers_.insert(from);
+  else
+    newcomers_.erase(from);
   if (is_equal) {
     early_ = 0;
     shared_ms_ = std::max(shared_ms_, reach_ms_);

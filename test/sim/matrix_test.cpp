@@ -197,6 +197,7 @@ TEST_CASE("random mixtures of faults violate no invariant") {
       2806968942170,  // nodes with full tables passed evicted adverts around for ever
       1798993590767,  // a crash hid that an expulsion was committed
       1798993592564,  // a full table of handles made a receiver seem down
+      1799004591608,  // a founder with a corrected clock and its first newcomer waited for each other's values
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

@@ -120,6 +120,7 @@ private:
   void shrink_replaced(time_ms now);
   void sign_again(const value_list& entries, const value_ptr& winner, time_ms now);
   void date_anew(const value_ptr& own, time_ms now);
+  bool are_all_others_newcomers() const;
   void date_refused_anew(time_ms now);
   void give_way(std::string_view key, time_ms now);
   time_ms latest_ms(const identity& except = {}) const;
@@ -169,6 +170,7 @@ private:
   std::size_t early_ = 0;
   value_list refused_; ///< own entries that were too early for the last member that asked
   std::set<identity> waiting_peers_;
+  std::set<identity> newcomers_; ///< members that have said that they have no values, while this node is in doubt
   std::vector<news_item> news_;
   std::size_t news_bytes_ = 0;
   round_pace rounds_;
