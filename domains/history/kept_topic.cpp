@@ -227,6 +227,7 @@ void kept_topic::committed(time_ms now) {
   readers_.stored(stored);
   std::ranges::copy_if(stored, std::back_inserter(context_.out.stored), std::not_fn(&topic_log::appended::fills_hole));
   if (!stored.empty()) poll_soon(busy_pause_ms(), now);
+  if (!stored.empty() && !is_offering()) offer_unconfirmed();
   if (!early_.empty() && !stored.empty()) early_ms_ = now;
   for (const auto& [node, ask] : std::exchange(deferred_, {})) answer(node, ask, now);
 }

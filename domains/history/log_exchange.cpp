@@ -82,9 +82,10 @@ void kept_topic::offer_to_keepers(time_ms now) {
   if (is_offering()) look(now);
 }
 
-/// Adds the events that no keeper has confirmed to the offer. An unused log closes when its offer ends, and keepers
+/// Lets an unused log offer the events that no keeper has confirmed. Such a log closes when its offer ends, and keepers
 /// could then get those events only from their publishers, which may lose their disks.
 void kept_topic::offer_unconfirmed() {
+  if (!context_.company.is_unused) return;
   for (const auto& chain : log_->unsafe_chains(SIZE_MAX)) offered_[chain] = log_->tops().mark_of(chain);
 }
 
@@ -170,7 +171,7 @@ void kept_topic::reconcile(time_ms now) {
     if (is_full()) ask.page_bytes = 0;
     ask.may_skip = may_skip_ && !company.retention;
     // The offer grows with each question. If it grew with each event, it would never end in a busy topic.
-    if (company.is_unused && is_offering()) offer_unconfirmed();
+    if (is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
     context_.send(next->first, ask);
   }

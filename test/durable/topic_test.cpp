@@ -11,6 +11,8 @@ using word_actor = caf::typed_actor<caf::result<void>(std::string)>;
 namespace durable_test {
 namespace {
 
+constexpr time_ms longest_poll_ms = 320'000; ///< after which a quiet log asks its keepers for receipts again
+
 /// The nodes "client" and "a" in a domain. The engine of "a" notes the events of a topic, and the gaps.
 struct topic_world {
   explicit topic_world(std::uint64_t seed) : w{seed} {
@@ -366,7 +368,30 @@ TEST_CASE("a node whose subscriber has ended stays in the topic until a keeper h
   t.subscribe_at("keeper", topic_history_max);
   t.w.run_for(120'000);
   CHECK(t.heard == "word");
+  t.w.run_for(longest_poll_ms);
   CHECK_FALSE(topics.report(topic)->info.here);
+}
+
+TEST_CASE("a node that is about to leave a topic stays for an event that arrives after its offer") {
+  plain_topic_world t{{"keeper", "publisher", "witness"}};
+  REQUIRE(t.words_at("keeper").keep());
+  t.w.run_for(3'000);
+  for (const auto* name : {"witness", "publisher"}) REQUIRE(t.words_at(name).publish("old "));
+  t.w.run_for(10'000);
+  t.w.crash("witness");
+  t.restart("witness");
+  t.w.run_for(5'000); // the keeper has confirmed the offer, but the log is still open
+  t.w.crash("keeper");
+  REQUIRE(t.words_at("publisher").publish("new"));
+  t.w.run_for(30'000);
+  t.w.crash("publisher");
+  t.w.run_for(300'000);
+  t.restart("keeper");
+  t.subscribe_at("keeper", topic_history_max);
+  t.w.run_for(120'000);
+  CHECK(t.heard == "old old new");
+  t.w.run_for(longest_poll_ms);
+  CHECK_FALSE(t.w["witness"].parts()->topics->report(t.words_at("keeper").id())->info.here);
 }
 
 TEST_CASE("a durable subscriber is told how many events are gone") {
