@@ -119,22 +119,34 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     waiting.pop_back();
     return resumed;
   };
-  // What a missing event depends on is unknown. So an entry that builds on one lets older entries go first, unless its
-  // position is from before the loss. A keeper has pieced together what follows a lost event from several logs.
-  const auto hides_order = [this](const chain_mark& event, bool is_filled) {
+  // What a missing event depends on is unknown. So an entry that builds on one lets older entries go first, unless it
+  // is read at a position from before the loss. A keeper has pieced together what follows a lost event from several
+  // logs.
+  const auto hides_order = [this](const chain_mark& event, bool is_out_of_place) {
     const auto found = chains_.find(event.chain);
     if (found == chains_.end() || event.seq == 0) return false;
     const auto& c = found->second;
     const auto h = c.holes.lower_bound(event.seq);
     if (event.seq > c.stored_floor && (h == c.holes.end() || h->second.first > event.seq)) return false;
     const auto reason = event.seq <= c.stored_floor ? c.floor_reason : h->second.reason;
-    return is_filled || (label_.kind == log_kind::whole && reason == gap_reason::lost);
+    return is_out_of_place || (label_.kind == log_kind::whole && reason == gap_reason::lost);
   };
   const auto date_of = [this](lane& l) {
     if (l.date_ms == no_date_ms) l.date_ms = date_in(label_.topic, read_entry(l.key, l.keys.front()));
     return l.date_ms != no_date_ms ? l.date_ms : any_date_ms;
   };
   bool has_given_way = false;
+  bool is_older_unread = false; // its causes must not give way in turn, or two lanes could do so for ever
+  // The waiting lanes return, too, because a clock may be behind, and then the older entry may depend on them.
+  const auto give_way = [&](lane l, auto older) {
+    const auto front = lanes.begin()->first;
+    auto first = lanes.extract(older);
+    lanes.emplace_hint(lanes.begin(), front, std::move(l));
+    for (; !waiting.empty(); waiting.pop_back())
+      lanes.emplace_hint(lanes.begin(), front, std::move(waiting.back().first));
+    lanes.emplace_hint(lanes.begin(), front, std::move(first.mapped()));
+    has_given_way = is_older_unread = true;
+  };
   log_page page;
   for (std::size_t size = 0; !lanes.empty() || !waiting.empty();) {
     auto l = take_lane();
@@ -148,19 +160,16 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
       HANSE_TRY(auto stored, read_entry(l.key, next));
-      const auto is_unordered = [&](const chain_mark& need) { return hides_order(need, next.published_ms != 0); };
+      const bool is_out_of_place = next.published_ms != 0 || !waiting.empty();
+      const auto is_unordered = [&](const chain_mark& need) { return hides_order(need, is_out_of_place); };
       const auto is_older = [&](auto& other) { return date_of(other.second) < date_of(l); };
-      if (!stored.gap && waiting.empty() &&
+      if (!stored.gap && (waiting.empty() || !is_older_unread) &&
           (is_unordered({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_unordered)))
         if (const auto older = std::ranges::find_if(lanes, is_older); older != lanes.end()) {
-          const auto front = lanes.begin()->first;
-          auto first = lanes.extract(older);
-          lanes.emplace_hint(lanes.begin(), front, std::move(l));
-          lanes.emplace_hint(lanes.begin(), front, std::move(first.mapped()));
-          has_given_way = true;
+          give_way(std::move(l), older);
           continue;
         }
-      if ((next.published_ms != 0 || has_given_way || !waiting.empty()) && lane_of(stored.needs) != lanes.end()) {
+      if ((is_out_of_place || has_given_way) && lane_of(stored.needs) != lanes.end()) {
         waiting.emplace_back(std::move(l), std::move(stored.needs));
         continue;
       }
@@ -177,6 +186,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       page.entries.push_back(std::move(stored.packed));
       if (is_large) return page;
     }
+    is_older_unread = false;
     l.mark = next.last;
     l.keys.pop_front();
     HANSE_CHECK(go_on(std::move(l), keys_ahead_max));

@@ -41,6 +41,7 @@ foreach(seed IN ITEMS
     1798993590376 # a tail begins to keep just as a reader asks it for a short history
     1799004591145 # an unused tail gets events while it offers earlier ones, and their publisher is restored
     1799026000400 # an unused tail gets events just after its offer, and their only keeper has dropped them
+    1799026001439 # a filled hole needs an event that follows expired ones, whose causes the keeper still has
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
