@@ -48,6 +48,9 @@ set_tests_properties(sim_conversations_key_stays_after_all PROPERTIES LABELS sim
 # Turns that only refuse expired requests fill a commit. The engine must go on afterwards.
 add_test(NAME sim_conversations_full_commit COMMAND conversations 1)
 set_tests_properties(sim_conversations_full_commit PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=1798917741909:1,3)
+# Calls to engines that do not exist fill the desk's outbox, so nobody holds the seat that impatient callers ask for.
+add_test(NAME sim_conversations_free_seat COMMAND conversations 1 1799026001793)
+set_tests_properties(sim_conversations_free_seat PROPERTIES LABELS sim)
 # A stranger's request causes a call that exceeds its share of the empty outbox. The answer must fit, too.
 add_test(NAME sim_conversations_answer_beside_large_call COMMAND ${run_python} ../../swarm/simulated.py 1 1798993590007)
 set_tests_properties(sim_conversations_answer_beside_large_call PROPERTIES LABELS sim SKIP_RETURN_CODE 77)

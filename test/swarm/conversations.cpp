@@ -232,8 +232,9 @@ public:
     }
     w.run_for(8000);
     const auto last = glance_at("box", std::chrono::seconds{60});
-    settle();
-    w.expect(world_.glances.contains(last), "an expired request gives its place to a new one");
+    settle(); // takes no time if the desk had no room for the visit
+    w.expect(w.run_until([&] { return world_.glances.contains(last); }, 1000),
+             "an expired request gives its place to a new one");
   }
 
   /// Many wait for one seat, while nothing else happens.
