@@ -116,11 +116,12 @@ void topic_shell::archives::await_blocks(const identity& topic) {
 void topic_shell::archives::load(const identity& topic, wanted_content wanted) {
   const auto domain = shell_.logs_->find(topic)->log().label().domain;
   if (const auto& a = own_.at(topic); !a.is_second_pass || a.silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
-  shell_.ask_for_secret(domain);
-  compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v,
-                  get_request{.domain = domain, .content = wanted.content, .size_max = wanted.size_max})
-      .then([this, topic, wanted](std::uint64_t token) { load_more(topic, wanted, token); },
-            [this, topic, wanted](const caf::error& why) { end_load(topic, wanted, to_hanse(why)); });
+  shell_.ask_for_secret(domain, [this, topic, domain, wanted](const expected<unit>&) {
+    compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v,
+                    get_request{.domain = domain, .content = wanted.content, .size_max = wanted.size_max})
+        .then([this, topic, wanted](std::uint64_t token) { load_more(topic, wanted, token); },
+              [this, topic, wanted](const caf::error& why) { end_load(topic, wanted, to_hanse(why)); });
+  });
 }
 
 void topic_shell::archives::load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token) {

@@ -50,15 +50,16 @@ void topic_shell::contents::fetch_contents(const identity& topic) {
       a.lost = true;
       continue;
     }
-    shell_.ask_for_secret(advert->value.domain);
-    get_request wish{
+    const get_request wish{
         .domain = shell_.carrier_of(advert->value.domain), .content = *content, .size_max = event_content_max};
-    compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v, std::move(wish))
-        .then([this, topic, number = a.number](std::vector<bytes>& body) { content_came(topic, number, body, {}); },
-              [this, topic, number = a.number](const caf::error& why) {
-                std::vector<bytes> none;
-                content_came(topic, number, none, to_hanse(why));
-              });
+    shell_.ask_for_secret(advert->value.domain, [this, topic, wish, number = a.number](const expected<unit>&) {
+      compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v, wish)
+          .then([this, topic, number](std::vector<bytes>& body) { content_came(topic, number, body, {}); },
+                [this, topic, number](const caf::error& why) {
+                  std::vector<bytes> none;
+                  content_came(topic, number, none, to_hanse(why));
+                });
+    });
   }
   deliver_arrived(topic);
 }

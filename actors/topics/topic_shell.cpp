@@ -359,7 +359,8 @@ caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
   return promise;
 }
 
-/// The answer comes before that to a later request to the blocks, which ask the same question.
+/// The answer comes before that to a later put, for which the blocks ask the same question. A get does not ask it, so a
+/// caller that needs the secret to verify content must request that content in `then`.
 void topic_shell::ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then) {
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, carrier_of(domain))
       .then(
@@ -371,7 +372,7 @@ void topic_shell::ask_for_secret(const identity& domain, const std::function<voi
             if (then)
               then(s != settings_.end() ? ok() : error{errc::not_found, "this node has left the topic's domain"});
           },
-          [then](const caf::error& why) { // that request fails, too
+          [then](const caf::error& why) { // a put fails, too
             if (then) then(to_hanse(why));
           });
 }
