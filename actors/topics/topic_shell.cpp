@@ -359,8 +359,8 @@ caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
   return promise;
 }
 
-/// The answer comes before that to a later put, for which the blocks ask the same question. A get does not ask it, so a
-/// caller that needs the secret to verify content must request that content in `then`.
+/// Fetches the domain's secret into `settings_`. A later put ends after that, because the blocks need the secret, too.
+/// A get may end sooner, so a caller that verifies content must request it in `then`.
 void topic_shell::ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then) {
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, carrier_of(domain))
       .then(

@@ -136,8 +136,9 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     return l.date_ms != no_date_ms ? l.date_ms : any_date_ms;
   };
   bool has_given_way = false;
-  bool is_older_unread = false; // its causes must not give way in turn, or two lanes could do so for ever
-  // The waiting lanes return, too, because a clock may be behind, and then the older entry may depend on them.
+  bool is_older_unread = false; // until it is read, its causes keep their turn; otherwise the loop may not end
+  // Moves an older lane to the front. The waiting lanes follow it, because its clock may be behind and it may depend on
+  // them.
   const auto give_way = [&](lane l, auto older) {
     const auto front = lanes.begin()->first;
     auto first = lanes.extract(older);

@@ -245,7 +245,8 @@ void shared_values::give_way(std::string_view key, time_ms now) {
   add_news(tombstone, {});
 }
 
-/// Newcomers wait for the entries that are dated ahead, so this node must not wait to compare its values with theirs.
+/// Newcomers wait until this node has corrected its early entries. If it waited for their values first, none would go
+/// on.
 bool shared_values::are_all_others_newcomers() const {
   return std::ranges::all_of(map_.member_ids(), [this](const identity& member) {
     return member == own_.identity() || newcomers_.contains(member);
