@@ -20,6 +20,10 @@ carry() { # carry FROM TO: all bundles, as a courier would who copies slowly and
   done
 }
 carrying() { until [ -e courier-rests ]; do sleep 0.1; carry a b; carry b a; done; } # it leaves no half of a file
+bring() { # bring FILE…: to b, each at once, because a scan counts a part of a file as a bad checksum
+  local f
+  for f; do cp "$f" on-its-way && mv on-its-way "spool-b/${f##*/}"; done
+}
 count() { number "$(on "$1" --json counters)" "$2" || echo 0; }
 until_counts() { # until_counts NODE COUNTER AT_LEAST
   for _ in $(seq 600); do [ "$(count "$1" "$2")" -ge "$3" ] && return; sleep 0.1; done
@@ -53,11 +57,11 @@ for _ in $(seq 600); do [ -z "$(in_both)" ] && break; sleep 0.1; done # until b'
 delivered=$(count b delivered)
 replayed=$(count b replayed)
 b=$(value "$(cat b/ready)" identity)
-cp carried/"$b"* spool-b/
+bring carried/"$b"*
 until_counts b replayed $((replayed + 3))
 kill -9 "${nodes[1]}"; wait "${nodes[1]}" 2>/dev/null || true
 started b
-cp carried/"$b"* spool-b/
+bring carried/"$b"*
 until_counts b replayed 3
 [ "$(count b delivered)" = 0 ] || fail "delivered again: $(on b --json counters)"
 
@@ -70,8 +74,8 @@ f=$(basename spool-a/*.bundle)
 says "$f" on a spool ls
 [ "$(value "$(on a --json spool ls)" recipient)" = "$b" ] || fail "for whom: $(on a --json spool ls)"
 [ "$(number "$(on a --json spool ls)" bytes)" = "$(wc -c <"spool-a/$f")" ] || fail "its size: $(on a --json spool ls)"
-{ head -c 300 "spool-a/$f"; printf 'x'; tail -c +302 "spool-a/$f"; } >bad
-mv bad "spool-b/$f" # at once, or a scan could count its first part, too
+{ head -c 300 "spool-a/$f"; printf 'x'; tail -c +302 "spool-a/$f"; } >"$f"
+bring "$f"
 until_counts b bad_checksum 1
 sleep 0.5
 [ "$(count b bad_checksum)" = 1 ] || fail "counted at every scan: $(on b --json counters)"
