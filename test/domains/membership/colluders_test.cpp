@@ -47,8 +47,7 @@ public:
     broken_.clear();
     for (int i = 0; i < 24; ++i) random_.below(3) == 0 ? act_honestly() : collude();
     for (auto who = first_colluder_; who < first_friend + friends; ++who)
-      if (who <= last_ || who >= first_friend)
-        if (map_.is_member(who_is(who)) && !say({1, revoke_op(who_is(who), 1)}, lace_.all())) fail("can't expel", who);
+      if (who <= last_ || who >= first_friend) expel(who);
     are_out_ = true;
     for (int i = 0; i < 6; ++i) collude();
     are_out_ = false;
@@ -83,6 +82,17 @@ private:
       for (std::size_t j = 0; j < i; ++j)
         if (lace_.knows(i, j)) broken_ += " " + std::to_string(j);
     }
+  }
+
+  /// A former member may have been removed by a lower rank than it once had, which cancels nothing that it writes on an
+  /// old branch. The introducer promotes such a node first, as an operator has to. Others need no second removal.
+  void expel(std::uint64_t who) {
+    const auto gives_level = [&](const action& a) { return a.op.kind == map_op_kind::add && a.is_about(who); };
+    if (!map_.is_member(who_is(who))) {
+      if (std::ranges::count_if(said_, gives_level) < 2) return;
+      if (!say({1, add_op(who_is(who), 240, {}, 1)}, lace_.all())) fail("can't promote", who);
+    }
+    if (!say({1, revoke_op(who_is(who), 1)}, lace_.all())) fail("can't expel", who);
   }
 
   /// An honest member writes. It knows all its own blocks and some of the others'.

@@ -222,6 +222,31 @@ TEST_CASE("map: a Revoke does not void what its target did at a higher rank than
   CHECK(three.lattice.map().state_hash() == four.lattice.map().state_hash());
 }
 
+TEST_CASE("map: a member that leaves after a demotion keeps its old rank on a fork, until an introducer expels it") {
+  permissions p;
+  p.level_max[static_cast<std::size_t>(domain_action::admit)] = 100;
+  hand_node one{1}, eight{8}, its_backup{8};
+  REQUIRE(one.write(configure_op(fake_advert(1, {id(1)}, p), 1)));
+  REQUIRE(one.add(id(8), 64));
+  one.give_to(its_backup);
+  REQUIRE(one.add(id(8), 97)); // it may still admit
+  one.give_to(eight);
+  REQUIRE(eight.write(remove_op(id(8), 1)));
+  eight.give_to(one);
+  REQUIRE(its_backup.add(id(42), 250));
+
+  bool is_expelled = false;
+  SUBCASE("stored histories of all releases may build on such an admission") {}
+  SUBCASE("an expulsion of a higher rank cancels it") {
+    REQUIRE(one.add(id(8), 97));
+    REQUIRE(one.write(revoke_op(id(8), 1)));
+    is_expelled = true;
+  }
+  for (const auto& b : its_backup.blocks()) one.take(id(3), b.view());
+  CHECK(one.lattice.lace().forked().contains(id(8)));
+  CHECK(one.lattice.map().is_member(id(42)) == !is_expelled);
+}
+
 TEST_CASE("map: if two members remove each other, the one with the higher rank stays") {
   hand_node one{1}, three{3}, four{4};
   permissions p;
