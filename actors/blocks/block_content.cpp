@@ -25,7 +25,7 @@ error no_such(std::uint64_t token) {
 
 expected<eris_key> secret_from(const std::vector<bytes>& answer) {
   eris_key secret{};
-  if (answer.size() != 1 || answer.front().size() != secret.size()) return errc::internal;
+  if (answer.empty() || answer.front().size() != secret.size()) return errc::internal;
   std::ranges::copy(answer.front(), secret.begin());
   return secret;
 }

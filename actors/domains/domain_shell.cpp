@@ -156,7 +156,11 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](get_secret_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
         const auto secret = node().convergence(domain);
         if (!secret) return to_caf(secret.error());
-        return std::vector<bytes>{to_bytes(byte_view{*secret})};
+        std::vector<bytes> secrets{to_bytes(byte_view{*secret})};
+        const auto keys = node().keys(domain);
+        for (std::size_t older = 1; older < keys.size(); ++older)
+          secrets.push_back(to_bytes(byte_view{convergence_secret(domain, {keys[older]})}));
+        return secrets;
       },
       [this](find_domain_atom, const identity& domain) { return find(domain); },
       [this](list_atom) { return node().reports(); },

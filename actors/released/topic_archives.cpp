@@ -64,6 +64,11 @@ expected<shown_archive> show(const internal::topic_log& log, std::uint64_t count
   return shown;
 }
 
+void warn_of_loss(node_services& services, const identity& topic, const error& why) {
+  services.log(log_level::warning, "archive_content_lost",
+               {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+}
+
 } // namespace
 
 // --- importing ---
@@ -145,9 +150,7 @@ void topic_shell::archives::end_load(const identity& topic, const wanted_content
   if (const auto archive = own_.find(topic); archive != own_.end() && shell_.logs_->find(topic)) {
     if (why.code != errc::none) {
       archive->second.lacks_content = true;
-      if (archive->second.is_second_pass)
-        shell_.core_->services->log(log_level::warning, "archive_content_lost",
-                                    {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+      if (archive->second.is_second_pass) warn_of_loss(*shell_.core_->services, topic, why);
       if (wanted.wait_ms != 0) archive->second.silent_sources.insert(wanted.source);
       wanted.data->clear();
     }
@@ -182,13 +185,12 @@ void topic_shell::archives::read_segment(const identity& topic, own_archive& arc
 }
 
 /// A large event whose body is missing becomes a hole.
-void topic_shell::archives::import_run(const identity& topic, const imported_run& run, shared_bytes body) {
+void topic_shell::archives::import_run(const identity& topic, const imported_run& run, const shared_bytes& body) {
   auto& log = *shell_.logs_->touch(topic);
   const auto& [chain, first, last] = run.range;
-  const auto& secret = shell_.settings_[log.log().label().domain].secret;
-  if (const auto entry = internal::open_entry(topic, run.range, run.parcel, {std::move(body), secret});
-      entry && internal::verify_large_body(**entry))
-    return log.import(*entry, shell_.now());
+  const auto entry = shell_.logs_->make_entry(topic, run.range, run.parcel, body);
+  if (entry) return log.import(*entry, shell_.now());
+  if (!body.empty()) warn_of_loss(*shell_.core_->services, topic, entry.error());
   if (run.body && first < last) import_run(topic, {{chain, first, last - 1}, run.parcel}, {});
   log.import(internal::gap_entry(run.range, gap_reason::lost, shell_.now()), shell_.now());
 }

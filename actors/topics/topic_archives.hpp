@@ -89,7 +89,7 @@ private:
   void load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token);
   void end_load(const identity& topic, const wanted_content& wanted, const error& why);
   void read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire);
-  void import_run(const identity& topic, const imported_run& run, shared_bytes body);
+  void import_run(const identity& topic, const imported_run& run, const shared_bytes& body);
   expected<unit> answer(const identity& to, const identity& topic, std::uint32_t count);
   void tell(const identity& to, const identity& topic, const archive_message& message);
 

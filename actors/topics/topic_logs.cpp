@@ -446,8 +446,7 @@ void topic_shell::logs::offer(const topic_deliver& d) {
     touch(e.topic);
     log.run = {{e.chain, e.seq, e.seq}, d.where.parcel, origin_of(d)};
   }
-  if (e.body.size() > event_body_max)
-    end_run(e.topic, log, {e.body, shell_.settings_[log.machine->log().label().domain].secret});
+  if (e.body.size() > event_body_max) end_run(e.topic, log, e.body);
 }
 
 void topic_shell::logs::pass(topic_pass join) {
@@ -457,12 +456,23 @@ void topic_shell::logs::pass(topic_pass join) {
   shell_.deliver(d);
 }
 
-void topic_shell::logs::end_run(const identity& topic, open_log& log, internal::large_body large) {
+expected<internal::entry_ptr> topic_shell::logs::make_entry(const identity& topic, const chain_range& range,
+                                                            const std::shared_ptr<const event_parcel>& parcel,
+                                                            const shared_bytes& large) const {
+  if (large.empty()) return internal::open_entry(topic, range, parcel, {});
+  for (const auto& secret : shell_.settings_[open_.at(topic).machine->log().label().domain].secrets) {
+    HANSE_TRY(auto entry, internal::open_entry(topic, range, parcel, {large, secret}));
+    if (internal::verify_large_body(*entry)) return entry;
+  }
+  return error{errc::bad_checksum, "the publisher of a large event had a pre-shared key that this node lacks; give "
+                                   "all members the same file of keys"};
+}
+
+void topic_shell::logs::end_run(const identity& topic, open_log& log, const shared_bytes& large) {
   const auto run = std::exchange(log.run, std::nullopt);
   if (!run || !log.machine->log().lacks_some_of(run->range, shell_.now())) return;
-  const auto entry = internal::open_entry(topic, run->range, run->parcel, std::move(large));
-  const auto checked = entry ? internal::verify_large_body(**entry) : entry.error();
-  if (!checked) return shell_.refuse("event_refused", run->range.chain.publisher, checked.error());
+  const auto entry = make_entry(topic, run->range, run->parcel, large);
+  if (!entry) return shell_.refuse("event_refused", run->range.chain.publisher, entry.error());
   log.machine->offer(*entry, run->origin, shell_.now());
 }
 

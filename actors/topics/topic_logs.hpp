@@ -38,6 +38,12 @@ public:
   /// Whether the body of a large event comes from its publisher's log, and not from the blocks.
   bool fetches_body(const topic_deliver& d) const;
 
+  /// Makes an entry for the open log of a topic. `large` is the body of the last event if that came from the blocks.
+  /// They do not say which secret has encoded it, so this tries that of each pre-shared key.
+  expected<internal::entry_ptr> make_entry(const identity& topic, const chain_range& range,
+                                           const std::shared_ptr<const event_parcel>& parcel,
+                                           const shared_bytes& large) const;
+
   /// Takes an event that the multicast has delivered.
   void offer(const topic_deliver& d);
   void pass(topic_pass join);
@@ -94,7 +100,7 @@ private:
   void sweep(std::uint64_t number);
   bool may_predate_logs(const topic_event& event) const;
   internal::live_origin origin_of(const topic_deliver& d) const;
-  void end_run(const identity& topic, open_log& log, internal::large_body large = {});
+  void end_run(const identity& topic, open_log& log, const shared_bytes& large = {});
   void perform(const identity& topic, open_log& log);
   void take_unlogged(const identity& topic, open_log& log);
 

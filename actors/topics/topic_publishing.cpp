@@ -112,9 +112,11 @@ bool topic_shell::publishing::publish_in_log(const publisher_key& key, const ide
   const auto& [topic, publisher] = key;
   const auto log = shell_.logs_->touch_reviewed(topic);
   if (log && !*log) return false;
-  internal::log_publication logged{p.body, {p.content, shell_.settings_[domain].secret}, p.source, p.position, p.done};
+  const auto& secrets = shell_.settings_[domain].secrets;
+  internal::log_publication logged{p.body, {p.content}, p.source, p.position, p.done};
+  if (!secrets.empty()) logged.large.secret = secrets.front();
   if (log && needs_capability(p.body)) {
-    if (!shell_.settings_[domain].has_secret) {
+    if (secrets.empty()) {
       await_secret(key, domain, std::move(p));
       return true;
     }

@@ -359,16 +359,17 @@ caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
   return promise;
 }
 
-/// Fetches the domain's secret into `settings_`. A later put ends after that, because the blocks need the secret, too.
+/// Fetches the domain's secrets into `settings_`. A later put ends after that, because the blocks need one, too.
 /// A get may end sooner, so a caller that verifies content must request it in `then`.
 void topic_shell::ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then) {
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, carrier_of(domain))
       .then(
-          [this, domain, then](const std::vector<bytes>& secret) {
+          [this, domain, then](const std::vector<bytes>& answer) {
+            std::vector<eris_key> secrets(answer.size());
+            for (std::size_t i = 0; i < answer.size(); ++i)
+              if (answer[i].size() == secrets[i].size()) std::ranges::copy(answer[i], secrets[i].begin());
             const auto s = settings_.find(domain);
-            if (s != settings_.end()) s->second.has_secret = true;
-            if (s != settings_.end() && secret.size() == 1 && secret.front().size() == s->second.secret.size())
-              std::ranges::copy(secret.front(), s->second.secret.begin());
+            if (s != settings_.end()) s->second.secrets = std::move(secrets);
             if (then)
               then(s != settings_.end() ? ok() : error{errc::not_found, "this node has left the topic's domain"});
           },

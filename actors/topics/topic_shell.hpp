@@ -250,9 +250,8 @@ private:
     identity carrier; ///< the domain whose members have these topics: the same one, or its heir
     std::size_t members = 0;
     std::string dissemination;
-    error refusal;        ///< set if the machine has refused these settings
-    eris_key secret = {}; ///< of its content, as of the last large event
-    bool has_secret = false;
+    error refusal;                      ///< set if the machine has refused these settings
+    std::vector<eris_key> secrets = {}; ///< of its content, newest first, as of the last large event
   };
 
   topics& machine() { return machine_->node; }
