@@ -74,7 +74,7 @@ f=$(basename spool-a/*.bundle)
 says "$f" on a spool ls
 [ "$(value "$(on a --json spool ls)" recipient)" = "$b" ] || fail "for whom: $(on a --json spool ls)"
 [ "$(number "$(on a --json spool ls)" bytes)" = "$(wc -c <"spool-a/$f")" ] || fail "its size: $(on a --json spool ls)"
-{ head -c 300 "spool-a/$f"; printf 'x'; tail -c +302 "spool-a/$f"; } >"$f"
+{ head -c 300 "spool-a/$f"; tail -c +301 "spool-a/$f" | LC_ALL=C tr '\000-\377' '\001-\377\000'; } >"$f" # other bytes, whatever they were
 bring "$f"
 until_counts b bad_checksum 1
 sleep 0.5
