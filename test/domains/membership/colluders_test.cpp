@@ -84,12 +84,12 @@ private:
     }
   }
 
-  /// A former member may have been removed by a lower rank than it once had, which cancels nothing that it writes on an
-  /// old branch. The introducer promotes such a node first, as an operator has to. Others need no second removal.
+  /// A former member can still act on an old branch if it once had a higher rank than its removal, or if colluders can
+  /// cancel that removal there. The introducer promotes such a node first, as an operator has to.
   void expel(std::uint64_t who) {
     const auto gives_level = [&](const action& a) { return a.op.kind == map_op_kind::add && a.is_about(who); };
     if (!map_.is_member(who_is(who))) {
-      if (std::ranges::count_if(said_, gives_level) < 2) return;
+      if (std::ranges::count_if(said_, gives_level) < 2 && !may_return(who)) return;
       if (!say({1, add_op(who_is(who), 240, {}, 1)}, lace_.all())) fail("can't promote", who);
     }
     if (!say({1, revoke_op(who_is(who), 1)}, lace_.all())) fail("can't expel", who);
@@ -174,8 +174,6 @@ private:
   }
 
   void check() {
-    for (auto who = first_colluder_; are_out_ && who < first_friend + friends; ++who)
-      if (map_.is_member(who_is(who)) && may_return(who)) are_out_ = false;
     for (std::uint64_t who = 1; who < first_colluder_; ++who)
       if (map_.level_of(who_is(who)) > levels_[who]) fail("an honest member lost power", who);
     for (auto who = first_colluder_; who <= last_; ++who)

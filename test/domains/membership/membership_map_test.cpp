@@ -247,6 +247,34 @@ TEST_CASE("map: a member that leaves after a demotion keeps its old rank on a fo
   CHECK(one.lattice.map().is_member(id(42)) == !is_expelled);
 }
 
+TEST_CASE("map: a removed member acts on a branch that cancels its removal, until an introducer expels it") {
+  permissions p;
+  for (const auto a : {domain_action::admit, domain_action::expel}) p.level_max[static_cast<std::size_t>(a)] = 100;
+  hand_node one{1}, eight{8}, nine{9}, ten{10};
+  REQUIRE(one.write(configure_op(fake_advert(1, {id(1)}, p), 1)));
+  for (const auto n : {8U, 9U, 10U}) REQUIRE(one.add(id(n), static_cast<member_level>(n)));
+  one.give_to(eight);
+  one.give_to(nine);
+  REQUIRE(nine.write(remove_op(id(10), 1)));
+  nine.give_to(one);
+  REQUIRE(one.write(revoke_op(id(8), 1)));
+  REQUIRE(eight.write(revoke_op(id(9), 1))); // it counts only where the expulsion of 8 is unknown
+  eight.give_to(ten);
+  for (const auto& b : nine.blocks()) ten.take(id(3), b.view());
+  REQUIRE(ten.add(id(40), 142));
+
+  bool is_expelled = false;
+  SUBCASE("stored histories of all releases may build on such an admission") {}
+  SUBCASE("an introducer's expulsion cancels it") {
+    REQUIRE(one.add(id(10), 10));
+    REQUIRE(one.write(revoke_op(id(10), 1)));
+    is_expelled = true;
+  }
+  for (const auto& b : ten.blocks()) one.take(id(3), b.view());
+  CHECK_FALSE(one.lattice.map().is_member(id(10)));
+  CHECK(one.lattice.map().is_member(id(40)) == !is_expelled);
+}
+
 TEST_CASE("map: if two members remove each other, the one with the higher rank stays") {
   hand_node one{1}, three{3}, four{4};
   permissions p;
