@@ -18,6 +18,7 @@ foreach(seed IN ITEMS
     51281 # both machines pass on a debit, which is then withdrawn
     700913 # a withdrawal waits behind its debit
     1798993590703 # a restored bank confirms a claim, and is restored again
+    1799041866432 # the peers get the ticket of a second restore before they can tell it of the first
     491) # an object is claimed while its withdrawn debit is in doubt
   add_test(NAME sim_restores_seed_${seed} COMMAND restores 1 ${seed})
   set_tests_properties(sim_restores_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -85,9 +85,22 @@ fencing::link_verdict fencing::judge_link(link_id id, const link_peer& far, cons
             successors_of(far.node)};
   }
   // After a clock was ahead, two incarnations can have adverts of one version. The later one must then raise its own.
-  const auto* advert = known_.node(far.node);
-  if (advert && incarnation::in(advert->value.protocols).id < far.incarnation.id) return {{}, {advert->wire}};
+  const auto is_earlier = [&far](const signed_node_advert& advert) {
+    return incarnation::in(advert.value.protocols).id < far.incarnation.id;
+  };
+  if (const auto* advert = known_.node(far.node); advert && is_earlier(*advert)) return {{}, {advert->wire}};
+  const auto counted = most_restored_.find(far.node);
+  if (counted != most_restored_.end() && is_earlier(counted->second)) return {{}, {counted->second.wire}};
   return {};
+}
+
+void fencing::note_restores_of(const identity& peer) {
+  const auto restores_in = [](const signed_node_advert& a) { return incarnation::in(a.value.protocols).restores; };
+  const auto* advert = known_.node(peer);
+  const auto kept = most_restored_.find(peer);
+  if (!advert || restores_in(*advert) <= (kept == most_restored_.end() ? 0 : restores_in(kept->second))) return;
+  std::erase_if(most_restored_, [this](const auto& entry) { return !known_.node(entry.first); });
+  most_restored_.insert_or_assign(peer, *advert);
 }
 
 bool fencing::is_replaced(const link_peer& far, const link_in_use* present, time_ms now) {

@@ -16,7 +16,10 @@ static void follow_directory(router_parts& r) {
   for (const auto& moved : r.known.take_moves()) placing::follow_move(r, moved);
   if (!r.known.take_change()) return;
   with_monitors(r, [&](auto& fx) { r.watched.notice_new_adverts(fx); });
-  for (const auto& [peer, link] : r.links.all()) linking::set_tenure(r, link);
+  for (const auto& [peer, link] : r.links.all()) {
+    linking::set_tenure(r, link);
+    if (link.far.incarnation.id != 0) r.copies.note_restores_of(peer);
+  }
   sending::resolve_waiting(r);
   with_monitors(r, [&](auto& fx) { r.watched.place_watches(r.now(), fx); });
 }

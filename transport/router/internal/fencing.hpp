@@ -58,6 +58,9 @@ public:
   };
   /// `present`: the link that this peer has so far, or null.
   link_verdict judge_link(link_id id, const link_peer& far, const link_in_use* present, time_ms now);
+  /// Keeps the advert that counts a linked peer's restores. A ticket of its next restore may replace that advert before
+  /// `judge_link` has shown it.
+  void note_restores_of(const identity& peer);
   bool is_refused(link_id id) const { return refused_links_.contains(id); }
   void link_closed(link_id id) { refused_links_.erase(id); }
   std::vector<bytes> successors_of(const identity& node) const; ///< of an earlier copy of it, and its durable engines
@@ -84,6 +87,7 @@ private:
   time_ms fresh_until_ms_ = 0; ///< until then, this incarnation counts as the latest one
   std::set<link_id> refused_links_;
   std::map<identity, std::pair<std::uint64_t, time_ms>> warned_; ///< the lives of peers that may be replaced
+  std::map<identity, signed_node_advert> most_restored_;         ///< by peer
   std::set<identity> inherited_;                                 ///< the engines of the backup
   std::uint64_t backup_version_ = 0;                             ///< of their last advert
   std::map<std::string, identity> later_keys_;                   ///< of engines after the backup, by name
