@@ -496,6 +496,7 @@ void domain_node::take_archives(bool can) {
 
 void domain_node::archive_came(const identity& domain, std::optional<shared_bytes> data, time_ms now,
                                domain_effects& out) {
+  if (auto* e = find_entry(domain); e && std::exchange(e->witness, {})) view(*e, out);
   if (auto* e = find_active(domain))
     e->membership->archive_came(std::move(data), now, taking<membership_effects>{*this, now, out, e});
 }

@@ -70,7 +70,17 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
     return error{errc::not_found, "this node is not in that domain"};
   }
   e->silent_since.erase(from);
-  auto result = e->membership->receive(from, decoded.body, now, taking<membership_effects>{*this, now, out, e});
+  membership_effects effects;
+  auto result = e->membership->receive(from, decoded.body, now, effects);
+  const auto wants_archive = [](const membership_effect& x) { return std::holds_alternative<archive_wanted>(x); };
+  // An introducer that has lost its disk may find every present member's admission only in the archive.
+  if (std::ranges::any_of(effects, wants_archive) && e->lattice() && e->membership->is_member(self_) &&
+      !e->membership->is_member(from) && !e->membership->was_member(from)) {
+    e->witness = from;
+    effects.emplace_back(config_changed{e->membership->advert_version(), e->lattice()->map().newest_advert()});
+    view(*e, out);
+  }
+  take(*e, std::move(effects), now, out);
   // Former members get answers, too. This node is one if it came back before its introducer knew that it had left.
   if (result && e->role == domain_role::member && e->membership->is_member(self_)) heard(*e, now);
   return result;

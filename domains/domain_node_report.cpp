@@ -28,6 +28,8 @@ domain_members domain_node::own_view(const entry& e) const {
     for (const auto& i : introducers_of(a->value)) m.introducers.push_back(i.node);
   if (e.role == domain_role::member && e.membership && e.membership->is_member(self_)) {
     m.members = e.membership->member_ids();
+    if (e.witness && !m.contains(e.witness) && !e.membership->was_member(e.witness))
+      m.members.insert(std::ranges::upper_bound(m.members, e.witness), e.witness); // without a level
     if (e.overlay) m.distant = e.overlay->distant();
     std::ranges::copy_if(m.distant, std::back_inserter(m.distant_online),
                          [&](const identity& node) { return e.overlay->is_online(node); });
@@ -170,6 +172,10 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   r.departed = e->membership->departed();
   r.departed_voluntarily = e->membership->departed_voluntarily();
   if (e->role == domain_role::member) r.lacks = e->membership->lacks();
+  if (e->witness) { // it lets this node back in
+    r.introducers.push_back(e->witness);
+    r.lacks = "the domain's history, which it fetches from " + to_short_string(e->witness);
+  }
   if (const auto* lattice = e->lattice(); lattice != nullptr && lattice->advert_version() != 0)
     r.founded_ms = lattice->map().founded_ms();
   r.predecessors = e->predecessors;

@@ -105,8 +105,8 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
   }
   std::map<identity, bool> now_in; // member -> whether it may store
   for (const auto& m : members) now_in[m.view.member] = report.allowed.allows(domain_action::store, m.view.level);
-  if (report.level == level_none) // just joined: its admission may be in an archive, which introducers have
-    for (const auto& i : report.introducers) now_in.emplace(i, true);
+  if (report.level == level_none || !report.lacks.empty()) // the history may be in an archive, which introducers have
+    for (const auto& i : report.introducers) now_in.emplace(i, report.level == level_none);
   now_in.erase(core_->services->self);
   e.predecessors = report.predecessors;
   e.has_successor = !report.successor.is_none();

@@ -16,6 +16,7 @@ foreach(replay IN ITEMS
     1798993591159:14,16,18 # during a succession, a member erases a value that has got a new date
     1798993591536:1,5,9,10,11,13,14,15 # a get begins after a sleep, before the holder is linked again
     1798993591648:2,14,16,18 # a member leaves before it has heard of its promotion
+    1799041866219:1,2,5,8,9,10,16,19 # an introducer loses its disk, and only an archive admits the one member that is left
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})
   add_test(NAME sim_years_seed_${seed} COMMAND years)

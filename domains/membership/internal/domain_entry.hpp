@@ -45,6 +45,7 @@ struct domain_node::entry {
   std::vector<bytes> inherited_adverts;     ///< as in the map
   std::vector<identity> predecessors;       ///< what these adverts prove, the latest first
   std::optional<time_ms> carries_at = 0;    ///< when its values next go on to the heir
+  identity witness;                         ///< names the archive that this node fetches, and is no member here yet
   errc inheritance_refusal = errc::none;    ///< the last one that was logged
 
   /// Null if the domain runs another protocol.
