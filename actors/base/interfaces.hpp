@@ -266,7 +266,7 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(promote_atom, identity, identity, uint8_t),           //
     caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
     caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here
-    caf::result<std::vector<bytes>>(get_secret_atom, identity),             // one eris_key
+    caf::result<std::vector<bytes>>(get_secret_atom, identity),             // eris_keys, the newest first
     caf::result<std::vector<bytes>>(find_domain_atom, identity),            // its signed DomainAdvert
     caf::result<std::vector<domain_report>>(list_atom),                     //
     caf::result<std::vector<domain_member>>(list_members_atom, identity),   //
