@@ -48,9 +48,9 @@ class Projects(HostCase):
         project, copies = self.draw_project(draw)
         words = draw.choice([SEARCH, COMPARE])
 
-        def run_shard(number):
+        def run_shard(number, status=0):
             junit = ["--junit", f"{project.out}/{number}.xml"] * (words is SEARCH)
-            self.call(HANSE, *words, "--shards", "2", "--shard", number, "--out", project.out, *junit, *copies)
+            return self.call(HANSE, *words, "--shards", "2", "--shard", number, "--out", project.out, *junit, *copies, status=status)
 
         def merge(status):
             return self.call(HANSE, "sim", "merge", project.out, status=status)
@@ -65,6 +65,10 @@ class Projects(HostCase):
         for _ in range(4):
             how = project.change()
             before, view = view, project.view(self.env)
+            for option in list(copies):  # a command that names a removed file is refused, and its user then leaves the file out
+                if not (named := Path(option.removeprefix("--copy="))).exists():
+                    self.assertIn(f"{named.name}: No such file", run_shard("0", status=1), how)
+                    copies.remove(option)
             run_shard("0")
             with self.subTest(how):
                 if view == before:
