@@ -42,6 +42,8 @@ foreach(seed IN ITEMS
     1799004591145 # an unused tail gets events while it offers earlier ones, and their publisher is restored
     1799026000400 # an unused tail gets events just after its offer, and their only keeper has dropped them
     1799026001439 # a filled hole needs an event that follows expired ones, whose causes the keeper still has
+    1799061368380 # a former keeper refuses an event, because the new one has yet to copy its log
+    1799061369421 # a reader returns without a cursor, and its node has let the events around its beginning expire
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

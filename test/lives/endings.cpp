@@ -16,10 +16,14 @@ site& founder_of(fleet& f) {
   return f.sites.front();
 }
 
+/// Repeats a refused event: a node whose quota is full takes none until a new keeper has copied the earlier ones.
 std::uint64_t publish_one(fleet& f, site& at, std::size_t size = 0) {
-  f.publish(at, {event{.size = size}});
-  f.w.run_for(2'000);
-  return f.past.events.size() - 1;
+  for (int second = 0;; second += 2) {
+    f.w.expect(second < patience_s, "a node takes events again");
+    f.publish(at, {event{.size = size}});
+    f.w.run_for(2'000);
+    if (f.past.events.back().result != outcome::refused) return f.past.events.size() - 1;
+  }
 }
 
 /// Returns what a new reader of the whole history has got when the event `last` has come, or when it gives up. The node

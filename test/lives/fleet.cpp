@@ -203,6 +203,12 @@ void fleet::subscribe(reader& r) {
     request.began_ms = r.got.began_ms;
   if (request.began_ms != 0 && w.wall_ms() > request.began_ms + hanse::internal::tail_age_ms)
     r.got.old.clear(); // its node has forgotten when it got them, so another one decides where it has begun
+  if (request.began_ms != 0) {
+    // A node forgets that sooner if its retention drops events from both sides of the beginning.
+    const auto is_dropped = [stored = stored_at(at)](std::uint64_t number) { return !stored.contains(number); };
+    if (std::ranges::any_of(at.known, [&](auto number) { return !r.got.had.contains(number) && is_dropped(number); }))
+      std::erase_if(r.got.old, is_dropped);
+  }
   r.token = done(w, w[at.name].parts()->topics->open(request), "a subscription opens");
   r.stop = [this, &at, token = r.token] { w[at.name].parts()->topics->unsubscribe(token); };
   r.got.first_new = std::min<std::uint64_t>(r.got.first_new, past.events.size());
