@@ -16,7 +16,7 @@ site& founder_of(fleet& f) {
   return f.sites.front();
 }
 
-/// Repeats a refused event: a node whose quota is full takes none until a new keeper has copied the earlier ones.
+/// Publishes again after a refusal. A node with a full quota refuses events until the new keeper has copied its log.
 std::uint64_t publish_one(fleet& f, site& at, std::size_t size = 0) {
   for (int second = 0;; second += 2) {
     f.w.expect(second < patience_s, "a node takes events again");
