@@ -112,7 +112,8 @@ std::string located_circuit(const identity& relay, const std::vector<std::string
 }
 
 /// Runs this node's ends of circuits, and forwards the messages of others.
-class circuit_transport final : public arriving_stream_transport {
+class circuit_transport final : public arriving_stream_transport,
+                                public std::enable_shared_from_this<circuit_transport> {
 public:
   explicit circuit_transport(bool is_simulated) : is_simulated_(is_simulated) {}
 
@@ -131,6 +132,15 @@ public:
     advertise(options);
     for (const auto& relay : own_relays_) tuning.pool.addresses.detours.push_back(circuit_through(relay));
     tuning.link.ours.protocols.push_back(handover_protocol);
+    return ok();
+  }
+
+  /// The circuits end with their actor, so that their links do not wait. `stop_listening` cannot end them: on a node
+  /// that has failed, it runs beside that actor.
+  expected<unit> start_with_node() override {
+    host().self()->attach_functor([weak = weak_from_this()](const caf::error&) {
+      if (const auto transport = weak.lock()) transport->circuits_.clear();
+    });
     return ok();
   }
 
@@ -178,9 +188,6 @@ public:
     for (auto i = circuits_.lower_bound({node, {}, 0}); i != circuits_.end() && i->first.relay == node;)
       end(i++, {errc::link_closed, "the link to it has ended"});
   }
-
-  /// The transport's actor has ended.
-  void stop_listening() override { circuits_.clear(); }
 
 private:
   using kind = circuit_message::kind;

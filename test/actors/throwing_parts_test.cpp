@@ -75,9 +75,13 @@ struct shaky_transport : stream_transport {
     return connect_tcp(a.host, a.port, o.timeout_ms, o.cancelled, o.private_allowed);
   }
   void on_link_lost(const identity&) override { luck.pass("on_link_lost"); }
-  void stop_listening() override { luck.pass("stop_listening"); }
+  void stop_listening() override {
+    has_stopped = true;
+    luck.pass("stop_listening");
+  }
 
   mishap& luck;
+  std::atomic<bool> has_stopped = false;
 };
 
 struct shaky_observer : node_observer {
@@ -165,6 +169,39 @@ TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: any other exception of a transpo
   luck.arm("on_link_lost");
   b->stop();
   check_has_failed(*a, "the transport shaky: no luck in on_link_lost");
+}
+
+// The sanitizers judge whether the transport's actor still has its circuit when it goes on.
+TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a node may fail while a transport works on a circuit") {
+  const auto relay = nodes.start("tls://127.0.0.1:0", {.relay = {.forwards = true}});
+  node_options behind_nat{.allow_private = true, .schemes = {"tls", "circuit"}};
+  behind_nat.relay.tickets = {relay->ticket()};
+  const auto b = nodes.start("", behind_nat);
+
+  const auto tuning = std::make_shared<node_tuning>();
+  tuning->environment.observers = {&observer};
+  const auto last_transport = std::make_shared<shaky_transport>(luck);
+  std::atomic<bool> is_at_work = false;
+  auto options = luck.options();
+  options.tuning = tuning;
+  options.transports = {last_transport};
+  options.schemes = {"tls", "circuit", "shaky"};
+  options.allow_private = true;
+  options.log = log_level::debug;
+  options.sink = [&, note = options.sink](log_level level, std::string_view event, const log_fields& fields) {
+    note(level, event, fields);
+    if (event == "circuit_closed" && !is_at_work.exchange(true))
+      CHECK(test::eventually([&] { return last_transport->has_stopped.load(); }));
+  };
+  const auto a = nodes.start("", options);
+  const auto calculator = connect(*a, *b);
+  REQUIRE(test::eventually([&] { return adds(calculator); }));
+
+  relay->stop();
+  REQUIRE(test::eventually([&] { return is_at_work.load(); }));
+  luck.arm("router");
+  (void)a->add(relay->ticket());
+  check_has_failed(*a, "the router: no luck in router");
 }
 
 TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a log sink loses no message") {
