@@ -51,6 +51,9 @@ set_tests_properties(sim_conversations_full_commit PROPERTIES LABELS sim ENVIRON
 # Calls to engines that do not exist fill the desk's outbox, so nobody holds the seat that impatient callers ask for.
 add_test(NAME sim_conversations_free_seat COMMAND conversations 1 1799026001793)
 set_tests_properties(sim_conversations_free_seat PROPERTIES LABELS sim)
+# After a crash, the recalls of such calls hold every place of the outbox. A visit goes on when an operator drops them.
+add_test(NAME sim_conversations_outbox_of_recalls COMMAND conversations 1 1799066349705)
+set_tests_properties(sim_conversations_outbox_of_recalls PROPERTIES LABELS sim)
 # A stranger's request causes a call that exceeds its share of the empty outbox. The answer must fit, too.
 add_test(NAME sim_conversations_answer_beside_large_call COMMAND ${run_python} ../../swarm/simulated.py 1 1798993590007)
 set_tests_properties(sim_conversations_answer_beside_large_call PROPERTIES LABELS sim SKIP_RETURN_CODE 77)

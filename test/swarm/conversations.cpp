@@ -351,6 +351,7 @@ private:
     repair();
     const auto is_quiet = [this] {
       if (halls_->has_annex) clear_cloakrooms();
+      if (doubts_ghosts_ && ghosts_fill_outbox()) drop_ghosts();
       return has_all_answers() && done(hanse::object_keys(w["desk"], id("desk"))).empty() && halls_->is_finished();
     };
     for (const auto end_ms = w.now_ms() + settling_ms; w.now_ms() < end_ms && !is_quiet();) w.run_for(2000);
@@ -363,6 +364,17 @@ private:
     for (const auto& held : done(hanse::internal::holdings_of(w["desk"])))
       if (held.what == "unsent_bytes" && ghosts_.contains(held.holder))
         done(hanse::internal::drop_holdings(w["desk"], held.holder));
+  }
+
+  /// Each newcomer gets a place while one is free, so enough ghosts leave none of a tiny outbox.
+  bool ghosts_fill_outbox() {
+    std::uint64_t places = 0;
+    for (const auto& held : done(hanse::internal::holdings_of(w["desk"]))) {
+      if (held.what != "unsent_messages" || !ghosts_.contains(held.holder)) continue;
+      places += held.amount;
+      if (places >= held.size) return true;
+    }
+    return false;
   }
 
   /// Those of three halls may not fit into one.
