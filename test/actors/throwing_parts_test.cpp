@@ -181,7 +181,7 @@ TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a node may fail while a transpor
   const auto tuning = std::make_shared<node_tuning>();
   tuning->environment.observers = {&observer};
   const auto last_transport = std::make_shared<shaky_transport>(luck);
-  std::atomic<bool> is_at_work = false;
+  std::atomic<bool> is_linked = false, is_at_work = false;
   auto options = luck.options();
   options.tuning = tuning;
   options.transports = {last_transport};
@@ -190,12 +190,13 @@ TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a node may fail while a transpor
   options.log = log_level::debug;
   options.sink = [&, note = options.sink](log_level level, std::string_view event, const log_fields& fields) {
     note(level, event, fields);
-    if (event == "circuit_closed" && !is_at_work.exchange(true))
+    if (event == "circuit_closed" && is_linked && !is_at_work.exchange(true))
       CHECK(test::eventually([&] { return last_transport->has_stopped.load(); }));
   };
   const auto a = nodes.start("", options);
   const auto calculator = connect(*a, *b);
   REQUIRE(test::eventually([&] { return adds(calculator); }));
+  is_linked = true; // the relay refuses a circuit that comes before its link to `b`
 
   relay->stop();
   REQUIRE(test::eventually([&] { return is_at_work.load(); }));
