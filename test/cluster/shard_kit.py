@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 
 from scenario_kit import ECHO, HANSE, Case
@@ -40,8 +41,14 @@ class ShardCase(Case):
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return json.loads(done.stdout)
 
-    def hold_back(self, result):
-        """Waits until a shard has finished a run. It cannot end, because its result is now a pipe without a reader."""
-        self.until(Path(result + "l").exists)
-        os.mkfifo(result)
-        self.until(lambda: runs_in(result + "l"))
+    @contextmanager
+    def holding_back(self, result):
+        """Waits until the shard that the body starts has finished a run. It cannot end, because its result is a pipe without a reader."""
+        runs = Path(result + "l")
+        runs.parent.mkdir(exist_ok=True)
+        os.mkfifo(runs)  # a shard removes its old result, and then waits here to read its earlier runs
+        yield
+        with runs.open("w"):
+            os.mkfifo(result)
+            runs.unlink()
+        self.until(lambda: runs_in(runs))

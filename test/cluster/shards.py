@@ -30,8 +30,8 @@ class Searches(ShardCase):
             alone = self.summary(*words)
             shard = *words, "--shards", "2", "--shard", "0"
             Path("shard-0-of-2.json").unlink(missing_ok=True)
-            process = self.start(HANSE, "sim", *shard, "--jobs", "1")
-            self.hold_back("shard-0-of-2.json")
+            with self.holding_back("shard-0-of-2.json"):
+                process = self.start(HANSE, "sim", *shard, "--jobs", "1")
             self.until(lambda: runs_in("shard-0-of-2.jsonl") == alone["seeds"])
             process.kill()
             process.wait()

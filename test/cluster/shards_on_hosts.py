@@ -19,8 +19,8 @@ class Hosts(HostCase):
         scenario["steps"].append({"do": "check_python", "judge": f"{self.work}/judge.py:judge"})
         Path("s.json").write_text(json.dumps(scenario))
         words = "search", "s.json", "--seeds", "200", "--out", "found", "--hosts", HOSTS
-        runner = self.start(HANSE, "sim", *words)
-        self.hold_back("found/shard-0-of-1.json")
+        with self.holding_back("found/shard-0-of-1.json"):
+            runner = self.start(HANSE, "sim", *words)
         runner.kill()
         runner.wait()
         Path("found/shard-0-of-1.json").unlink()

@@ -86,9 +86,9 @@ class Slurm(ShardCase):
         alone = self.summary("search", "servers.json", "--seeds", "200", "--out", "alone", status=1)
         script, commands, again = snippets("shards", "bash")[:3]
         Path("search.sbatch").write_text(script.replace("--minutes 60", "--seeds 200"))
-        submit = self.start("sh", "-c", commands.splitlines()[0].replace("--wait", "--parsable"), stdout=subprocess.PIPE)
-        job = submit.communicate()[0].strip()
-        self.hold_back("results/shard-0-of-4.json")
+        with self.holding_back("results/shard-0-of-4.json"):
+            submit = self.start("sh", "-c", commands.splitlines()[0].replace("--wait", "--parsable"), stdout=subprocess.PIPE)
+            job = submit.communicate()[0].strip()
         self.call("scancel", "--signal=KILL", f"{job}_0")
         self.until(lambda: self.call("squeue", "-h") == "")
         Path("results/shard-0-of-4.json").unlink()
