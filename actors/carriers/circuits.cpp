@@ -135,8 +135,8 @@ public:
     return ok();
   }
 
-  /// The circuits end with their actor, so that their links do not wait. `stop_listening` cannot end them: on a node
-  /// that has failed, it runs beside that actor.
+  /// Closes the circuits when the transport's actor ends, so that their links end at once. `stop_listening` is the
+  /// wrong place for that, because a failed node calls it while the actor still runs.
   expected<unit> start_with_node() override {
     host().self()->attach_functor([weak = weak_from_this()](const caf::error&) {
       if (const auto transport = weak.lock()) transport->circuits_.clear();

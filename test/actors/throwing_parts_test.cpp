@@ -171,7 +171,7 @@ TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: any other exception of a transpo
   check_has_failed(*a, "the transport shaky: no luck in on_link_lost");
 }
 
-// The sanitizers judge whether the transport's actor still has its circuit when it goes on.
+// The log sink pauses the transport's actor while the node fails. If that frees the circuit, a sanitizer reports it.
 TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a node may fail while a transport works on a circuit") {
   const auto relay = nodes.start("tls://127.0.0.1:0", {.relay = {.forwards = true}});
   node_options behind_nat{.allow_private = true, .schemes = {"tls", "circuit"}};

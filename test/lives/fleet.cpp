@@ -204,8 +204,8 @@ void fleet::subscribe(reader& r) {
   if (request.began_ms != 0 && w.wall_ms() > request.began_ms + hanse::internal::tail_age_ms)
     r.got.old.clear(); // its node has forgotten when it got them, so another one decides where it has begun
   if (request.began_ms != 0) {
-    // A node forgets when an event arrived as soon as it drops the event. If it has also dropped a new event, it cannot
-    // tell which of the dropped ones came before the subscription.
+    // A node drops an event together with its time of arrival. Once it has dropped an event that is newer than the
+    // subscription, it cannot tell which of the dropped events are older.
     const auto is_dropped = [stored = stored_at(at)](std::uint64_t number) { return !stored.contains(number); };
     if (std::ranges::any_of(at.known, [&](auto number) { return !r.got.had.contains(number) && is_dropped(number); }))
       std::erase_if(r.got.old, is_dropped);

@@ -366,7 +366,7 @@ private:
         done(hanse::internal::drop_holdings(w["desk"], held.holder));
   }
 
-  /// Each newcomer gets a place while one is free, so enough ghosts leave none of a tiny outbox.
+  /// A new receiver may take the last free place of the outbox, so a few ghosts can fill a tiny one.
   bool ghosts_fill_outbox() {
     std::uint64_t places = 0;
     for (const auto& held : done(hanse::internal::holdings_of(w["desk"]))) {
