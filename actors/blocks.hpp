@@ -1,5 +1,5 @@
 // The blocks of a running node, behind `put` and `get` of a domain_handle: streams, progress, reports and upkeep.
-// docs/reference/blocks.md has the guarantees.
+// docs/reference/content.md has the guarantees.
 //
 // from: test/actors/domain_handle_test.cpp blocks
 //  HANSE_TRY(const auto parts, n.parts());

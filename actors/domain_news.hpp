@@ -1,5 +1,5 @@
 // Carries a domain's news in a file, between sites that have no connection: members, values, kept events and chosen
-// content. docs/guide/sites.md shows how. These functions wait for the node's actors, so actors must not call them.
+// content. docs/guide/offline.md shows how. These functions wait for the node's actors, so actors must not call them.
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"

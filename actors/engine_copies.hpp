@@ -1,6 +1,6 @@
 // Which copy of a durable engine may run. Moves, imports and restored backups give an engine's data a higher
 // generation. A copy that meets a higher generation, or its own on another node, stops and stays stopped: spawning it
-// fails with `stale`. docs/guide/copies.md has the rules. These functions wait for the disk, so actors must not call
+// fails with `stale`. docs/guide/backups.md has the rules. These functions wait for the disk, so actors must not call
 // them. They can fail with `io_error` and `bad_checksum`.
 #pragma once
 

@@ -2,7 +2,7 @@
 //
 // A holder does not know which blocks belong together, so the remover lists them. The holder asks for that list when
 // the remover tells it to, when they meet, and now and then. A node that has lost its disk lists nothing, so its
-// replicas stay. Layout: docs/reference/blocks.md.
+// replicas stay. Layout: docs/reference/content.md.
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/domains/storage/block_exchange.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

@@ -55,7 +55,7 @@ expected<psk_list> load_psk_file(const std::filesystem::path& file);
 
 /// The convergence secret of a domain: the MAC of its identity under a key derived from the newest pre-shared key.
 /// Members that store the same content get the same blocks, but others cannot test whether content that they guess is
-/// stored (ERIS 1.0 section 2.2; docs/reference/blocks.md). Without pre-shared keys, anybody who knows the domain can.
+/// stored (ERIS 1.0 section 2.2; docs/reference/content.md). Without pre-shared keys, anybody who knows the domain can.
 /// After a key rotation, equal content is stored again.
 eris_key convergence_secret(const identity& domain, const psk_list& keys);
 

@@ -1,5 +1,5 @@
 // A manifest has version 1, which release 0.2 reads, whenever it fits into it. Version 2 is a head and a row of pages,
-// because one value of the codec has at most 1 MiB. docs/reference/blocks.md describes both.
+// because one value of the codec has at most 1 MiB. docs/reference/content.md describes both.
 #include "hanse/domains/content/directory_manifest.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

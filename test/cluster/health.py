@@ -131,7 +131,7 @@ class Health(Case):
     @skipUnless(shutil.which("promtool"), "no promtool")
     def test_the_query_of_the_manual_joins_a_finding_with_a_counter(self) -> None:
         series = [{"series": name.replace("{", '{instance="a:9464",', 1), "values": "1"} for name, _ in self.metrics_of_node()]
-        (query,) = re.findall("```promql\n(.*?)```", (ROOT / "docs/reference/watching.md").read_text(), re.S)
+        (query,) = re.findall("```promql\n(.*?)```", (ROOT / "docs/reference/monitoring.md").read_text(), re.S)
         expected = [{"labels": f'{{node_id="{self.identity}"}}', "value": 1}]
         Path("test.yml").write_text(json.dumps({"tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [
             {"expr": query, "eval_time": "0m", "exp_samples": expected}]}]}))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/guide/sites.md word for word, on switches without a router. Usage: sites.py HANSE [TEST…]
+"""Follows docs/guide/offline.md word for word, on switches without a router. Usage: sites.py HANSE [TEST…]
 
 Skipped (77) without namespaces. The namespaces have no way out, so no announcement leaves them.
 """
@@ -68,7 +68,7 @@ class Sites(Case):
     def follow(self, *numbers):
         said = ""
         for number in numbers:
-            place, *lines = snippets("sites", "sh")[number].splitlines()
+            place, *lines = snippets("offline", "sh")[number].splitlines()
             for name in LAPTOPS if place == "# on each laptop" else [place.split()[2]]:
                 said += "".join(self.enter(name, line) for line in lines)
         return said

@@ -177,7 +177,8 @@ TEST_CASE("peers that a server of another system has introduced neither talk thr
   crew c{test::seed(), {.adjust = with_stranger}};
   c.fetch("a", "b", caf::resolve_atom_v, std::string{"b"});
   c.fetch("b", "a", caf::resolve_atom_v, std::string{"a"});
-  c.w.run_for(35'000); // actors that have just called the server themselves may talk on; see gate.md
+  c.w.run_for(
+      35'000); // actors that have just called the server themselves may talk on; see docs/reference/access-control.md
   c.in("b", [](hand& self) { compat::send(&self, self.known["a"], caf::ping_atom_v, 600); });
   c.w.run_for(200'000);
   CHECK((*c.seen)["a from chat"].size() > 100);

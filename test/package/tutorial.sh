@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Does what docs/guide/tutorial.md says, in an empty folder: saves its files and runs its commands, in the order of the page.
+# Does what docs/guide/first-bug.md says, in an empty folder: saves its files and runs its commands, in the order of the page.
 # Usage: tutorial.sh PREFIX WORK CAF CXX
 set -euo pipefail
-page=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/tutorial.md
+page=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/first-bug.md
 rm -rf "$2" && mkdir -p "$2/home" "$2/empty" && cd "$2/empty"
 ln -s "$1" ../home/hanse
 export HOME=$2/home PATH=$1/bin:$PATH CXX=$4 CXXFLAGS="-Wall -Wextra -Werror" CMAKE_GENERATOR=Ninja

@@ -189,7 +189,7 @@ private:
     is_spread_ = true;
   }
 
-  /// Does what docs/reference/copies.md says to do after the restore of a backup from before a spread.
+  /// Does what docs/reference/backups.md says to do after the restore of a backup from before a spread.
   void repeat_spread() {
     if (!is_spread_) return;
     spread();

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/guide/watching.md as they stand there, against two nodes. Usage: watching.sh HANSE
+# Runs the commands of docs/guide/monitoring.md as they stand there, against two nodes. Usage: watching.sh HANSE
 set -euo pipefail
-document=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/watching.md
+document=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/monitoring.md
 # shellcheck source=test/cluster/nodes.bash
 . "$(dirname "$0")/../cluster/nodes.bash"
 mkdir "$work/bin" && ln -s "$hanse" "$work/bin/hanse" && export PATH=$work/bin:$PATH
@@ -57,4 +57,4 @@ done
 [[ $link =~ \"total\":[1-9] ]] || fail "the message is not counted: $link"
 kill -INT $dashboard
 wait $dashboard || fail "Ctrl-C: status $?"
-echo "watching: the commands of docs/guide/watching.md do what it says"
+echo "watching: the commands of docs/guide/monitoring.md do what it says"

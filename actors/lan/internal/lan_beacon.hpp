@@ -1,6 +1,6 @@
 // Lets the nodes of a local network find each other. Each node announces its identity and its port to a multicast
 // group. A node that hears this dials the address from which it came, so an announcement leads nowhere else. It grants
-// no trust, because the link proves the identity. Layout: docs/reference/sites.md.
+// no trust, because the link proves the identity. Layout: docs/reference/offline.md.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"

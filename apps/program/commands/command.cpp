@@ -56,7 +56,7 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
       {"disk is full", "Make room on that disk (df -h); nothing that was acknowledged is lost."},
       {"No space left", "Make room on that disk (df -h); nothing that was acknowledged is lost."},
       {"not a database", "The file is damaged: put a backup back, or begin with an empty data_dir."},
-      {"has a damaged row", "See docs/guide/copies.md."},
+      {"has a damaged row", "See docs/guide/backups.md."},
       {"database is locked", "Stop the other node first: hanse node stop."},
       {"Cannot assign requested address", "Listen on an address of this machine; ip address lists them."},
       {"cannot log in to", "Try that login by hand, or take the host off the list."},

@@ -34,7 +34,7 @@ public:
   /// Queries all nodes at once. A node that does not answer within `wait` is shown as silent, with its last known name.
   /// Returns {at_ms, interval_ms (null in the first call), nodes: [{socket, ok, …}]}. A counter is {"total": n,
   /// "per_s": x}; per_s is null until there are two answers from one life of the node.
-  /// See docs/reference/watching.md.
+  /// See docs/reference/monitoring.md.
   nlohmann::json look(std::chrono::milliseconds wait, const stop_event* cancel = nullptr);
 
   /// Lets the nodes examine themselves, and waits for that. Otherwise a first look lacks findings that take long.

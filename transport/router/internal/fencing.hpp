@@ -1,4 +1,4 @@
-// Keeps all but one copy of a node or of a durable engine from running. docs/guide/copies.md says what operators do
+// Keeps all but one copy of a node or of a durable engine from running. docs/guide/backups.md says what operators do
 // then.
 //
 // Nodes have incarnations. A peer refuses the link of one that was replaced, and shows it the advert of its successor.

@@ -353,7 +353,7 @@ void examine_stopped_engines(engine_host& h, json& findings) {
       report(cannot_run(e).detail, "It runs nowhere meanwhile, unless that move is still going on.");
     if (e.place != engine_place::here || h.is_running(id)) continue;
     if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
-      report(copy->stopped.detail, "See docs/guide/copies.md.");
+      report(copy->stopped.detail, "See docs/guide/backups.md.");
     else if (const auto why = h.failed_start_of(id); why != errc::none)
       report(e.name + " could not start: " + to_string(why),
              "Mend that, and " + (e.type.empty() ? "start its program." : "run `hanse engine resume " + e.name + "`."));

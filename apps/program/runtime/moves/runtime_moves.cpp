@@ -389,7 +389,7 @@ expected<engine_record> record_for_arrival(engine_host& h, const exported_engine
   const bool is_old = e.id && (version < e.version + is_leaving || version <= std::max(e.imported, e.refused));
   if (is_old && (is_leaving || !(takes_over || (is_file && !x.has_data))))
     return error{errc::stale,
-                 "this copy of " + e.name + " is out of date; import the latest one, or see docs/guide/copies.md"};
+                 "this copy of " + e.name + " is out of date; import the latest one, or see docs/guide/backups.md"};
   if (e.is_configured) {
     e.access = with_earlier_rules(e.access, x.engine.access);
   } else {

@@ -75,7 +75,8 @@ std::string finding_metrics(const std::string& node, const nlohmann::json& findi
   }
   std::string text;
   for (const auto& [name, samples] : gauges) {
-    text += "# HELP " + name + " From hanse node doctor; see docs/reference/watching.md.\n# TYPE " + name + " gauge\n";
+    text +=
+        "# HELP " + name + " From hanse node doctor; see docs/reference/monitoring.md.\n# TYPE " + name + " gauge\n";
     for (const auto& [labels, value] : samples) text += name + '{' + labels + "} " + value + '\n';
   }
   return text;
