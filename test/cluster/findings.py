@@ -198,7 +198,7 @@ class Findings(Case):
         if not shutil.which("promtool"):
             self.skipTest("no promtool")
         rules = str(ROOT / "apps/deploy/alerts.yml")
-        Path("prometheus.yml").write_text(snippets("watching", "yaml")[0].replace("/usr/share/hanse/alerts.yml", rules))
+        Path("prometheus.yml").write_text(snippets("monitoring", "yaml")[0].replace("/usr/share/hanse/alerts.yml", rules))
         self.call("promtool", "check", "config", "prometheus.yml")
         self.call("promtool", "check", "metrics", input=metrics[self.deaf])
         samples = re.findall(r"^(hanse_(?:finding|disk_free_bytes)\{.*) (\S+)$", "".join(metrics.values()), re.M)
