@@ -26,12 +26,12 @@ PROTOCOL = "fates/1.0"
 LARGE = " " * 900_000
 QUOTA_BYTES = 400_000
 STEPS = {"declined": "d", "an exception": "x", "failed": "xxxxx", "a full outbox": "o", "a full quota": "q"}
-KINDS = {"an unreliable message": "unreliable", "a reliable message of a caller that is not durable": "reliable",
-         "a one-way message of a durable engine": "numbered", "a durable call": "question", "a reliable event": "event",
+KINDS = {"an unreliable message": "unreliable", "a reliable message from a caller that is not durable": "reliable",
+         "a one-way message from a durable engine": "numbered", "a durable call": "question", "a reliable event": "event",
          "a postponed request": "postponed-request", "a postponed event": "postponed-event",
          "a timer, a continuation, or a postponed one-way message": "timer",
          "a one-way message that was skipped, or is retried from the dead letters": "skipped",
-         "a one-way message that another engine has passed on": "forwarded"}
+         "a one-way message that resharding has forwarded from another engine": "forwarded"}
 
 
 def table_of_manual():
