@@ -21,7 +21,7 @@ ROWS = re.findall(r"^\| (?!what|---)(.*?) \|", (SOURCES / "docs/reference/limits
 WORDS = {
     "configuration, domain file or group file": ["larger than 1048576 bytes"],
     "scenario": ["larger than 67108864 bytes"],
-    "hosts file": ["larger than 1048576 bytes"],
+    "file with the hosts of a test cluster": ["larger than 1048576 bytes"],
     "key file": ["larger than 16384 bytes"],
     "file of pre-shared keys": ["larger than 8192 bytes"],
     "file of an exported engine": ["larger than 65536 bytes"],
@@ -33,74 +33,74 @@ WORDS = {
     "name of a node": ["at most 64 bytes"],
     "name of an engine": ["1 to 64"],
     "name of a protocol": ["at most 64 bytes"],
-    "name of a new project": ["1 to 40"],
+    "name of a project that `hanse new` creates": ["1 to 40"],
     "path of a socket": ["1 to 107 bytes"],
     "body of a message": ["960 KiB"],
     "nesting of a body": ["at most 320 levels"],
     "whole number in a body": ["more than 64 bits"],
-    "life of a message": ["--timeout", "3600000"],
-    "life of a bundle in a spool": ["life_s", "2592000"],
+    "time to live of a message": ["--timeout", "3600000"],
+    "time to live of a message file in a spool directory": ["life_s", "2592000"],
     "addresses of a node": ["at most 8 addresses"],
     "engines in a configuration": ["more than 1024 engines"],
     "plug-ins in a configuration": ["more than 64 plug-ins"],
     "domains in a configuration": ["more than 64 domains"],
-    "nodes of a cluster": ["256"],
-    "members of a group, over all levels": ["at most 64 members"],
-    "weight of a member": ["from 1 to 65536"],
+    "nodes of a test cluster": ["256"],
+    "members of a group, including those of nested groups": ["at most 64 members"],
+    "weight of a group's member": ["from 1 to 65536"],
     "nesting of groups": ["at most 16 levels"],
     "name of a domain": ["at most 64 bytes"],
     "introducers of a domain": ["introducers", "at most 16"],
     "instances of a domain": ["instances", "at most 16"],
     "parameters of a domain's protocol": ["parameters", "at most 32"],
-    "value of such a parameter": ["at most 256 bytes"],
+    "value of a protocol's parameter": ["at most 256 bytes"],
     "configuration of a domain, encoded": ["at most 16384"],
     "key in a domain's shared map": ["too_long", "256 bytes"],
     "value in a domain's shared map": ["too_long", "16 KiB"],
     "name of a topic": ["at most 64 bytes"],
     "publishers that a topic names": ["publishers", "at most 64"],
     "tags of a topic": ["tags", "at most 16"],
-    "tag": ["1 to 32"],
+    "length of a tag": ["1 to 32"],
     "event of a topic": ["4 MiB"],
-    "earlier events for a subscriber": ["--history", "1000000"],
+    "earlier events that a new subscriber can ask for": ["--history", "1000000"],
     "stored content of a domain at a node": ["quota at this node is", "blocks.quota_bytes"],
     "entries of one stored directory": ["at most 262144 entries"],
-    "levels of a stored tree": ["at most 64 levels"],
-    "lease": ["at most 400 days"],
-    "replicas": ["--replicas", "64"],
+    "depth of a stored directory tree": ["at most 64 levels"],
+    "lease, which is the time for which content is kept": ["at most 400 days"],
+    "replicas of one stored file": ["--replicas", "64"],
 }
 TESTS = {
     "arguments of a message between C++ engines": "a message beyond the limit fails at once",
-    "nesting of these arguments": "a value that is nested too deeply is refused at the sender",
-    "unreliable requests, and reliable ones to a domain, that an engine has not answered": "requests to a stuck engine stay bounded however old they are",
-    "unreliable one-way messages that a node sends to an engine before they are handled": "one-way messages wait at their sender while their engine is stuck",
-    "those that then wait at the sender's node": "one-way messages that wait at their sender are bounded in size and in time",
-    "those of one node that the engine's node accepts without holding up the link": "one-way messages beyond a peer's share hold up its link",
-    "all messages of one node for engines that are behind": "the requests of one peer to many busy engines are bounded together",
-    "key, or name of a timer": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
-    "encoded value": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
-    "keys, values and timers of an engine, with 49 bytes more for each": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
-    "reliable message that a turn sends": "a reliable message that is too large to be stored undoes its turn",
-    "events that wait for their turns, with 1 KiB more for each": "a slow durable subscriber misses events beyond its queue",
-    "reliable messages and answers without an outcome, with 1 KiB more for each": "a turn is undone if too much waits for its receiver",
-    "the reserve beyond that, for the constructor, events and messages from durable engines": "turns: two full outboxes drain each other, although each message is confirmed with another",
-    "tries of a message, timer or event": "a message that ends its process each time is set aside",
+    "nesting of the arguments between C++ engines": "a value that is nested too deeply is refused at the sender",
+    "unanswered requests at one engine, counting unreliable requests and requests to a domain": "requests to a stuck engine stay bounded however old they are",
+    "unreliable one-way messages that one node has sent to one engine, and that the engine has not handled": "one-way messages wait at their sender while their engine is stuck",
+    "further one-way messages that wait at the sending node": "one-way messages that wait at their sender are bounded in size and in time",
+    "one-way messages from one node that wait at the receiving node for one engine": "one-way messages beyond a peer's share hold up its link",
+    "messages from one node to all busy engines of the receiving node": "the requests of one peer to many busy engines are bounded together",
+    "key in the store, or name of a timer": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
+    "stored value, after encoding": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
+    "all keys, values and timers of an engine": "a write beyond the quota or a limit undoes its turn, and erasing makes room",
+    "reliable message that a durable engine sends": "a reliable message that is too large to be stored undoes its turn",
+    "events that wait for a durable engine to handle them": "a slow durable subscriber misses events beyond its queue",
+    "undelivered reliable messages and answers of an engine": "a turn is undone if too much waits for its receiver",
+    "reserve for further undelivered messages": "turns: two full outboxes drain each other, although each message is confirmed with another",
+    "attempts to handle one message, timer or event": "a message that ends its process each time is set aside",
     "messages that wait for one peer": "a full queue drops the newest message",
-    "links of a node": "the number of links is limited",
-    "handshakes in each direction": "at most 64 handshakes run at once",
+    "connections of a node": "the number of links is limited",
+    "concurrent TLS handshakes, incoming or outgoing": "at most 64 handshakes run at once",
     "nodes and engines that a node knows": "a flood of adverts evicts unused ones",
     "pairs of sender and receiver for which message ids are remembered": "a full table refuses new pairs of engines",
-    "reliable streams to a node": "a message is refused if a queue or table is full",
-    "difference between two clocks": "a message is in time within the allowed clock skew",
-    "idempotency keys at the plain engines of a node": "no seed has reached the limit",
-    "value of an engine's event in the log": "test_a_stranger_reaches_no_closed_handler_and_leaves_no_trace",
+    "pairs of sender and receiver whose reliable messages a node receives": "a message is refused if a queue or table is full",
+    "difference between the clocks of two nodes": "a message is in time within the allowed clock skew",
+    "idempotency keys of a node's engines that are not durable": "no seed has reached the limit",
+    "value that an engine reports to the log with `context.event`": "test_a_stranger_reaches_no_closed_handler_and_leaves_no_trace",
     "relays between two nodes": "a path has at most four relays",
     "clients of each socket of a node": "is limited, and one that leaves makes room for another",
-    "requests under way on one connection": "the channels of all clients are limited together",
+    "concurrent requests on one connection to a node's socket": "the channels of all clients are limited together",
     "events kept in memory for a topic": "the store is bounded, and the history consists of its latest events",
-    "chains in the log of a topic": "a log forgets the oldest chains of a publisher that has too many, and says so",
-    "domains with blocks at a node": "the number of domains in a store is limited",
-    "content of one get": "a file is refused if its size differs",
-    "entries of a tree that are copies of equal directories": "a few nested manifests that stand for a million directories",
+    "chains in the log of a topic, where each start of a publisher's node begins a chain": "a log forgets the oldest chains of a publisher that has too many, and says so",
+    "domains for which a node stores content": "the number of domains in a store is limited",
+    "size of the content that one `get` fetches": "a file is refused if its size differs",
+    "entries that one `get` creates by repeating identical directories": "a few nested manifests that stand for a million directories",
 }
 SECONDS_MAX = 1 if os.environ.get("HANSE_OPTIMISED") == "1" else 5
 PROGRAM = Path(HANSE).read_bytes()
@@ -154,7 +154,7 @@ class Limits(Lab):
         self.beyond("configuration, domain file or group file", "domain", "show", "/dev/zero")
         os.truncate(write("big", ""), 64 * MIB + 1)
         self.beyond("scenario", "sim", "run", "big")
-        self.beyond("hosts file", "cluster", "run", write("s.json", '{"nodes": [{"name": "n"}], "steps": []}'),
+        self.beyond("file with the hosts of a test cluster", "cluster", "run", write("s.json", '{"nodes": [{"name": "n"}], "steps": []}'),
                     "--hosts", write("hosts", "#" * (MIB + 1)))
         self.beyond("key file", "domain", "create", "--owner", write("k", "x" * (16 * KIB + 1)), "--out", "d.json")
         self.beyond("passphrase", "id", "new", "--out", "new.key", "--passphrase-file", write("p", "x" * 1025))
@@ -178,9 +178,9 @@ class Limits(Lab):
             self.beyond("nesting of a body", *send, "--body", "@" + write("body", nested(depth)))
             self.beyond("nesting of a body", "pub", "news", "--stdin", input=nested(depth).encode())
         self.beyond("whole number in a body", *send, "--body", f"[{2 ** 64}]")
-        self.beyond("life of a message", *send, "--body", "[]", "--timeout", "3600001")
+        self.beyond("time to live of a message", *send, "--body", "[]", "--timeout", "3600001")
         self.beyond("name of a protocol", "send", "echo", "--protocol", "p" * 65 + "/1.0", "--body", "[]")
-        self.beyond("earlier events for a subscriber", "sub", "news", "--history", "1000001")
+        self.beyond("earlier events that a new subscriber can ask for", "sub", "news", "--history", "1000001")
         with subprocess.Popen(["tr", "\\0", "x"], stdin=open("/dev/zero"), stdout=subprocess.PIPE) as endless:
             self.beyond("line on standard input or at a socket of a node", "pub", "news", "--stdin", stdin=endless.stdout)
 
@@ -192,20 +192,20 @@ class Limits(Lab):
     def test_nodes(self):
         self.beyond("name of a node", "node", "init", "n", "--no-passphrase", "--name", "n" * 65)
         self.beyond("name of an engine", "engine", "spawn", "e" * 65, "--type", "echo")
-        self.beyond("name of a new project", "new", "engine", "e" * 41)
+        self.beyond("name of a project that `hanse new` creates", "new", "engine", "e" * 41)
         self.beyond("path of a socket", "--socket", "s" * 108, "peers")
         self.beyond_in_configuration("addresses of a node", listen=[f"tls://127.0.0.1:{7000 + i}" for i in range(9)])
         self.beyond_in_configuration("engines in a configuration", engines=[{"name": f"e{i}", "type": "echo"} for i in range(1025)])
         self.beyond_in_configuration("plug-ins in a configuration", plugins=[f"{i}.so" for i in range(65)])
         self.beyond_in_configuration("domains in a configuration", domains=[{"advert": f"{i}.json"} for i in range(65)])
-        self.beyond_in_configuration("life of a bundle in a spool", listen=["spool:///spool"], spool={"life_s": 30 * 86400 + 1})
-        self.beyond("nodes of a cluster", "cluster", "run",
+        self.beyond_in_configuration("time to live of a message file in a spool directory", listen=["spool:///spool"], spool={"life_s": 30 * 86400 + 1})
+        self.beyond("nodes of a test cluster", "cluster", "run",
                     write("s.json", '{"nodes": [{"name": "n", "count": 257}], "steps": []}'))
 
     def test_groups_domains_and_topics(self):
         members = [new_key(f"{i}.key") for i in range(65)]
-        self.beyond("members of a group, over all levels", "id", "group", "--threshold", "1", "--out", "g", *members)
-        self.beyond("weight of a member", "id", "group", "--threshold", "1", "--out", "g", members[0] + ":65537")
+        self.beyond("members of a group, including those of nested groups", "id", "group", "--threshold", "1", "--out", "g", *members)
+        self.beyond("weight of a group's member", "id", "group", "--threshold", "1", "--out", "g", members[0] + ":65537")
         group = members[0]
         for level in range(17):
             group = ok("id", "group", "--threshold", "1", "--out", f"g{level}", group).split()[0]
@@ -215,7 +215,7 @@ class Limits(Lab):
         self.beyond_in_domain("introducers of a domain", *repeated("--introducer", [self.ticket] * 16))
         self.beyond_in_domain("instances of a domain", instances=[{"name": f"i{i:02}", "introducers": [self.ticket]} for i in range(17)])
         self.beyond_in_domain("parameters of a domain's protocol", *repeated("--parameter", [f"storage.p{i}=1" for i in range(33)]))
-        self.beyond_in_domain("value of such a parameter", "--parameter", "storage.p=" + "v" * 257)
+        self.beyond_in_domain("value of a protocol's parameter", "--parameter", "storage.p=" + "v" * 257)
         self.beyond_in_domain("configuration of a domain, encoded", *repeated(
             "--parameter", [f"{kind}.p{i}={'v' * 256}" for kind in ("storage", "membership") for i in range(32)]))
         self.beyond("key in a domain's shared map", "domain", "put", "lab", "k" * 257, "v")
@@ -224,15 +224,15 @@ class Limits(Lab):
         self.beyond("name of a topic", *topic, "--name", "t" * 65)
         self.beyond("publishers that a topic names", *topic, *repeated("--publisher", members))
         self.beyond("tags of a topic", *topic, *repeated("--tag", [f"t{i}" for i in range(17)]))
-        self.beyond("tag", *topic, "--tag", "t" * 33)
+        self.beyond("length of a tag", *topic, "--tag", "t" * 33)
 
     def test_content(self):
         write("file", os.urandom(5 * MIB))
         self.beyond("stored content of a domain at a node", "put", "file")
-        self.beyond("lease", "put", "file", "--lease", "401d")
-        self.beyond("replicas", "put", "file", "--replicas", "65")
+        self.beyond("lease, which is the time for which content is kept", "put", "file", "--lease", "401d")
+        self.beyond("replicas of one stored file", "put", "file", "--replicas", "65")
         os.makedirs("/".join(["deep"] * 65))
-        self.beyond("levels of a stored tree", "put", "deep")
+        self.beyond("depth of a stored directory tree", "put", "deep")
         os.mkdir("wide")
         for i in range(262_145):  # links are the quickest entries to make
             if i % 50_000 == 0:
