@@ -1,4 +1,4 @@
-// Checks the promises of docs/design/authority.md for every short history of three small domains, in every order of
+// Checks the promises of docs/reference/blocklace.md for every short history of three small domains, in every order of
 // arrival. It uses the production graph and map, but no signatures. Histories that end in the same set of blocks must
 // give the same state, and only the first of them is continued. HANSE_SMALL_WORLDS is the number of operations after
 // the founding ones.
