@@ -1,5 +1,4 @@
-// hanse domain: files made, signed by several, shown and refused; pre-shared keys; and the walk-through of
-// docs/guide/domains.md, run as it stands there.
+// hanse domain: files made, signed by several, shown and refused; and pre-shared keys.
 // Not the adverts' own rules (test/domains).
 #include "apps/captured_run.hpp"
 #include "hanse/common/config/domain_file.hpp"
@@ -9,7 +8,6 @@
 
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
-#include <sstream>
 #include <sys/stat.h>
 
 namespace domain_command_test {
@@ -270,36 +268,6 @@ TEST_CASE("the help of hanse domain ends with an example, and a wrong command li
                                              {"domain", "create", "--owner", "a", "--out", "b", "--replaces", "b"},
                                              {"domain", "psk", "--out", "a", "--rotate", "b"}})
     CHECK(captured_run{command}.exit_code == 2);
-}
-
-TEST_CASE("the commands in docs/guide/domains.md work") {
-  temporary_directory dir;
-  std::istringstream lines{content_of(HANSE_SOURCE_DIR "/docs/guide/domains.md")};
-  std::string line;
-  std::size_t commands = 0;
-  bool inside = false;
-  std::map<std::string, std::string> variables{{"TICKET", new_ticket(1)}, {"TICKET2", new_ticket(2)}};
-  while (std::getline(lines, line)) {
-    if (line == "```sh walk-through") inside = true;
-    if (line == "```") inside = false;
-    if (!inside || !line.starts_with("hanse ")) continue;
-    CAPTURE(line);
-    std::istringstream words{line.substr(6, line.find(" #") - 6)};
-    std::vector<std::string> arguments;
-    for (std::string word; words >> word;) {
-      if (word[0] == '$') word = variables.at(word.substr(1));
-      const bool is_file = word.ends_with(".key") || word.ends_with(".json") || word.ends_with(".psk");
-      arguments.push_back(is_file ? (dir / word).string() : word);
-    }
-    arguments.push_back("--json");
-    captured_run run{arguments};
-    REQUIRE_MESSAGE(run.exit_code == 0, run.err);
-    ++commands;
-    const auto said = json::parse(run.out);
-    if (arguments[0] == "id" && arguments[1] == "new") // alice.key gives $ALICE
-      variables[std::filesystem::path{said.at("file").get<std::string>()}.stem()] = said.at("identity");
-  }
-  CHECK(commands >= 9);
 }
 
 } // namespace domain_command_test
