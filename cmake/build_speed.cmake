@@ -66,6 +66,7 @@ function(hanse_precompile name)
   endif()
   list(TRANSFORM HANSE_HEADERS_${name} REPLACE ".+" "<\\0>" OUTPUT_VARIABLE headers)
   target_precompile_headers(${target} PRIVATE ${headers})
+  hanse_renew_precompiled_header(${target})
   target_compile_options(${target} PRIVATE ${HANSE_QUICKEST} -fPIC -pthread)
 endfunction()
 
