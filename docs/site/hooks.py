@@ -9,6 +9,12 @@ from mkdocs.structure.nav import Link
 PUBLISHED_SUFFIXES = (".md", ".svg", ".png", ".css", ".js")
 
 
+def on_config(config: Any) -> Any:
+    """Leaves out the page for missing files, whose links would work only at the root of a server."""
+    config.theme.static_templates.discard("404.html")
+    return config
+
+
 def on_files(files: Any, **_: Any) -> Any:
     """Leaves out the files of docs/ that only serve to build the site, and the theme's source maps and other languages."""
     for file in list(files):

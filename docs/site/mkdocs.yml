@@ -33,7 +33,7 @@ nav:
       - "Tutorial: three organisations": guide/tutorial.md
       - "Tutorial: find a bug": guide/first-bug.md
       - Promises: promises.md
-      - What Hanse lacks: reference/unsupported.md
+      - What is not supported: reference/unsupported.md
   - How it works:
       - how/identities.md
       - how/messages.md

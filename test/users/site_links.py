@@ -8,6 +8,7 @@ nothing is loaded from another host. Lists and tables that GitHub renders, but M
 import re
 import shutil
 import sys
+from collections import defaultdict
 from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
@@ -41,24 +42,29 @@ class Page(HTMLParser):
                 self.navigation.add(values[name])
 
 
+def fault_of(link: str, file: Path, site: Path, pages: dict[Path, Page]) -> str | None:
+    url = urlsplit(link)
+    if url.scheme or url.netloc:
+        is_request = link in pages[file].loaded and url.scheme not in ("data", "javascript")
+        return f"loads {link} from another host" if is_request else None
+    target = (file.parent / unquote(url.path)).resolve() if url.path else file
+    if not target.is_relative_to(site):
+        return f"links to {link}, which lies outside docs/; name the file in backticks instead"
+    if not target.is_file():
+        return f"links to {target.relative_to(site)}, which does not exist"
+    if url.fragment and target in pages and unquote(url.fragment) not in pages[target].anchors | DOXYGEN_SLIPS:
+        return f"links to #{url.fragment}, which {target.relative_to(site)} does not have"
+    return None
+
+
 def check_links(site: Path, pages: dict[Path, Page]) -> list[str]:
-    problems = []
+    """Reports each fault once, because a fault in the navigation is on every page."""
+    places = defaultdict(list)
     for file, page in pages.items():
-        name = file.relative_to(site)
         for link in sorted(page.links | page.loaded):
-            url = urlsplit(link)
-            if url.scheme or url.netloc:
-                if link in page.loaded and url.scheme not in ("data", "javascript"):
-                    problems.append(f"{name} loads {link} from another host")
-                continue
-            target = (file.parent / unquote(url.path)).resolve() if url.path else file
-            if not target.is_relative_to(site):
-                problems.append(f"{name} links to {link}, which lies outside docs/; name the file in backticks instead")
-            elif not target.is_file():
-                problems.append(f"{name} links to {link}, which does not exist")
-            elif url.fragment and target in pages and unquote(url.fragment) not in pages[target].anchors | DOXYGEN_SLIPS:
-                problems.append(f"{name} links to {link}, but that page has no such heading")
-    return problems
+            if fault := fault_of(link, file, site, pages):
+                places[fault].append(str(file.relative_to(site)))
+    return [f"{', '.join(names[:3])}{' and others' if names[3:] else ''}: {fault}" for fault, names in places.items()]
 
 
 def check_styles(site: Path) -> list[str]:
