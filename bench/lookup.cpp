@@ -1,5 +1,5 @@
 // Measures in the simulator how well nodes find engines by their identities, and what that costs each node.
-// Usage: lookup [NODES[:FLOODED_NODES]…]. docs/design/lookup.md has the method and the figures.
+// Usage: lookup [NODES[:FLOODED_NODES]…]. bench/lookup.md has the method and the figures.
 #include "scale/open_network.hpp"
 
 #include <cstdio>

@@ -1,5 +1,5 @@
 // The members of a domain with their levels and values, and the domain's registers: a permissioned map over a
-// blocklace. docs/design/authority.md has the rules and their reasons.
+// blocklace. docs/reference/blocklace.md has the rules and their reasons.
 //
 // The map answers two questions. Both answers depend on a set of blocks, never on the order in which they arrived:
 //   - May the author write this block? This depends on the block's causal past alone (`allows`).

@@ -228,7 +228,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                         "hanse engine rekey sums", "give the engine a new key", {{"command", "rekey_engine"}},
                         print_engine_name, std::chrono::hours{1});
   rekey.add("ENGINE", "engine", engine_help)->required();
-  rekey.add_flag("--force", "force", "Even if a resharding names it that it has not stored itself");
+  rekey.add_flag("--force", "force", "Even if it has missed a resharding that names it");
 
   request_command stop(e, context, "stop", "Stop an engine but keep its key and data", "hanse engine stop sums",
                        "stop the engine", {{"command", "stop_engine"}}, print_engine_name);

@@ -1,5 +1,5 @@
 // The values of a domain of the form `blocklace/2` at one node. Sans-IO; domain_lattice owns it. The rules and their
-// reasons are in docs/design/authority.md.
+// reasons are in docs/reference/blocklace.md.
 //
 // An entry counts while the membership map lets its author write. A member that takes this right away signs the values
 // of its target again, as far as it has seen them. So these stay, and what the target has written meanwhile does not.

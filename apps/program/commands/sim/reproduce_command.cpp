@@ -186,7 +186,7 @@ expected<experiment> gossipsub_experiment(const reproduce_arguments& a) {
 }
 
 /// Propositions 5.4 (honest members end with the same blocks) and 5.5 (they stop accepting blocks of a liar), by the
-/// paper's rules and with some of them changed. docs/design/repelling.md explains the changes.
+/// paper's rules and with some of them changed. apps/lab/trials/README.md explains the changes.
 expected<experiment> blocklace_experiment(const reproduce_arguments& a) {
   using rule = figure::rule;
   experiment e{{}, "rounds", "accepted blocks of a liar", {}};
