@@ -128,7 +128,7 @@ void node_services::set_incarnation(const internal::incarnation& own) {
 
 /// Prometheus shows the counter as hanse_orders_given_up_total.
 void node_services::note_order_given_up(internal::order_loss why, const identity& other) {
-  static const std::array<std::string, 3> reasons{"stranger", "crowd", "operator"};
+  static const std::array<std::string, 4> reasons{"stranger", "crowd", "operator", "plain_engine"};
   const auto index = static_cast<std::size_t>(why);
   const auto now = now_ms();
   const std::lock_guard guard{state_mutex_};

@@ -224,7 +224,7 @@ private:
   internal::incarnation incarnation_;
   std::vector<trouble> troubles_;
   std::map<internal::order_loss, given_up_order> given_up_orders_;
-  std::array<caf::telemetry::int_counter*, 3> order_counters_{}; ///< by order_loss; null until it has happened
+  std::array<caf::telemetry::int_counter*, 4> order_counters_{}; ///< by order_loss; null until it has happened
 };
 
 using services_ptr = std::shared_ptr<node_services>;

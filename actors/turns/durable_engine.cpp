@@ -310,6 +310,8 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
       [&](turn_report& report) {
         if (report.event == "order_given_up")
           return services_->note_order_given_up(internal::order_loss::by_operator, report.peer);
+        if (report.event == "cause_is_late")
+          return services_->note_order_given_up(internal::order_loss::plain_engine, report.peer);
         log_fields fields{{"engine", name_}, {"reason", to_string(report.why)}};
         if (report.event == "event_refused") {
           services_->counters.drop(report.why.code);
@@ -359,6 +361,15 @@ void turn_shell::describe(engine_entry& entry) {
   const step machine{*this};
   gateway_ = caf::weak_actor_ptr{entry.gateway.as<caf::strong_actor_ptr>().get()};
   machine->describe(entry);
+  entry.has_cause = [weak = weak_from_this()](const internal::lasting_cause& cause) {
+    const auto self = weak.lock();
+    if (!self) return true;
+    const std::lock_guard guard{self->mutex_};
+    return self->machine_->causes().has_come(cause, self->services_->now_ms());
+  };
+  entry.on_unnamed_causes = [weak = weak_from_this()](const std::vector<internal::lasting_cause>& unnamed) {
+    if (const auto self = weak.lock()) step(*self)->watch_unnamed(unnamed);
+  };
 }
 
 void turn_shell::on_wake(std::function<void()> wake) {

@@ -238,6 +238,10 @@ struct engine_entry {
   std::vector<identity> supervisors = {};      ///< as in engine_options
   bool is_in_program = false;                  ///< it runs in a program at a socket
   engine_backlog backlog = {};                 ///< only in the list of a node's engines
+
+  // The router calls these in its own thread, if the engine is durable. See protocols/turn/internal/turn_causes.hpp.
+  std::function<bool(const internal::lasting_cause&)> has_cause = {};
+  std::function<void(const std::vector<internal::lasting_cause>&)> on_unnamed_causes = {};
 };
 
 /// The last protocol in the advert of a durable engine. Senders repeat their messages to it across its moves.

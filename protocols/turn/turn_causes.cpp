@@ -11,6 +11,10 @@ namespace {
 constexpr time_ms cause_pause_min_ms = 1000, cause_pause_max_ms = 30'000; ///< between two rounds of questions
 constexpr time_ms absence_memory_ms = 4 * outbox_retry_max_ms; ///< a sender that still waits has tried again by then
 
+/// An engine cannot see the tries of another engine's message. It asks twice within this time, and takes a cause that
+/// is still unsettled for one that has to be repeated. Shorter: more reports of orders that have held.
+constexpr time_ms first_try_max_ms = 3 * cause_pause_min_ms;
+
 constexpr auto lasting_cause_fields = [](auto& c, const auto& f) { f(c.source, c.destination, c.number); };
 
 bytes encode_causes(const std::vector<lasting_cause>& all) {
@@ -57,6 +61,16 @@ bool is_out_of_time(const lasting_cause& cause, time_ms now) {
 }
 
 } // namespace
+
+std::optional<envelope> answer_of_deleted_engine(const envelope& question) {
+  const auto call = read_call(question.body.view());
+  const auto part = call && is_sibling_message(question, call->header) ? read_sibling_part(question) : errc::bad_type;
+  if (!part || part->of.word != sibling_word::causes_wanted) return std::nullopt;
+  auto answer = sibling_posts(question.destination, question.source, {sibling_word::causes}, 0, part->payload).front();
+  answer.message.id = question.id;
+  answer.message.sent_ms = question.sent_ms;
+  return std::move(answer.message);
+}
 
 expected<unit> turn_causes::load(time_ms now) {
   HANSE_TRY(const auto stored, rows_.scan(pasts_prefix()));
@@ -149,6 +163,57 @@ std::vector<lasting_cause> turn_causes::causes_of(std::uint64_t number, const id
   return all;
 }
 
+std::vector<missing_cause> turn_causes::awaited() const {
+  std::vector<missing_cause> all;
+  if (pasts_.empty()) return all;
+  for (const auto& receiver : outbox_.destinations()) {
+    const auto first = outbox_.first_call_to(receiver);
+    if (first == UINT64_MAX) continue;
+    for (const auto& cause : causes_of(first, receiver))
+      if (cause.destination == receiver && all.size() < kept_causes_max)
+        all.push_back({receiver, engine_, cause.source, rising_number::time_of(first) / 1000, true});
+  }
+  return all;
+}
+
+void turn_causes::watch_unnamed(const std::vector<lasting_cause>& unnamed) {
+  for (const auto& cause : unnamed) {
+    if (std::ranges::any_of(unnamed_, [&cause](const auto& known) { return covers(known, cause); })) continue;
+    // The last cause of a lane stands for the earlier ones. The first one stays, too, or else a busy lane would never
+    // have a cause that grows old.
+    const auto is_earlier = [&cause](const auto& known) { return covers(cause, known); };
+    if (const auto first = std::ranges::find_if(unnamed_, is_earlier); first != unnamed_.end())
+      unnamed_.erase(std::remove_if(std::next(first), unnamed_.end(), is_earlier), unnamed_.end());
+    if (unnamed_.size() < 2 * kept_causes_max) unnamed_.push_back(cause);
+  }
+}
+
+std::vector<identity> turn_causes::take_late(time_ms now) {
+  std::vector<identity> receivers;
+  std::erase_if(unnamed_, [&](const lasting_cause& cause) {
+    const bool is_own = cause.source == engine_;
+    if (is_own && outbox_.first_call_to(cause.destination) > cause.number) return true;
+    const bool is_late = is_own ? outbox_.is_held_up(cause.number)
+                                : now >= rising_number::time_of(cause.number) / 1000 + first_try_max_ms;
+    if (is_late) receivers.push_back(cause.destination);
+    return is_late;
+  });
+  return receivers;
+}
+
+void turn_causes::note_follower(const identity& engine, const lasting_cause& cause) {
+  std::erase_if(followed_,
+                [this](const auto& known) { return outbox_.first_call_to(known.destination) > known.number; });
+  add_cause(followed_, {engine, cause.destination, cause.number});
+}
+
+std::vector<identity> turn_causes::followers_at(const identity& receiver) const {
+  std::vector<identity> engines;
+  for (const auto& [engine, destination, number] : followed_)
+    if (destination == receiver && outbox_.first_call_to(receiver) <= number) engines.push_back(engine);
+  return engines;
+}
+
 // --- what is settled ---
 
 post turn_causes::word_to(const identity& engine, sibling_word word, const causes& about) const {
@@ -186,7 +251,11 @@ std::optional<post> turn_causes::hear(const identity& from, const sibling_part& 
   auto about = decode_causes(part.payload);
   if (!about) return std::nullopt;
   if (part.of.word == sibling_word::causes_wanted) {
-    for (auto& cause : *about) cause.number = settled_part_of(cause);
+    for (auto& cause : *about) {
+      const auto settled = settled_part_of(cause);
+      if (cause.source == engine_ && settled != cause.number) note_follower(from, cause);
+      cause.number = settled;
+    }
     return word_to(from, sibling_word::causes, *about);
   }
   std::erase_if(*about, [&from](const auto& said) { return said.source != from && said.destination != from; });
@@ -199,6 +268,7 @@ std::optional<post> turn_causes::hear(const identity& from, const sibling_part& 
 /// Also erases the pasts that no message has any more. A row that only shrinks stays as it is: after a restart, the
 /// engine asks again.
 void turn_causes::forget(const std::function<bool(const lasting_cause&)>& is_settled) {
+  std::erase_if(unnamed_, is_settled);
   for (auto past = pasts_.begin(); past != pasts_.end();) {
     std::erase_if(past->second, is_settled);
     const auto next = std::next(past);

@@ -88,14 +88,6 @@ std::size_t unsent_size_max(const capacity& limits) {
   return room >= kept_pieces_bytes_max ? message_size_max : std::max({room / 8, body_size_max, limits.unsent_size_min});
 }
 
-bool may_pass(errc code) {
-  constexpr std::array passing{errc::timed_out,  errc::expired,         errc::in_doubt,    errc::no_route,
-                               errc::no_address, errc::unreachable,     errc::link_closed, errc::queue_full,
-                               errc::table_full, errc::wrong_recipient, errc::engine_down, errc::cancelled,
-                               errc::not_hosted, errc::clock_skew};
-  return std::ranges::find(passing, code) != passing.end();
-}
-
 expected<unit> turn_outbox::load() {
   for (std::string from;;) {
     HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent), from, rows_loaded_at_once));
@@ -346,6 +338,18 @@ std::uint64_t turn_outbox::first_call_to(const identity& destination) const {
   return found == lanes_.end() || found->second.calls.empty() ? UINT64_MAX : *found->second.calls.begin();
 }
 
+bool turn_outbox::is_held_up(std::uint64_t number) const {
+  const auto found = unsent_.find(number);
+  return found != unsent_.end() &&
+         (found->second.at == stage::waiting || is_failing(found->second.message.message.destination));
+}
+
+std::size_t turn_outbox::count_sent_before(time_ms time) const {
+  return static_cast<std::size_t>(std::ranges::count_if(unsent_, [time](const auto& entry) {
+    return entry.second.at != stage::held && entry.second.message.message.sent_ms < time;
+  }));
+}
+
 bool turn_outbox::has_number_in(std::uint64_t after, std::uint64_t until) const {
   // A restored engine has messages from before and after the restore, and the count of restores sorts them first.
   for (auto u = unsent_.begin(); u != unsent_.end();) {
@@ -452,7 +456,7 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     if (ends)
       end(number, l.is_retired ? for_retired_key() : unconfirmed("the receiver or this engine was away"), false, out);
     else
-      transmit(number, out);
+      transmit(number, now, out);
   }
 }
 
@@ -468,10 +472,11 @@ void turn_outbox::leave_window(unsent& u) {
   limits_.sent_piece_bytes.give_back(u.holder.node, std::exchange(u.piece_bytes, 0));
 }
 
-void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
+void turn_outbox::transmit(std::uint64_t number, time_ms now, outbox_effects& out) {
   auto& u = unsent_.at(number);
   auto& l = lanes_.at(u.message.message.destination);
   u.at = stage::under_way;
+  u.tried_ms = now;
   auto& p = out.posts.emplace_back(whole(u, out));
   u.window_bytes = window_cost(p.message, l.places, limits_);
   l.window_bytes += u.window_bytes;
@@ -522,7 +527,7 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
     --l.given_up;
     erase(number);
   } else if (is_answer_kind(u.message.message)) { // its caller waits, so it overtakes the lane
-    transmit(number, out);
+    transmit(number, now, out);
   } else {
     u.at = stage::waiting;
     l.waiting.insert(number);
@@ -562,7 +567,10 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
     } else if (is_overdue(e, now)) {
       end(number, unconfirmed(to_string(error{failure, outcome.fault->detail})), false, out);
     } else {
-      wait(number, now + l.pause_ms);
+      // A receiver holds a message for a while before it refuses it for a missing cause. That time counts as the pause,
+      // so a copy is there whenever the cause arrives.
+      static_assert(cause_hold_max_ms >= outbox_retry_max_ms);
+      wait(number, (failure == errc::cancelled ? u.tried_ms : now) + l.pause_ms);
     }
   }
   pump(destination, now, out);

@@ -259,12 +259,22 @@ void turn_sender::give_up_on(const identity& retired) {
 }
 
 /// A resharding and the notices about a question go on whatever is missing, because others may wait for them.
-void turn_sender::name_causes(post& p) const {
-  if (is_answer_kind(p.message)) return; // it goes to a caller that is not durable
+void turn_sender::name_causes(post& p) {
   auto causes = causes_.causes_of(p.token, p.message.destination);
   if (causes.empty() || is_notice(p.message)) return;
+  if (is_answer_kind(p.message)) return causes_.watch_unnamed(causes); // its caller stores nothing of it
   if (const auto call = read_call(p.message.body.view()); call && !is_sibling_message(p.message, call->header))
     p.causes = std::move(causes);
+}
+
+void turn_sender::watch_unnamed(const std::vector<lasting_cause>& unnamed) {
+  causes_.watch_unnamed(unnamed);
+  report_late_causes();
+}
+
+void turn_sender::report_late_causes() {
+  for (const auto& receiver : causes_.take_late(now()))
+    m_.ready.effects.emplace_back(turn_report{"cause_is_late", {}, false, receiver});
 }
 
 void turn_sender::follow(outbox_effects&& effects) {
@@ -274,6 +284,7 @@ void turn_sender::follow(outbox_effects&& effects) {
     p.reply_to = m_.config.outcomes;
     m_.ready.effects.emplace_back(std::move(p));
   }
+  if (causes_.watches_any()) report_late_causes();
   bool has_given_up = false;
   for (auto& ended : effects.ended) {
     m_.commits.suggest(now());

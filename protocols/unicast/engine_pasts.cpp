@@ -29,8 +29,12 @@ local_engine* engine_pasts::find(const identity& engine) {
   return it != engines_.end() ? &it->second : nullptr;
 }
 
+bool engine_pasts::is_known_as_durable(const identity& engine) const {
+  return is_durable(engine) || (config_.is_durable && config_.is_durable(engine));
+}
+
 bool engine_pasts::may_waive(const local_engine& e, const causal_dep& dep) const {
-  return is_durable(e.id) || is_durable(dep.source) || (config_.is_durable && config_.is_durable(dep.source));
+  return is_durable(e.id) || is_known_as_durable(dep.source);
 }
 
 bool engine_pasts::has_room(local_engine& e, std::size_t count, time_ms now) {

@@ -15,7 +15,6 @@ namespace {
 
 constexpr time_ms stream_search_pause_ms = 1000; ///< between two searches of the whole table for unused streams
 constexpr time_ms cause_patience_min_ms = 2000, cause_patience_max_ms = 30'000; ///< before each question about a cause
-constexpr std::size_t listed_causes_max = 16;
 
 /// A small message counts as much as an average one, so that the number of messages is bounded too.
 std::size_t held_cost(const reliable_config& config, std::size_t size) {
@@ -35,6 +34,11 @@ bool is_for_stream_end(const envelope& m) {
   if (m.kind != message_kind::tell || m.protocol.name != actors_protocol().name) return false;
   const auto call = read_call(m.body.view());
   return call && call->header.target && is_stream_message(call->header);
+}
+
+outbox_position position_of(const envelope& m) {
+  const auto call = read_call(m.body.view());
+  return call ? call->header.position : outbox_position{};
 }
 
 /// Whether `epoch` is later than any that a sender can have begun. The epoch directly after the known one is always
@@ -248,8 +252,72 @@ bool reliable_receiver::released_here(const causal_dep& dep, time_ms now) {
       waived != waived_.end() && std::tie(dep.epoch, dep.seq) <= std::tie(waived->second.epoch, waived->second.seq))
     return true;
   const auto* s = find({dep.source, dep.destination});
-  if (!s) return false;
-  return s->epoch > dep.epoch || (s->epoch == dep.epoch && s->next > dep.seq);
+  if (s && (s->epoch > dep.epoch || (s->epoch == dep.epoch && s->next > dep.seq))) return true;
+  return config_.is_deleted && config_.is_deleted(dep.source);
+}
+
+/// Whether the engine has the cause when it takes the next message that is released.
+bool reliable_receiver::has_come(const lasting_cause& cause) {
+  const auto* s = find({cause.source, cause.destination});
+  return (s && !rising_number::is_later(cause.number, s->number)) || config_.has_come(cause);
+}
+
+const causal_dep* reliable_receiver::missing_lasting_cause(const envelope& m) {
+  for (const auto& d : m.stream->deps)
+    if (const auto cause = lasting_cause::in(d); cause && d.destination == m.destination && !has_come(*cause))
+      return &d;
+  return nullptr;
+}
+
+/// Whether the engine has the message before this one in the sender's outbox. If not, it refuses this one.
+bool reliable_receiver::follows_in_outbox(const in_stream& s, const outbox_position& position) {
+  return !rising_number::is_later(position.previous, s.number) ||
+         config_.has_come({s.key.source, s.key.destination, position.previous});
+}
+
+/// Returns whether the head waits for a lasting cause, and registers that.
+bool reliable_receiver::holds_for_lasting_cause(in_stream& s, const envelope& m, time_ms now) {
+  const auto* missing = missing_lasting_cause(m);
+  // A sender repeats a failed message only when all later ones have their outcomes. So those must not wait here.
+  if (!missing || !follows_in_outbox(s, position_of(m))) return false;
+  const auto* of_cause = find({missing->source, missing->destination});
+  const auto progress = of_cause ? of_cause->number : 0;
+  if (!s.has_waited()) s.head = {s.epoch, s.next};
+  if (s.awaited != *missing || s.head.hold_until_ms == 0 || rising_number::is_later(progress, s.head.progress)) {
+    s.head.hold_until_ms = now + cause_hold_max_ms;
+    s.head.progress = progress;
+  }
+  if (now >= s.head.hold_until_ms) return false;
+  await(s, *missing, std::min(s.head.hold_until_ms, m.expires_ms()), now);
+  return true;
+}
+
+void reliable_receiver::await(in_stream& s, const causal_dep& cause, time_ms until_ms, time_ms now) {
+  if (!s.has_waited()) s.head = {s.epoch, s.next};
+  wait_on(s, {cause.source, cause.destination});
+  if (std::exchange(s.awaited, cause) != cause) {
+    s.awaited_since_ms = now;
+    s.ask_at = now + cause_patience_min_ms;
+  }
+  s.wake_at = s.wake_at == 0 ? until_ms : std::min(s.wake_at, until_ms);
+  if (s.has_durable_engine) break_cycle(s);
+}
+
+/// An outbox may send a message long after its turn, and the message then gets the deps of that later time. Such a dep
+/// can name a message whose lasting cause is the waiting message itself, so that streams wait for each other. Lasting
+/// causes and the deps of plain engines have the true order. So the dep of a durable sender gives way.
+void reliable_receiver::break_cycle(in_stream& s) {
+  in_stream* yielding = nullptr;
+  auto* at = &s;
+  for (std::size_t length = 0; length < causal_deps_max && at && at->waiting_on && at->has_waited(); ++length) {
+    if (!yielding && !lasting_cause::in(at->awaited) && pasts_.is_known_as_durable(at->key.source)) yielding = at;
+    at = find(*at->waiting_on);
+    if (at != &s || !yielding) continue;
+    yielding->head.given_way = yielding->awaited;
+    stop_waiting(*yielding);
+    ready_.push_back(yielding->key);
+    return;
+  }
 }
 
 /// As in_stream::may_release, for a head that has arrived. A peer without wide streams need not send a skip: it has
@@ -275,15 +343,11 @@ reliable_receiver::verdict reliable_receiver::judge(in_stream& s, const envelope
   if (winds_down_ && (m.kind == message_kind::tell || m.kind == message_kind::ask)) return verdict::wait;
   for (const auto& d : m.stream->deps) {
     if (d.destination != m.destination || released_here(d, now)) continue;
-    wait_on(s, {d.source, d.destination});
-    if (std::exchange(s.awaited, d) != d) {
-      s.awaited_since_ms = now;
-      s.ask_at = now + cause_patience_min_ms;
-    }
-    const auto until = std::min(d.expires_ms, m.expires_ms());
-    s.wake_at = s.wake_at == 0 ? until : std::min(s.wake_at, until);
+    if (s.has_waited() && s.head.given_way >= d) continue; // deps ascend, and the earlier ones were passed before
+    await(s, d, std::min(d.expires_ms, m.expires_ms()), now);
     return verdict::wait;
   }
+  if (s.has_durable_engine && config_.has_come && holds_for_lasting_cause(s, m, now)) return verdict::wait;
   const bool has_room = open_.used() == 0 || open_.has_room(open_share(s), open_cost(m), s.from.established);
   if (!has_room || !pasts_.make_room(m.destination, m.stream->deps, now)) {
     s.stalled = true;
@@ -334,6 +398,10 @@ void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast
   assert_that(m.stream->epoch == s.epoch && m.stream->seq == s.next, "a stream releases its messages in order");
   assert_that(s.in_window(s.next), "a stream releases only what fits its window");
   pasts_.absorb(m.destination, m.stream->deps, now);
+  if (s.has_durable_engine && config_.has_come)
+    if (const auto position = position_of(m); rising_number::is_later(position.number, s.number) &&
+                                              follows_in_outbox(s, position) && !missing_lasting_cause(m))
+      s.number = position.number;
   // An answer says more than the ack of its request, and travels faster alone.
   const bool is_exchange = m.kind == message_kind::reply || (m.kind == message_kind::ask && !s.has_durable_engine);
   const bool follows_urgent = !s.may_delay_ack && s.settled + 1 < s.next;
@@ -394,7 +462,7 @@ bool reliable_receiver::is_missing(const causal_dep& dep) const {
 /// because it could make this node dial anybody.
 void reliable_receiver::ask_for_cause(in_stream& s, time_ms now, unicast_effects& out) {
   const auto& d = s.awaited;
-  if (!s.from.established || d.source == d.destination) return;
+  if (!s.from.established || d.source == d.destination || lasting_cause::in(d)) return;
   if (now >= s.ask_at) {
     s.ask_at = now + std::clamp(now - s.awaited_since_ms, cause_patience_min_ms, cause_patience_max_ms);
     const unicast_probe question{{{d.source, d.epoch, d.seq, d.expires_ms}}};
@@ -409,8 +477,6 @@ std::vector<missing_cause> reliable_receiver::missing_causes() const {
     for (const auto& key : waiting)
       if (const auto& s = streams_.at(key); is_missing(s.awaited))
         all.push_back({key.destination, key.source, cause.source, s.awaited_since_ms});
-  std::ranges::stable_sort(all, {}, &missing_cause::since_ms);
-  all.resize(std::min(all.size(), listed_causes_max));
   return all;
 }
 

@@ -83,6 +83,7 @@ void reliable_receiver::persisted(std::uint64_t token, time_ms now, unicast_effe
 void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, unicast_effects& out) {
   auto* s = find({m.source, m.destination});
   if (!s) return;
+  if (result != errc::none && may_pass(result)) s->number = 0; // the engine refuses the messages behind this one, too
   if (m.epoch == s->epoch) {
     if (s->state(m.seq) != in_state::delivered) return;
     // After the ack, the sender forgets the message. Then only the mark releases those that depend on it.
@@ -144,6 +145,8 @@ void reliable_receiver::engine_removed(const identity& engine, time_ms now, unic
   for (const auto& source : it->second) {
     auto& s = *find({source, engine});
     s.has_durable_engine = false;
+    s.number = 0;
+    s.head = {};
     shares.insert(open_share(s));
     drop_pending(s, UINT64_MAX, errc::engine_down, out);
     stop_waiting(s);

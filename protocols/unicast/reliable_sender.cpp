@@ -324,6 +324,18 @@ reliable_sender::last_under_way(const reliable_unicast::stream_filter& is_meant)
   return found;
 }
 
+std::vector<missing_cause> reliable_sender::missing_causes() const {
+  std::vector<missing_cause> all;
+  for (const auto& [key, s] : streams_) {
+    if (s.live == 0 || s.messages.front().state != out_state::held) continue;
+    const auto& first = s.messages.front();
+    for (const auto& d : first.message->stream->deps)
+      if (d.destination == key.destination && pasts_.get(key.source).past.live(d))
+        all.push_back({key.destination, key.source, d.source, first.accepted_ms, true});
+  }
+  return all;
+}
+
 void reliable_sender::audit(time_ms now) const {
   if (!is_audit_due(streams_.size() + stats_.queued)) return;
   std::size_t all_live = 0, all_bytes = 0, indexed = 0;

@@ -185,7 +185,14 @@ void reliable_unicast::share_pasts() {
 }
 
 std::vector<internal::missing_cause> reliable_unicast::missing_causes() const {
-  return impl_->receiver.missing_causes();
+  constexpr std::size_t listed_max = 16; // of each side
+  std::vector<internal::missing_cause> all;
+  for (auto side : {impl_->receiver.missing_causes(), impl_->sender.missing_causes()}) {
+    std::ranges::sort(side, {}, [](const auto& m) { return std::tie(m.since_ms, m.engine, m.waiter, m.cause_from); });
+    side.resize(std::min(side.size(), listed_max));
+    std::ranges::copy(side, std::back_inserter(all));
+  }
+  return all;
 }
 
 void reliable_unicast::end_waiting(const identity& engine, time_ms now, unicast_effects& out) {

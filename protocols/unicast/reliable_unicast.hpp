@@ -43,6 +43,12 @@
 // engine. When a message has had too many deps for two seconds, its source *waives* those that name messages of durable
 // engines, and a durable source waives all. After a durable engine has given up a message, it records no deps on that
 // destination until the destination answers.
+//
+// Deps end with each try, so between durable engines the order rests on *lasting causes*, and the receiving engine
+// refuses a message that lacks one. A refusal costs a round trip. After an outage, the backlogs of two senders may
+// depend on each other in turns, and would then advance by one message for each round trip. So the receiving stream
+// holds such a message until its cause has been released, and the engine gets both in the right order. The engine
+// still decides: when a cause has made no progress for cause_hold_max_ms, the stream releases the message anyway.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
@@ -61,15 +67,22 @@ namespace internal {
 
 /// Why a node does not keep the causal order of a message.
 enum class order_loss : std::uint8_t {
-  stranger,    ///< the other node is not established
-  crowd,       ///< the message has more causes than it can name
-  by_operator, ///< who has ended its wait
+  stranger,     ///< the other node is not established
+  crowd,        ///< the message has more causes than it can name
+  by_operator,  ///< who has ended its wait
+  plain_engine, ///< a plain engine cannot keep a cause beyond the cause's first try
 };
+
+/// How long a stream holds a message whose lasting cause makes no progress. It is the longest pause of an outbox, so
+/// that a sender which can reach the receiver again comes in time. Longer: a cause that its sender has given up delays
+/// the messages behind it by that much.
+inline constexpr time_ms cause_hold_max_ms = 5000;
 
 /// A message for `engine` from `waiter` has waited since then for an earlier one from `cause_from`.
 struct missing_cause {
   identity engine, waiter, cause_from;
   time_ms since_ms = 0;
+  bool is_seen_by_waiter = false; ///< who knows only that nobody has confirmed the cause
 };
 
 /// A message in the outbox of a durable engine, by its number; see protocols/turn/internal/turn_causes.hpp. It travels
@@ -125,6 +138,12 @@ struct reliable_config {
   /// Any engine may send in the name of this node, so its messages follow those of all engines, and theirs follow its.
   identity node = {};
   std::function<void(internal::order_loss, const identity& other)> on_order_given_up = {};
+
+  /// Whether a durable engine of this node has taken the cause, or waits for it no longer. Empty: streams hold no
+  /// message for a lasting cause.
+  std::function<bool(const internal::lasting_cause&)> has_come = {};
+
+  std::function<bool(const identity&)> is_deleted = {}; ///< whether an engine is known to be gone with all its messages
 };
 
 /// Identifies a message at its receiver.
@@ -326,7 +345,9 @@ public:
   /// Engines here may talk without this machine from now on. So the messages of each follow those of all others.
   void share_pasts();
 
-  std::vector<internal::missing_cause> missing_causes() const;                 ///< the oldest few
+  /// Returns the oldest few waits of messages to this node, and those of messages from this node.
+  std::vector<internal::missing_cause> missing_causes() const;
+
   void end_waiting(const identity& engine, time_ms now, unicast_effects& out); ///< of what is held for it now
 
   reliable_stats stats() const;

@@ -176,6 +176,14 @@ std::optional<errc> screen_number(message_kind kind, const outbox_position& posi
   return std::nullopt;
 }
 
+bool internal::may_pass(errc code) {
+  constexpr std::array passing{errc::timed_out,  errc::expired,         errc::in_doubt,    errc::no_route,
+                               errc::no_address, errc::unreachable,     errc::link_closed, errc::queue_full,
+                               errc::table_full, errc::wrong_recipient, errc::engine_down, errc::cancelled,
+                               errc::not_hosted, errc::clock_skew};
+  return std::ranges::find(passing, code) != passing.end();
+}
+
 call_parts split_call(byte_view body) {
   if (body.size() <= call_prefix_size || body[0] != call_magic[0] || !equal(body.first(call_magic.size()), call_magic))
     return {{}, body};

@@ -75,6 +75,9 @@ struct outbox_position {
 std::optional<errc> screen_number(message_kind kind, const outbox_position& position, std::uint64_t last);
 
 namespace internal {
+/// Whether a durable sender repeats a message that has failed with this code.
+bool may_pass(errc code);
+
 /// Names a question of a durable object (protocols/turn/internal/stored_answers.hpp).
 struct question_id {
   std::uint64_t conversation = 0; ///< 0: none

@@ -17,7 +17,6 @@ constexpr std::array<const char*, 4> nodes{"a", "b", "c", "d"};
 constexpr std::size_t courier_count = 5;
 constexpr time_ms patience_ms = 120'000; ///< longer than the longest backoff of dials and outboxes
 
-/// A dependency lasts as long as its message only between durable engines, so a mixed cast gets short faults.
 enum class cast : std::uint8_t { plain, durable, mixed };
 
 class story {
@@ -61,7 +60,9 @@ public:
           cast_ == cast::durable && below(4) == 0 && w_.number_fault("move"))
         move(victim, next);
       const auto long_ms = 30'000 + below(60'000);
-      w_.run_for(cast_ != cast::mixed && below(2) == 0 && w_.number_fault("long_outage") ? long_ms : long_ms / 20);
+      const bool is_long = below(2) == 0 && w_.number_fault("long_outage");
+      may_outlast_plain_engine_ |= is_long && cast_ == cast::mixed;
+      w_.run_for(is_long ? long_ms : long_ms / 20);
       w_.heal();
       if (stopped) spawn(to);
       settle();
@@ -145,8 +146,10 @@ private:
       add_leg(plan_.legs[last].to, to, last);
     }
     w_.work_for(node_of(from));
-    w_.call<void>(w_[node_of(from)].remote<courier_actor>(plan_.posts[from].id, {.reliable = true}), carry_atom_v,
-                  std::uint64_t{first}, vector_clock(courier_count));
+    // An answer would tell the story, which is plain, of the errand. Then nodes would have a reason to give up its
+    // order.
+    hanse::compat::anon_send(w_[node_of(from)].remote<courier_actor>(plan_.posts[from].id, {.reliable = true}),
+                             carry_atom_v, std::uint64_t{first}, vector_clock(courier_count));
     w_.run_for(below(300));
   }
 
@@ -181,6 +184,11 @@ private:
   void note_given_up_orders() {
     for (const auto* name : nodes)
       for (const auto& [why, last] : w_[name].services().given_up_orders()) {
+        if (why == hanse::internal::order_loss::plain_engine) {
+          w_.expect(cast_ != cast::plain, "only a durable engine repeats a cause");
+          has_given_up_ |= may_outlast_plain_engine_;
+          continue;
+        }
         w_.expect(has_stranger_ || why == hanse::internal::order_loss::crowd,
                   "a node gives up no order without a reason");
         has_given_up_ = true;
@@ -189,7 +197,7 @@ private:
 
   void judge() {
     note_given_up_orders();
-    if (has_given_up_ && !has_stranger_) w_.number_fault("crowd"); // so that the search says how often
+    if (has_given_up_ && !has_stranger_) w_.number_fault("order given up"); // so that the search says how often
     for (std::size_t i = 0; i < courier_count; ++i) {
       vector_clock seen(courier_count);
       for (const auto& [number, clock] : log_of(i)) {
@@ -215,6 +223,7 @@ private:
   const cast cast_ = static_cast<cast>(below(3));
   plan plan_{w_};
   bool has_stranger_ = false, has_given_up_ = false;
+  bool may_outlast_plain_engine_ = false; ///< a plain engine keeps a cause only for the cause's first try
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 // searches.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/internal/advert_flood.hpp"
+#include "hanse/transport/router/internal/advertised.hpp"
 #include "hanse/transport/router/internal/identity_lookup.hpp"
 
 #include <algorithm>
@@ -121,7 +122,8 @@ void identity_lookup::published(const identity& subject, const std::vector<ident
 
 void identity_lookup::redirect(const identity& peer, const identity& engine) {
   if (!directory_.flood().publishes() || redirects_.take_for(directory_.account_of(peer), now()) != 0) return;
-  if (const auto host = directory_.host_of(engine); host && host != self())
+  if (const auto host = directory_.host_of(engine);
+      host && (host != self() || is_deleted(directory_.adverts(), engine)))
     tell(peer, engine, false);
   else
     doubt({engine, self()});

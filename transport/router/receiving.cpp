@@ -429,7 +429,8 @@ static void turn_away(router_parts& r, const inbound& in, const error& why, errc
 void reject(router_parts& r, const inbound& in, const error& why) {
   const auto& e = in.message;
   r.scope.observer.dropped(&e, why);
-  if (in.peer != r.self() && r.watchers.is_released(e.destination)) r.lookup.redirect(in.peer, e.destination);
+  if (in.peer != r.self() && (r.watchers.is_released(e.destination) || is_deleted(r.known.adverts(), e.destination)))
+    r.lookup.redirect(in.peer, e.destination);
   // Only a sender that waits is told. A reliable message that may be accepted later is repeated by its stream.
   const bool is_temporary = why.code == errc::not_hosted || why.code == errc::expired || why.code == errc::clock_skew;
   if (e.stream ? is_temporary : e.kind != message_kind::ask) return;

@@ -7,6 +7,12 @@ namespace {
 
 constexpr std::size_t held_message_bytes_min = 1024; // what a small message counts as while its stream holds it
 
+/// No message waits for an engine that cannot tell, such as one that a program has implemented itself.
+bool has_come(const engine_table& engines, const lasting_cause& cause) {
+  const auto* engine = engines.find(cause.destination);
+  return !engine || !engine->has_cause || engine->has_cause(cause);
+}
+
 } // namespace
 
 router_parts::router_parts(const key_pair& node_key, directory_options options, pool_config dialling,
@@ -31,8 +37,10 @@ router_parts::router_parts(const key_pair& node_key, directory_options options, 
                        .books = limits,
                        .orders_across_streams = !replaces_middleman(),
                        .node = scope.self,
-                       .on_order_given_up =
-                           [&observer](order_loss why, const identity& other) { observer.gave_up_order(why, other); }}),
+                       .on_order_given_up = [&observer](order_loss why,
+                                                        const identity& other) { observer.gave_up_order(why, other); },
+                       .has_come = [this](const lasting_cause& cause) { return has_come(engines, cause); },
+                       .is_deleted = [this](const identity& engine) { return is_deleted(known.adverts(), engine); }}),
       idempotent(limits) {
   limits.assert_relations();
   scope.lookup = &lookup;

@@ -11,6 +11,7 @@
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/topics/topic_body.hpp"
 #include "hanse/protocols/topics/topics.hpp"
+#include "hanse/protocols/turn/internal/turn_causes.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
 
@@ -30,6 +31,7 @@ static account account_of_receiver(const router_parts& r, const identity& destin
 static bool expect_outcome(router_parts& r, post& p, const account& charged);
 static bool is_handed_over(router_parts& r, const envelope& e);
 static void name_causes(const router_parts& r, post& p);
+static void leave_unnamed(const router_parts& r, const identity& sender, const std::vector<lasting_cause>& causes);
 static void enter_stream(router_parts& r, envelope&& e, const account& asker, const account& charged);
 static void start_group(router_parts& r, post p);
 static bool deliver_here(router_parts& r, envelope& e);
@@ -231,7 +233,10 @@ static void admit(router_parts& r, post&& p) {
   }
   if (!p.group) r.scope.trace(e, "post");
   if (p.next_hop) return send_to_node(r, p.next_hop, std::move(e), p.dials);
-  if (!p.reliable || is_handed_over(r, e)) return resolve(r, std::move(e), r.now());
+  if (!p.reliable || is_handed_over(r, e)) {
+    if (!p.causes.empty() && r.engines.contains(e.destination)) leave_unnamed(r, e.source, p.causes);
+    return resolve(r, std::move(e), r.now());
+  }
   if (!p.causes.empty()) name_causes(r, p);
   enter_stream(r, std::move(e), asker, charged);
 }
@@ -314,10 +319,22 @@ static void name_causes(const router_parts& r, post& p) {
   const auto may_be_durable = [&](const identity& id) {
     return adverts.engine(id) ? is_durable(adverts, id) : !adverts.node(id) && !r.known.domain(id);
   };
-  if (!may_be_durable(p.message.destination)) return;
-  auto& deps = p.message.stream.emplace().deps;
+  const bool is_for_durable = may_be_durable(p.message.destination);
+  std::vector<causal_dep> deps;
+  std::vector<lasting_cause> unnamed;
   for (const auto& cause : p.causes)
-    if (may_be_durable(cause.destination)) deps.push_back(cause.as_dep(r.now()));
+    if (is_for_durable && may_be_durable(cause.destination))
+      deps.push_back(cause.as_dep(r.now()));
+    else
+      unnamed.push_back(cause);
+  if (!deps.empty()) p.message.stream.emplace().deps = std::move(deps);
+  if (!unnamed.empty()) leave_unnamed(r, p.message.source, unnamed);
+}
+
+/// Tells a durable engine that a message leaves without these causes, because a plain engine is involved.
+static void leave_unnamed(const router_parts& r, const identity& sender, const std::vector<lasting_cause>& causes) {
+  if (const auto* engine = r.engines.find(sender); engine && engine->on_unnamed_causes)
+    engine->on_unnamed_causes(causes);
 }
 
 /// The stream passes each copy that it transmits to `resolve`.
@@ -390,6 +407,9 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
   if (deliver_here(r, e)) return;
   const auto decided = r.known.route_of(e);
   if (decided && decided->what != route::kind::local) return forward(r, std::move(e), *decided);
+  if (is_deleted(r.known.adverts(), e.destination))
+    if (auto answer = answer_of_deleted_engine(e))
+      return receiving::dispatch(r, inbound{*std::move(answer), nullptr, std::nullopt, r.self()});
   if (waits_for_route(r, e, decided, since_ms)) {
     if (!r.waiting.hold_for_route(e, since_ms))
       outcomes::refuse(r, e, {errc::queue_full, "too many messages wait for a route"});

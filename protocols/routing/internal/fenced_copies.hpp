@@ -16,6 +16,14 @@ inline bool is_retired(const engine_advert& advert) {
   return !advert.protocols.empty() && advert.protocols.front() == retired_protocol();
 }
 
+/// The name in the last advert of an engine that was deleted with its undelivered messages. The advert has no
+/// protocols, so nodes of all releases store it as an end and pass it on. Unlike a retirement, it fences no copy.
+inline constexpr std::string_view deleted_engine_name = "(deleted)";
+
+inline bool is_deleted(const engine_advert& advert) {
+  return advert.protocols.empty() && advert.name == deleted_engine_name;
+}
+
 /// Returns the error for a copy that `rival` fences. `ours` is that copy's generation, and `name` may be empty.
 inline error fenced_by(const engine_advert& rival, const std::string& name, std::uint32_t ours) {
   const auto id = to_string(rival.engine), where = " at the node " + to_string(rival.node);

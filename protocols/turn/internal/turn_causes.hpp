@@ -3,13 +3,18 @@
 // The dependencies of a stream (protocols/unicast) are in memory, and end with each try. So a durable engine also names
 // its *causes* by their numbers: the undelivered messages of its own outbox, and the causes of the messages that it has
 // taken. A durable receiver compares those that are addressed to it with its marks. It turns a message away while a
-// cause is missing, and the sender repeats the message.
+// cause is missing, and the sender repeats the message. That is rare, because the router holds such a message for a
+// while (reliable_unicast.hpp).
 //
 // A cause that is learned after a message was sent may itself follow that message. So the engine stores its past as it
 // was at each message: a row holds for the messages with higher numbers, up to the next such row.
 //
 // Only the sender of a cause knows that it has given the cause up. So the engine asks it, and then also the receiver,
-// and forgets a cause when either says that it is settled.
+// and forgets a cause when either says that it is settled. The router answers for an engine that was deleted.
+//
+// A plain engine has neither marks nor an outbox, so a message to it, or about it, cannot name a lasting cause. The
+// order then rests on the dependencies of the stream, which cover only the cause's first try. The engine watches such
+// *unnamed* causes, and reports the order as given up if one of them needs more than that.
 #pragma once
 
 #include "hanse/protocols/turn/internal/sender_marks.hpp"
@@ -21,6 +26,9 @@ namespace hanse::internal {
 /// More than a message can carry, so that the router reports an order that is given up.
 inline constexpr std::size_t kept_causes_max = 2 * causal_deps_max;
 
+/// Returns what a deleted engine would answer if this message asks it how far causes are settled: all of them are.
+std::optional<envelope> answer_of_deleted_engine(const envelope& question);
+
 /// Not thread-safe. It writes to `rows.next`. All arguments of the constructor must outlive it.
 class turn_causes {
 public:
@@ -31,6 +39,7 @@ public:
   expected<unit> load(time_ms now);
 
   // --- as receiver ---
+  bool has_come(const lasting_cause& cause, time_ms now) const;
   bool lacks_cause(const inbound& in, time_ms now);
   void absorb(const inbound& in, time_ms now); ///< before the turn that takes it sends anything
   std::vector<missing_cause> missing(time_ms now) const;
@@ -38,6 +47,15 @@ public:
 
   // --- as sender ---
   std::vector<lasting_cause> causes_of(std::uint64_t number, const identity& destination) const;
+  std::vector<missing_cause> awaited() const; ///< the unsettled causes of the first message to each receiver
+  void watch_unnamed(const std::vector<lasting_cause>& unnamed);
+
+  /// Returns the receivers of the unnamed causes that are late, and stops watching those.
+  std::vector<identity> take_late(time_ms now);
+  bool watches_any() const noexcept { return !unnamed_.empty(); }
+
+  /// Returns the engines that have asked about the undelivered messages to `receiver`. Their own messages may wait.
+  std::vector<identity> followers_at(const identity& receiver) const;
 
   // --- what is settled ---
   std::vector<post> ask(time_ms now);
@@ -54,9 +72,9 @@ private:
   };
 
   bool is_waived(const lasting_cause& cause) const;
-  bool has_come(const lasting_cause& cause, time_ms now) const;
   std::uint64_t settled_part_of(const lasting_cause& cause) const;
   void forget(const std::function<bool(const lasting_cause&)>& is_settled);
+  void note_follower(const identity& engine, const lasting_cause& cause);
   post word_to(const identity& engine, sibling_word word, const causes& about) const;
 
   const identity& engine_;
@@ -66,7 +84,9 @@ private:
   const turn_outbox& outbox_;
   std::map<std::uint64_t, causes> pasts_; ///< by the engine's last number before them; none is empty
   causes waived_;                         ///< by an operator
-  std::map<identity, absence> absences_;  ///< by the sender of the cause
+  causes unnamed_;
+  causes followed_; ///< messages of this engine, with the engine that has asked about them in place of their source
+  std::map<identity, absence> absences_; ///< by the sender of the cause
   time_ms ask_ms_ = 0, pause_ms_ = 0;
 };
 

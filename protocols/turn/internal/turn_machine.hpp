@@ -114,6 +114,8 @@ public:
   /// is a chore. `at_router`: the causes for which the router has held its messages so far.
   expected<unit> end_waiting(const std::vector<identity>& retired, const std::vector<missing_cause>& at_router = {});
   std::vector<missing_cause> missing_causes() const { return sender_.causes().missing(now()); }
+  const turn_causes& causes() const noexcept { return sender_.causes(); }
+  void watch_unnamed(const std::vector<lasting_cause>& unnamed) { sender_.watch_unnamed(unnamed); }
   bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.spread(); }
   const restore_doubts& doubts() const noexcept { return doubts_; }
 

@@ -38,9 +38,6 @@ bool is_answer_kind(const envelope& e);
 /// Whether the message is an answer of any form, also one to the question of an object.
 bool is_any_answer(const envelope& e);
 
-/// Whether a message that failed with this code is sent again.
-bool may_pass(errc code);
-
 /// The largest body of a reliable message, which is smaller under a small bound on memory.
 std::size_t unsent_size_max(const capacity& limits);
 
@@ -104,6 +101,12 @@ public:
   std::vector<identity> destinations() const;
 
   std::uint64_t first_call_to(const identity& destination) const; ///< its number; UINT64_MAX: there is none
+
+  /// Whether a message is undelivered, and is not on its first way to its receiver.
+  bool is_held_up(std::uint64_t number) const;
+
+  /// Returns how many committed messages from before that time are undelivered.
+  std::size_t count_sent_before(time_ms time) const;
 
   /// Whether a message has a number whose time is above `after`, and at most `until`.
   bool has_number_in(std::uint64_t after, std::uint64_t until) const;
@@ -180,6 +183,7 @@ private:
     bool is_on_disk = false; ///< `message` has only the header of its body
     bool is_numbered = true; ///< it is no answer of any form
     stage at = stage::held;
+    time_ms tried_ms = 0;         ///< when its last try began
     bool may_be_handled = false;  ///< an earlier copy may have reached its receiver
     std::size_t window_bytes = 0; ///< what it takes of its lane's window while it is under way
     std::size_t piece_bytes = 0;  ///< the same for `sent_piece_bytes`
@@ -228,7 +232,7 @@ private:
   void wait(std::uint64_t number, time_ms until);
   bool is_overdue(const envelope& e, time_ms now) const;
   void pump(const identity& destination, time_ms now, outbox_effects& out);
-  void transmit(std::uint64_t number, outbox_effects& out);
+  void transmit(std::uint64_t number, time_ms now, outbox_effects& out);
   void end(std::uint64_t number, answer outcome, bool is_delivered, outbox_effects& out);
 
   turn_rows& rows_;

@@ -81,6 +81,7 @@ public:
   void tick();
   void drop(const identity& holder);
   void give_up_on(const identity& retired);
+  void watch_unnamed(const std::vector<lasting_cause>& unnamed); ///< see turn_causes.hpp
 
   /// Adds a dead letter to the next commit. `holder` is charged for it, if the engine had confirmed the message.
   void give_up(envelope message, fault_body why, const identity& holder = {});
@@ -91,7 +92,8 @@ private:
   bool is_relayed(const envelope& e) const;
   void end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by);
   void answer_repetitions(const post& answer, const turn_cause& caused_by);
-  void name_causes(post& p) const;
+  void name_causes(post& p);
+  void report_late_causes();
   void follow(outbox_effects&& effects);
   void end_question(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);

@@ -50,6 +50,7 @@ public:
   /// The engine is durable and runs here, until `erase`.
   void set_durable(const identity& engine) { durable_engines_.insert(engine); }
   bool is_durable(const identity& engine) const { return durable_engines_.contains(engine); }
+  bool is_known_as_durable(const identity& engine) const; ///< here or at another node
 
   /// Whether `e` may forget `dep` rather than wait for it. A durable engine may forget any, and no engine has to wait
   /// for the messages of a durable one, which are repeated for days.

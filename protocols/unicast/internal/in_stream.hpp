@@ -68,6 +68,20 @@ struct in_stream : timed {
   bool has_durable_engine = false;          ///< its engine stores the marks, so it has no record
   bool of_earlier_life = false;             ///< restored after a restart; retain_until_ms is by the clock from before
 
+  /// The outbox number of the last message that was released to a durable engine, and that the engine will probably
+  /// take. 0: only the engine knows.
+  std::uint64_t number = 0;
+
+  /// How the head waits. It describes an earlier head unless `has_waited`.
+  struct head_wait {
+    std::uint64_t epoch = 0, seq = 0;
+    std::optional<causal_dep> given_way = {}; ///< this dep and those before it hold it up no more
+    time_ms hold_until_ms = 0;                ///< for a lasting cause; 0: it has not waited for one
+    std::uint64_t progress = 0;               ///< the `number` of that cause's stream when the time was set
+  } head;
+
+  bool has_waited() const noexcept { return head.seq == next && head.epoch == epoch; }
+
   in_state state(std::uint64_t seq) const noexcept;
   void set_state(std::uint64_t seq, in_state s) noexcept { slots_[seq % stream_window_max] = s; }
 

@@ -3,6 +3,7 @@
 
 #include "hanse/protocols/unicast/internal/engine_pasts.hpp"
 #include "hanse/protocols/unicast/internal/in_stream.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
 
 #include <deque>
 
@@ -86,6 +87,12 @@ private:
   bool may_release(in_stream& s) const;
   verdict judge(in_stream& s, const envelope& m, time_ms now);
   bool released_here(const causal_dep& dep, time_ms now);
+  bool has_come(const lasting_cause& cause);
+  const causal_dep* missing_lasting_cause(const envelope& m);
+  bool follows_in_outbox(const in_stream& s, const outbox_position& position);
+  bool holds_for_lasting_cause(in_stream& s, const envelope& m, time_ms now);
+  void await(in_stream& s, const causal_dep& cause, time_ms until_ms, time_ms now);
+  void break_cycle(in_stream& s);
   bool step(in_stream& s, envelope& m, time_ms now, unicast_effects& out);
   bool may_precede_mark(const in_stream& s, const envelope& m);
   void release(in_stream& s, envelope&& m, time_ms now, unicast_effects& out);

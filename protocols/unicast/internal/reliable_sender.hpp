@@ -36,6 +36,7 @@ public:
   std::vector<std::shared_ptr<const envelope>> last_under_way(const reliable_unicast::stream_filter& is_meant) const;
   void give_up(const stream_key& key, message_id id, const error& why, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, unicast_effects& out);
+  std::vector<missing_cause> missing_causes() const; ///< of the first message of each stream, in no order
 
   /// Lets a destination stop waiting for a message that an earlier life of its source has sent.
   void disown(const stream_key& key, const unicast_mark& awaited, time_ms now, unicast_effects& out) const;

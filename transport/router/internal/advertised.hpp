@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/protocols/routing/advert_store.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
@@ -12,6 +13,11 @@ namespace hanse::internal {
 inline bool is_durable(const advert_store& known, const identity& engine) {
   const auto* advert = known.engine(engine);
   return advert && !advert->value.protocols.empty() && advert->value.protocols.back().name == durable_protocol().name;
+}
+
+inline bool is_deleted(const advert_store& known, const identity& engine) {
+  const auto* advert = known.engine(engine);
+  return advert && is_deleted(advert->value);
 }
 
 /// A node without an advert is only addressed by references, which it would not have given out otherwise.
