@@ -240,12 +240,26 @@ void node_run(command_context& c, const node_run_options& o) {
   if (takes_output(STDERR_FILENO)) c.fail("run the node", end.error());
 }
 
+void warn_of_undelivered(command_context& c, const json& undelivered) {
+  for (const auto& left : undelivered) {
+    std::string others;
+    for (const auto& engine : left.at("may_wait")) others += printable(engine.get<std::string>()) + " and ";
+    c.err << "hanse: " << field(left, "engine") << " has not delivered " << left.at("messages") << " messages to "
+          << field(left, "receiver") << ". Later messages to that receiver may wait for them: those of " << others
+          << "any engine that has heard from the sender since\n";
+  }
+  if (!undelivered.empty())
+    c.err << "hanse: to deliver them, start this node again. To give them up, start it and run `hanse engine delete "
+             "SENDER`, or run `hanse engine resume RECEIVER --end-waiting` at the receiver's node\n";
+}
+
 /// Stops the node and waits until its process has ended. Then another node can use its files and addresses.
 void end_node(command_context& c, const json& request) {
   auto answer = c.ask("stop the node", request);
   if (!answer) return;
   if (const auto left = answer->value("unfinished", 0); left > 0)
     c.err << "hanse: " << left << " messages were not handled in time; their senders get the error in_doubt\n";
+  warn_of_undelivered(c, answer->value("undelivered", json::array()));
   if (!c.nodes.empty()) return c.print(*answer, [&] { c.out << "the node is stopping\n"; });
   // A process that is not visible from here counts as ended.
   const auto process = open_process(answer->value("process", 0));
@@ -253,7 +267,9 @@ void end_node(command_context& c, const json& request) {
     return c.fail("stop the node",
                   {errc::timed_out, "it is still stopping after " + std::to_string(stop_timeout_ms / 1000) +
                                         " s; process " + answer->at("process").dump()});
-  c.print({{"stopped", true}}, [&] { c.out << "the node has stopped\n"; });
+  json stopped{{"stopped", true}};
+  if (answer->contains("undelivered")) stopped["undelivered"] = answer->at("undelivered");
+  c.print(stopped, [&] { c.out << "the node has stopped\n"; });
 }
 
 struct drain_options {
@@ -344,7 +360,8 @@ void node_doctor(command_context& c, const doctor_options& o) {
   if (!answer) return;
   text_table table{{"", "about", "", "what to do"}};
   for (const auto& f : answer->at("findings")) {
-    table.add({f.at("ok") == true ? "ok" : "!!", field(f, "about"), field(f, "says"), field(f, "advice")});
+    const auto* sign = f.at("ok") != true ? "!!" : field(f, "level") == "hint" ? "--" : "ok";
+    table.add({sign, field(f, "about"), field(f, "says"), field(f, "advice")});
     if (o.is_strict && f.at("ok") != true) c.exit_code = exit_failed;
   }
   c.print(*answer, [&] { table.print(c.out); });

@@ -47,7 +47,7 @@ class OrderTest(NodeTest):
         self.nodes = {"bank": await self.start("bank", listen=[f"tls://127.0.0.1:{self.way.port}"],
                                                advertise=[f"tls://127.0.0.1:{server.sockets[0].getsockname()[1]}"]),
                       "alice": await self.start("alice", listen=[]), "bob": await self.start("bob")}
-        self.ids, self.seen, self.calls = {}, [], []
+        self.ids, self.engines, self.seen, self.calls = {}, {}, [], []
         self.addCleanup(lambda: [call.cancel() for call in self.calls])
         for name, other in ("bank", "bob"), ("alice", "bob"), ("alice", "bank"):
             await self.shell("add", (await self.nodes[other].status())["ticket"], at=name)
@@ -84,7 +84,8 @@ class OrderTest(NodeTest):
                     if name != "bank":
                         self.context.send(test.ids[to], "party/1.0", "put", next_step)
 
-        self.ids[name] = (await self.nodes[name].durable_engine("party/1.0", name=name)(Party)).identity
+        self.engines[name] = await self.nodes[name].durable_engine("party/1.0", name=name)(Party)
+        self.ids[name] = self.engines[name].identity
 
     async def begin(self):
         for name, node in self.nodes.items():
@@ -100,11 +101,11 @@ class OrderTest(NodeTest):
         await wait_for(lambda: {"bank deposit", "bank news"} <= set(self.seen))
         return [line for line in self.seen if line.startswith("bank")]
 
-    async def finding(self, at, words):
+    async def finding(self, at, words, about="order"):
         async with asyncio.timeout(60):
             while True:
                 done = await asyncio.to_thread(subprocess.run, self.command("--json", "node", "doctor", at=at), capture_output=True)
-                if found := [f for f in json.loads(done.stdout)["findings"] if f["about"] == "order" and words in f["says"]]:
+                if found := [f for f in json.loads(done.stdout)["findings"] if f["about"] == about and words in f["says"]]:
                     return found[0]
 
     async def check_that_the_news_waits(self):
@@ -132,11 +133,69 @@ class OrderTest(NodeTest):
         self.assertIn("hanse add", (await self.finding("bob", "is not established"))["advice"])
         await self.order_after_healing()
 
-    async def begin_durably_and_restart_bob(self):
+    async def test_a_strict_doctor_passes_where_one_side_has_added_the_other(self):
+        for name in self.nodes:
+            await self.open_durable(name)
+        await self.begin()
+        await self.order_after_healing()
+        found = await self.finding("bob", "is not established")
+        self.assertEqual((found["ok"], found["level"]), (True, "hint"))
+        async with asyncio.timeout(60):
+            while True:  # until Bob has measured the links that the others have dialled
+                done = await asyncio.to_thread(subprocess.run, self.command("node", "doctor", "--strict", at="bob"), capture_output=True, text=True)
+                if "peers have connected" in done.stdout:
+                    break
+        self.assertRegex(done.stdout, r"(?m)^-- +order")
+        self.assertEqual(done.returncode, 0, done.stdout)
+
+    async def begin_durably(self):
         await self.acquaint()
         for name in self.nodes:
             await self.open_durable(name)
         await self.begin()
+
+    async def test_the_waiting_sender_names_the_sender_of_the_cause(self):
+        await self.begin_durably()
+        self.assertIn("at the receiver's node", (await self.finding("bob", self.ids["alice"]))["advice"])
+
+    async def test_a_plain_sender_that_waits_names_the_sender_of_the_cause(self):
+        await self.acquaint()
+        for name in self.nodes:
+            await self.open_plain(name)
+        await self.begin()
+        await self.finding("bob", self.ids["alice"])
+
+    async def test_the_cause_of_a_deleted_engine_holds_up_nobody(self):
+        await self.begin_durably()
+        await self.engines["alice"].stop()
+        self.assertFalse((await self.finding("alice", "undelivered messages", about="engine"))["ok"])
+        await self.shell("engine", "delete", "alice", at="alice")
+        async with asyncio.timeout(25):  # less than the life of the cause in memory
+            while "bank news" not in self.seen:
+                await asyncio.sleep(0.1)
+        self.assertNotIn("bank deposit", self.seen)
+
+    async def drain_alice(self):
+        done = await asyncio.to_thread(subprocess.run, self.command("--json", "node", "drain", at="alice"), capture_output=True, check=True)
+        return json.loads(done.stdout).get("undelivered"), done.stderr.decode()
+
+    async def test_drain_names_what_is_left_and_who_may_wait_for_it(self):
+        await self.begin_durably()
+        await self.finding("bob", self.ids["alice"])  # by then, Bob has asked Alice about the deposit
+        (left,), warning = await self.drain_alice()
+        names = [text.split()[0] for text in (left["engine"], left["receiver"], *left["may_wait"])]
+        self.assertEqual((names, left["messages"]), (["alice", "bank", "bob"], 1))
+        self.assertIn("hanse engine delete", warning)
+
+    async def test_drain_delivers_what_it_can(self):
+        await self.begin_durably()
+        drained = asyncio.ensure_future(self.drain_alice())
+        await asyncio.sleep(0.5)
+        self.assertEqual(await self.order_after_healing(), ["bank deposit", "bank news"])
+        self.assertEqual(await drained, (None, ""))
+
+    async def begin_durably_and_restart_bob(self):
+        await self.begin_durably()
         await self.finding("bank", self.ids["alice"])
         await self.nodes["bob"].stop()
         self.nodes["bob"] = await self.start("bob")
@@ -156,10 +215,7 @@ class OrderTest(NodeTest):
         self.assertEqual(await self.order_after_healing(), ["bank news", "bank deposit"])
 
     async def test_an_operator_gives_up_a_cause_only_once(self):
-        await self.acquaint()
-        for name in self.nodes:
-            await self.open_durable(name)
-        await self.begin()
+        await self.begin_durably()
         await self.nodes["alice"].stop()
         bob = self.nodes["bob"].remote(self.ids["bob"], "party/1.0", reliable=True)
         await bob.put("news")

@@ -11,6 +11,7 @@
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
 #include "hanse/program/runtime/hosting/engine_host.hpp"
 #include "hanse/program/runtime/objects/failed_messages.hpp"
+#include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
 #include <sys/resource.h>
 #include <thread>
@@ -35,11 +36,64 @@ expected<std::size_t> count_open_requests(const node_parts& n) {
   return count;
 }
 
-/// Stops the node when its engines have handled what they received. Other nodes learn at once that the engines end.
+/// Returns an engine's name and identity, as far as the node knows them.
+class engine_names {
+public:
+  explicit engine_names(const node_parts& n) {
+    if (auto listed = n.node->engines()) known_ = *std::move(listed); // the names are only a help
+  }
+
+  std::string brief(const identity& id) const { return name_of(id) + to_short_string(id); }
+  std::string with_node(const identity& id) const {
+    const auto e = std::ranges::find(known_, id, &engine_info::id);
+    return name_of(id) + to_string(id) + (e == known_.end() ? "" : " at the node " + to_short_string(e->node));
+  }
+
+private:
+  std::string name_of(const identity& id) const {
+    const auto e = std::ranges::find(known_, id, &engine_info::id);
+    return e == known_.end() || e->name.empty() ? "" : e->name + ' ';
+  }
+
+  std::vector<engine_info> known_;
+};
+
+/// Waits while the durable engines deliver what they have sent so far. Their later messages do not count, because a
+/// timer may send new ones for ever.
+expected<unit> await_deliveries(const node_parts& n, const node_life& life, std::chrono::steady_clock::time_point end) {
+  constexpr std::chrono::milliseconds silence_max{internal::outbox_retry_max_ms + 1000}; // each outbox tries by then
+  const auto sent_before_ms = n.node->services().now_ms() + 1;
+  std::size_t fewest = SIZE_MAX;
+  for (auto until = end; !life.is_ending(); std::this_thread::sleep_for(std::chrono::milliseconds{50})) {
+    HANSE_TRY(const auto left, count_undelivered(*n.node, sent_before_ms));
+    if (left < fewest) until = std::min(end, steady_now() + silence_max);
+    fewest = std::min(fewest, left);
+    if (left == 0 || steady_now() >= until) break;
+  }
+  return ok();
+}
+
+expected<json> list_undelivered(const node_parts& n, const engine_names& names) {
+  HANSE_TRY(const auto stored, stored_engines(*n.node));
+  auto list = json::array();
+  for (const auto& e : stored)
+    for (const auto& [receiver, count, followers] : undelivered_of(*n.node, e.id)) {
+      list.push_back({{"engine", names.brief(e.id)},
+                      {"receiver", names.brief(receiver)},
+                      {"messages", count},
+                      {"may_wait", json::array()}});
+      for (const auto& follower : followers) list.back()["may_wait"].push_back(names.brief(follower));
+    }
+  return list;
+}
+
+/// Stops the node when its engines have handled what they received, and have delivered what they can. Other nodes learn
+/// at once that the engines end.
 control_result drain(const node_parts& n, node_life& life, control_request& r) {
   const auto patience = std::chrono::milliseconds{r.in.number("timeout_ms", 1, 3'600'000, 30'000)};
   HANSE_CHECK(r.check());
   life.set_ready(false);
+  const engine_names names{n}; // before the engines' adverts end
   const auto& core = *n.node->core();
   HANSE_CHECK(internal::ask<unit>(core, core.router, retire_atom_v));
   const auto end = steady_now() + patience;
@@ -48,8 +102,12 @@ control_result drain(const node_parts& n, node_life& life, control_request& r) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
     HANSE_TRY(open, count_open_requests(n));
   }
+  const auto awaited = await_deliveries(n, life, end);
+  const auto undelivered = awaited ? list_undelivered(n, names) : awaited.error();
   life.request_end();
-  return json{{"unfinished", open}, {"process", ::getpid()}};
+  json answer{{"unfinished", open}, {"process", ::getpid()}};
+  if (undelivered && !undelivered->empty()) answer["undelivered"] = *undelivered;
+  return answer;
 }
 
 /// Adds the pieces for a file, or for all files below a folder.
@@ -112,6 +170,12 @@ json finding(const char* about, bool is_good, std::string says, const std::strin
 /// Marks a finding that a working node may have for good, so that it raises no alert.
 json as_hint(json found) {
   if (found.at("ok") != true) found["level"] = "hint";
+  return found;
+}
+
+/// Marks a hint about what happens on a good day, too. It is `ok`, so that `doctor --strict` and other scripts pass.
+json as_note(json found) {
+  found.update({{"ok", true}, {"level", "hint"}});
   return found;
 }
 
@@ -200,24 +264,21 @@ void examine_doubts(const engine_troubles& e, json& findings) {
 void report_missing_causes(const node_parts& n, const std::vector<internal::missing_cause>& all, json& findings) {
   constexpr time_ms missed_ms = 2000;
   if (all.empty()) return;
-  const auto listed = n.node->engines();
-  const auto known = listed ? *listed : std::vector<engine_info>{}; // the names are only a help
-  const auto in_words = [&known](const identity& id, bool with_node) {
-    const auto e = std::ranges::find(known, id, &engine_info::id);
-    const auto name = e == known.end() || e->name.empty() ? "" : e->name + ' ';
-    if (!with_node) return name + to_short_string(id);
-    return name + to_string(id) + (e == known.end() ? "" : " at the node " + to_short_string(e->node));
-  };
-  for (const auto& [engine, waiter, cause_from, since_ms] : all) {
-    const auto says = "a message from " + in_words(waiter, false) + " to " + in_words(engine, false) +
-                      " waits for its cause, an earlier message from " + in_words(cause_from, true);
+  const engine_names names{n};
+  for (const auto& [engine, waiter, cause_from, since_ms, is_seen_by_waiter] : all) {
+    const auto says = "a message from " + names.brief(waiter) + " to " + names.brief(engine) +
+                      (is_seen_by_waiter ? " waits for its cause, an unconfirmed message from "
+                                         : " waits for its cause, an earlier message from ") +
+                      names.with_node(cause_from);
     const auto is_said = [&says](const json& found) { return found.at("says") == says; };
     if (n.node->services().now_ms() < since_ms + missed_ms || std::ranges::any_of(findings, is_said)) continue;
-    findings.push_back(
-        finding("order", false, says,
-                "Start that engine, or mend its way to this node. If it is gone for good, run `hanse engine resume " +
-                    to_string(engine) + " --end-waiting`.",
-                to_short_string(engine)));
+    const auto remedy = "If it is gone for good, run `hanse engine resume " + to_string(engine) + " --end-waiting`";
+    const auto advice = is_seen_by_waiter ? "Start that engine and the receiver, or mend the way between them. " +
+                                                remedy + " at the receiver's node."
+                                          : "Start that engine, or mend its way to this node. " + remedy + '.';
+    const auto found = finding("order", false, says, advice, to_short_string(engine));
+    // The waiter cannot tell a missing cause from one that a slow receiver has yet to handle.
+    findings.push_back(is_seen_by_waiter ? as_note(found) : found);
   }
 }
 
@@ -231,7 +292,7 @@ expected<unit> examine_order(const node_parts& n, json& findings) {
   for (const auto& [why, last] : n.node->services().given_up_orders()) {
     const auto other = to_short_string(last.other);
     const auto report = [&](const std::string& reason, const std::string& advice) {
-      findings.push_back(as_hint(finding(
+      findings.push_back(as_note(finding(
           "order", false, "this node has given up the causal order of messages, because " + reason, advice, other)));
     };
     if (now >= last.at_ms + recent_ms) continue;
@@ -241,6 +302,9 @@ expected<unit> examine_order(const node_parts& n, json& findings) {
     else if (why == internal::order_loss::crowd)
       report("a message of " + other + " had too many unconfirmed causes",
              "If the order matters, start the receivers that are away, or let fewer engines talk at once.");
+    else if (why == internal::order_loss::plain_engine)
+      report("a message to " + other + " is late, and a plain engine has learned of it",
+             "If the order matters, make all engines on the way durable. A plain one can overtake a repeated message.");
     else
       report("an operator has ended the wait for " + other,
              "Its earlier messages may still arrive; check their receiver's data.");
@@ -343,6 +407,17 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
                                      "Upgrade them; they work together with this node, but don't tell it the time.")));
 }
 
+/// A program may have ended on purpose. That is a fault only if its engine has left messages for which others may wait.
+json finding_of_absent_program(engine_host& h, const engine_record& e) {
+  const bool has_messages = has_undelivered(h.node(), e.id);
+  auto says = "the program of the durable engine " + e.name + " does not run";
+  if (has_messages) says += ", so its undelivered messages stay here";
+  const auto found = finding("engine", false, says,
+                             "Start that program. If it is gone for good, run `hanse engine delete " + e.name + "`.",
+                             to_short_string(e.id));
+  return has_messages ? found : as_note(found);
+}
+
 /// Names the engines that should run, and do not.
 void examine_stopped_engines(engine_host& h, json& findings) {
   for (const auto& [id, e] : h.records().all()) {
@@ -357,6 +432,8 @@ void examine_stopped_engines(engine_host& h, json& findings) {
     else if (const auto why = h.failed_start_of(id); why != errc::none)
       report(e.name + " could not start: " + to_string(why),
              "Mend that, and " + (e.type.empty() ? "start its program." : "run `hanse engine resume " + e.name + "`."));
+    else if (const auto has_data = has_engine_data(h.node(), id); e.type.empty() && has_data && *has_data)
+      findings.push_back(finding_of_absent_program(h, e));
   }
 }
 

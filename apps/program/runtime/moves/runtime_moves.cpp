@@ -310,7 +310,7 @@ control_result end_waiting_of(engine_host& h, const std::string& name) {
     HANSE_TRY(const auto retired, internal::retired_receivers_of(core, e->id));
     HANSE_TRY(auto held,
               internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
-    std::erase_if(held, [&e](const auto& missing) { return missing.engine != e->id; });
+    std::erase_if(held, [&e](const auto& missing) { return missing.engine != e->id || missing.is_seen_by_waiter; });
     HANSE_CHECK(internal::run_chore(core, e->id,
                                     [retired, held](auto& machine) { return machine.end_waiting(retired, held); }));
   }

@@ -53,6 +53,13 @@ bool has_message(const internal::turn_rows& rows, internal::row_kind kind,
   }
 }
 
+/// Leaves out the answers to plain callers, which have expired by the time that anybody looks.
+bool has_stored_call(node& n, const identity& engine, const std::function<bool(const envelope&)>& wanted) {
+  const auto disk = n.core()->durable->disk();
+  return disk && has_message(internal::rows_of(*disk, engine), internal::row_kind::unsent,
+                             [&wanted](const envelope& e) { return !internal::is_answer_kind(e) && wanted(e); });
+}
+
 /// Returns none for damaged data, too.
 std::optional<internal::key_spread> stored_spread(const internal::turn_rows& rows) {
   auto spread = internal::read_spread(rows);
@@ -139,6 +146,41 @@ void await_forwarded_messages(node& n, const identity& engine, const std::set<id
     std::this_thread::sleep_for(delivery_poll_pause);
 }
 
+std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine) {
+  std::vector<undelivered_messages> all;
+  const auto read_outbox = [&all](internal::turn_machine& machine) -> expected<unit> {
+    if (machine.is_closed()) return errc::engine_down;
+    for (const auto& receiver : machine.outbox().destinations())
+      all.push_back({receiver, machine.outbox().count_to(receiver), machine.causes().followers_at(receiver)});
+    return ok();
+  };
+  // The disk of a running engine still has the messages that were delivered in the last second.
+  if (const auto open = n.core()->durable->find(engine); open && internal::with_machine(*open, read_outbox)) return all;
+  std::map<identity, std::uint64_t> counts;
+  has_stored_call(n, engine, [&counts](const envelope& call) {
+    ++counts[call.destination];
+    return false;
+  });
+  for (const auto& [receiver, count] : counts) all.push_back({receiver, count});
+  return all;
+}
+
+bool has_undelivered(node& n, const identity& engine) {
+  return has_stored_call(n, engine, [](const envelope&) { return true; });
+}
+
+expected<std::size_t> count_undelivered(node& n, time_ms sent_before_ms) {
+  HANSE_TRY(const auto running, n.local_engines());
+  std::size_t count = 0;
+  const auto add = [&](internal::turn_machine& machine) {
+    count += machine.outbox().count_sent_before(sent_before_ms);
+    return ok();
+  };
+  for (const auto& e : running)
+    if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, add));
+  return count;
+}
+
 std::optional<internal::key_spread> spread_of(node& n, const identity& engine) {
   const auto disk = n.core()->durable->disk();
   return disk ? stored_spread(internal::rows_of(*disk, engine)) : std::nullopt;
@@ -159,6 +201,7 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
       troubles.quota_bytes = machine.quota_bytes();
       troubles.resharding = machine.moves().check_siblings();
       troubles.missing_causes = machine.missing_causes();
+      std::ranges::copy(machine.causes().awaited(), std::back_inserter(troubles.missing_causes));
       troubles.owners = machine.doubts().owners();
       std::erase(troubles.owners, e.id);
       HANSE_TRY(const auto askers, machine.doubts().awaited_askers());

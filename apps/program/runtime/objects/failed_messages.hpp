@@ -25,6 +25,20 @@ bool holds_messages(node& n, const identity& engine, const std::set<identity>& d
 /// Gives an engine that has shared keys a few seconds to deliver what it has confirmed for their objects.
 void await_forwarded_messages(node& n, const identity& engine, const std::set<identity>& deleted);
 
+/// The messages in the outbox of a durable engine for one receiver.
+struct undelivered_messages {
+  identity receiver;
+  std::uint64_t count = 0;
+  std::vector<identity> followers = {}; ///< have said that their own messages to that receiver may wait for these
+};
+
+/// These also work if the engine does not run. `undelivered_of` then reads its whole outbox from the disk.
+std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine);
+bool has_undelivered(node& n, const identity& engine);
+
+/// Returns how many messages from before that time the running engines have not delivered yet.
+expected<std::size_t> count_undelivered(node& n, time_ms sent_before_ms);
+
 /// Returns the last change that an engine has stored, also if it does not run.
 std::optional<internal::key_spread> spread_of(node& n, const identity& engine);
 
