@@ -4,14 +4,17 @@
 A seed draws the work, the order of the nodes, kills, backups and rollbacks. The test notes all that was confirmed, and every node
 must have that after each step.
 """
+import contextlib
 import copy
 import itertools
 import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from scenario_kit import HANSE, ROOT, Case, for_each_seed, main, node_process, skip
@@ -145,6 +148,14 @@ class Upgrade(Case):
         self.call(HANSE, "node", "restore", backup, node.folder)
         node.own = own
 
+    def format_of(self, node):
+        """Reads a copy, because SQLite would write a killed node's log into its database."""
+        with tempfile.TemporaryDirectory() as folder:
+            for file in node.data.glob("node.db*"):
+                shutil.copy(file, folder)
+            with contextlib.closing(sqlite3.connect(f"{folder}/node.db")) as database:
+                return database.execute("PRAGMA user_version").fetchone()[0]
+
     def check_that_the_previous_release_refuses(self, node):
         def stored():
             return {file: file.read_bytes() for file in node.data.rglob("*") if file.is_file() and file.stat().st_size}
@@ -159,6 +170,7 @@ class Upgrade(Case):
     def upgrade(self, node, mishap):
         self.end(node)
         own = copy.deepcopy(node.own)
+        format_before = self.format_of(node)
         if mishap == "rollback":
             self.call(HANSE, "node", "backup", "before-upgrade", "--stopped", node.folder)
         caller = self.draw.choice([other for other in self.nodes if other is not node])
@@ -172,6 +184,10 @@ class Upgrade(Case):
         self.end(node)
         if mishap == "rollback":
             self.restore(node, "before-upgrade", own)
+            self.run_as(PREVIOUS, node)
+            self.do_work()
+            self.end(node)
+        elif self.format_of(node) == format_before:  # then the previous release must be able to go on
             self.run_as(PREVIOUS, node)
             self.do_work()
             self.end(node)

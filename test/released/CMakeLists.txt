@@ -1,6 +1,6 @@
 # What released versions stored and offered still works. README.md says how these tests get the releases.
 set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
-set(releases 0.1 0.2 0.3 0.4 0.5 0.6 0.7)
+set(releases 0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8)
 set(HANSE_RELEASED_PROGRAMS "" CACHE STRING "The releases whose C++ programs the tests compile; by default all")
 foreach(version IN LISTS releases)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)
@@ -33,7 +33,7 @@ get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/c
 foreach(version IN LISTS releases)
   released_test(open_data ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:other_clock> $<TARGET_FILE:diary_plugin>)
   released_test(scenarios ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE_DIR:raft_plugin>)
-  hanse_test_needs(released_scenarios_${version} jobs_plugin jolteon_plugin nearest_region_plugin raft_plugin)
+  hanse_test_needs(released_scenarios_${version} jobs_plugin jolteon_plugin nearest_region_plugin raft_plugin rumour_plugin)
   if(NOT HANSE_RELEASED_PROGRAMS OR version IN_LIST HANSE_RELEASED_PROGRAMS)
     released_test(programs ${version} ${CMAKE_BINARY_DIR}/package/prefix ${CMAKE_CURRENT_BINARY_DIR}/programs-${version}
       ${caf_prefix} ${CMAKE_CXX_COMPILER})

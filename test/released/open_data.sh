@@ -88,6 +88,14 @@ data_of_0_6_is_whole() {
 }
 [ ! -f scan.event ] || data_of_0_6_is_whole
 
+# A stored message still waits for its cause, and follows it when the cause's sender is back.
+if [ -f bank.engine ]; then
+  on a engine import bank.engine >/dev/null
+  until_says 'waits for its cause' on a node doctor
+  on b engine import payer.engine >/dev/null
+  until_says 'deposit;withdrawal;' on a engine get bank entries
+fi
+
 # The formats of pictures, and the keys of answers, that 0.1 had.
 says 'digraph lace' on a domain graph lab --format dot
 on a domain graph lab --out lab.html

@@ -12,6 +12,7 @@ commit_of() { # commit_of VERSION
   0.5) echo 02dad0e8 ;;
   0.6) echo 28473928 ;;
   0.7) echo 0993151a ;;
+  0.8) echo 61bc7f65 ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }

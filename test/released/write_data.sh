@@ -162,6 +162,20 @@ if at_least "$version" 0.4; then
     printf '["%0300000d"]\n' 7 | tee scan.event | on a pub scans --stdin
   fi
 
+  # An unsent message whose cause is unsent, too. The receiver of both, and the sender of the cause, are in files.
+  if at_least "$version" 0.8; then
+    bank=$(spawn b bank --type diary)
+    payee=$(spawn b payee --type diary --peers "{\"bank\": \"$bank\"}")
+    spawn b payer --type diary --peers "{\"bank\": \"$bank\", \"payee\": \"$payee\"}"
+    forward() { on b send "$1" --protocol diary/1.0 --body "[\"forward\", \"$2\", \"$3\"]" --reliable --expect-reply; } # FROM TO TEXT
+    on b engine export bank --out bank.engine
+    forward payer bank deposit
+    forward payer payee news
+    until_says 'news;' on b engine get payee entries
+    forward payee bank withdrawal
+    on b engine export payer --out payer.engine
+  fi
+
   # Generations: a copy at a has taken over from the one at b, which is stale. So is the file that both began with.
   spawn b traveller --type diary
   on b send traveller --protocol diary/1.0 --body '["packed"]' --reliable --expect-reply
