@@ -10,15 +10,13 @@ namespace {
 
 constexpr std::size_t session_charge_step = 64 * 1024; ///< smaller: senders take the lock of the commons more often
 constexpr std::size_t session_frame_head_max = 512;    ///< bytes, with the frame of a signer before it
+/// A sender that waits with when_sent goes on while its node has at most so many bytes in mailboxes here, and all peers
+/// together fill at most this part of the bound. The rest of the bound is for the batches that they send next.
+constexpr std::size_t session_lead_bytes_max = std::size_t{32} << 20, session_lead_part = 8;
 
 /// Half of what a stream has room for, so that the node's other reliable messages to the peer fit, too.
 std::size_t session_window(const capacity& limits) {
   return std::min(reliable_queue_bytes_max, limits.sent_stream_bytes.size() / 4) / 2;
-}
-
-/// What an engine signs. It holds only for one half of one session.
-digest statement_of_signer(const identity& node, const identity& peer, std::uint64_t half) {
-  return blake2b_256({as_byte_view("hanse/session-signer/1"), encode_array(node, peer, half)});
 }
 
 } // namespace
@@ -47,6 +45,12 @@ expected<unit> session_commons::charge(const identity& peer, bool is_own, std::s
 void session_commons::give_back(const identity& peer, std::size_t size) {
   const std::lock_guard guard{mutex_};
   shares_.give_back(peer, size);
+}
+
+bool session_commons::has_ample_room(const identity& peer) {
+  const auto bound = memory_bytes_ != 0 ? memory_bytes_ : foreign_session_bytes_max;
+  const std::lock_guard guard{mutex_};
+  return shares_.held(peer) <= session_lead_bytes_max && shares_.used() <= bound / session_lead_part;
 }
 
 void session_commons::add_key(const key_pair& key) {

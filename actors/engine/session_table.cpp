@@ -20,7 +20,6 @@ using frame_kind = session_frame::kind;
 constexpr time_ms session_pause_ms = 100; ///< after a chunk has found no room in the router
 /// What a message in a mailbox counts as, beside its bytes. A request also has an entry in its gateway's book.
 constexpr std::size_t mailbox_call_bytes = 128, mailbox_request_bytes = 1024;
-constexpr std::size_t process_text_size_max = 128;
 
 /// Has no mailbox, so that frames are delivered in the router's thread.
 class session_service final : public compat::proxy {
@@ -55,11 +54,6 @@ bool is_message(const session_frame& frame) {
 std::size_t mailbox_overhead(const session_frame& frame) {
   if (frame.is == frame_kind::ask) return mailbox_request_bytes;
   return is_message(frame) ? mailbox_call_bytes * std::max<std::size_t>(frame.number, 1) : 0;
-}
-
-/// What a node signs of a chunk that another node forwards.
-digest statement_of_chunk(const identity& to, byte_view chunk) {
-  return blake2b_256({as_byte_view("hanse/session-chunk/1"), to.wire(), chunk});
 }
 
 error broken_by_peer(const error& why) {
@@ -111,8 +105,8 @@ std::shared_ptr<session> session_table::open(const identity& peer, std::shared_p
   auto& place = sessions_[peer];
   if (place) return place;
   auto s = place = std::make_shared<session>(commons, peer, std::move(carrier), std::move(line), own_.lists(peer));
-  (void)s->send({.is = frame_kind::hello}, {encode_array(own_.proof(self_, peer), to_string(handles_.system().node()))},
-                nullptr);
+  const session_hello hello{own_.proof(self_, peer), to_string(handles_.system().node())};
+  (void)s->send({.is = frame_kind::hello}, {encode(hello)}, nullptr);
   guard.unlock();
   handles_.session_began(*s);
   return s;
@@ -374,13 +368,9 @@ expected<unit> session_table::take_word(const session_ptr& s, const session_fram
 }
 
 expected<unit> session_table::take_hello(session& s, byte_view body) {
-  byte_view proof;
-  std::string text;
-  msgpack_reader in{body};
-  read_array(in, field(proof, mac_size), field(text, process_text_size_max));
-  HANSE_CHECK(in.finish());
-  if (own_.accepts(proof, s.peer, self_)) s.is_own = true;
-  if (caf::node_id process; !caf::parse(text, process) && process != handles_.system().node())
+  HANSE_TRY(const auto hello, decode_session_hello(body));
+  if (own_.accepts(hello.proof, s.peer, self_)) s.is_own = true;
+  if (caf::node_id process; !caf::parse(hello.process, process) && process != handles_.system().node())
     s.take_hello(std::move(process));
   std::unique_lock guard{mutex_};
   const auto desk = s.is_own ? desk_ : nullptr;

@@ -1,6 +1,8 @@
 // See internal/ordered_session.hpp.
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
 
+#include "hanse/crypto/encryption/mac.hpp"
+#include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
@@ -13,6 +15,7 @@ namespace {
 constexpr std::size_t chunk_head_size = 1 + 3 * 8;
 constexpr std::size_t frame_length_size = 4, frame_prefix_size = frame_length_size + 1; ///< the length, and the calls
 constexpr std::size_t session_burst_bytes_max = 64 * 1024;
+constexpr std::size_t process_text_size_max = 128;
 
 void put_big_endian(std::byte* at, std::size_t width, std::uint64_t value) {
   for (auto i = width; i > 0; --i, value >>= 8) at[i - 1] = static_cast<std::byte>(value & 0xff);
@@ -71,6 +74,27 @@ expected<session_chunk> decode_session_chunk(const shared_bytes& wire) {
   if (all[0] > std::byte{1}) return errc::bad_type;
   return session_chunk{all[0] == std::byte{1}, big_endian(all.subspan(1, 8)), big_endian(all.subspan(9, 8)),
                        big_endian(all.subspan(17, 8)), wire.slice(all.subspan(chunk_head_size))};
+}
+
+bytes encode(const session_hello& hello) {
+  return encode_array(hello.proof, hello.process);
+}
+
+expected<session_hello> decode_session_hello(byte_view body) {
+  byte_view proof;
+  std::string process;
+  msgpack_reader in{body};
+  read_array(in, field(proof, mac_size), field(process, process_text_size_max));
+  HANSE_CHECK(in.finish());
+  return session_hello{to_bytes(proof), std::move(process)};
+}
+
+digest statement_of_signer(const identity& node, const identity& peer, std::uint64_t half) {
+  return blake2b_256({as_byte_view("hanse/session-signer/1"), encode_array(node, peer, half)});
+}
+
+digest statement_of_chunk(const identity& to, byte_view chunk) {
+  return blake2b_256({as_byte_view("hanse/session-chunk/1"), to.wire(), chunk});
 }
 
 // --- sending ---

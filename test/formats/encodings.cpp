@@ -17,7 +17,10 @@
 #include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topics.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/carriers/relay.hpp"
 #include "hanse/transport/link/framing.hpp"
 #include "hanse/transport/link/hello.hpp"
@@ -109,6 +112,50 @@ void add_links(collection& out) {
   relay from{key(1), {}, random};
   out.add("relay/message", from.send(id(3), {id(2)}, as_byte_view("sealed"), now_ms, 60'000)->body);
   out.add("bundle/sample", make_bundle(key(1), id(3), as_byte_view("sealed"), now_ms, 60'000, random)->bytes);
+}
+
+/// One session, with a chunk for each kind of frame.
+void add_sessions(collection& out) {
+  using kind = internal::session_frame::kind;
+  internal::ordered_session session{0x0102030405060709, SIZE_MAX};
+  std::uint64_t token = 0;
+  const auto add_chunk = [&](const std::string& name) { out.add(name, session.next_chunk(++token).value()); };
+  const auto add_frame = [&](const std::string& name, const internal::session_frame& frame, byte_view body = {}) {
+    session.add(frame, {body}, now_ms);
+    add_chunk("session_chunk/" + name);
+  };
+  const auto hello = encode(internal::session_hello{bytes(32, std::byte{7}), "0123456789ABCDEF#42"});
+  out.add("session_hello/own", hello);
+  out.add("session_hello/foreign", encode(internal::session_hello{}));
+  add_frame("hello", {.is = kind::hello}, hello);
+  (void)session.receive({.sender = 0x1112131415161719}); // later chunks name both halves
+  add_frame("welcome", {.is = kind::welcome}, bytes(16, std::byte{9}));
+  add_frame("signer", {.is = kind::signer, .from = id(5)},
+            sign_single(key(5), internal::statement_of_signer(id(1), id(2), session.own_number())));
+  const auto arguments = internal::encode_array(std::string{"add"}, std::uint64_t{7});
+  const auto call = [&](const call_header& header) { return concat({encode(header), arguments}); };
+  add_frame("tell", {}, call({.types = "caf::add_atom;int32_t", .form = call_form::one_way}));
+  add_frame("ask", {kind::ask, 300, id(5), id(6), protocol_id{"sums", 1, 2}, 5000, now_ms}, call({.handler = 77}));
+  add_frame("ask_for_room", {kind::ask, 301},
+            encode(call_header{.kind = call_kind::barrier, .handler = internal::asks_for_room}));
+  add_frame("reply", {kind::reply, 300}, arguments);
+  add_frame("fault", {kind::fault, 300}, encode(fault_body{errc::engine_down, "it has ended", 0, {}}));
+  add_frame("find", {.is = kind::find, .number = 302, .to = id(6)});
+  add_frame("watch", {.is = kind::watch, .to = id(6)});
+  add_frame("down", {.is = kind::down, .from = id(5)}, as_byte_view("reason"));
+  const auto carried = encode(internal::session_chunk{.sender = 3, .data = shared_bytes{to_bytes("frames")}});
+  add_frame("forward", {.is = kind::forward, .from = id(1), .to = id(3)},
+            concat({sign_single(key(1), internal::statement_of_chunk(id(3), carried)), carried}));
+  add_frame("lost", {.is = kind::lost, .from = id(3)});
+  const auto header = encode(call_header{.handler = 77, .form = call_form::burst});
+  session.begin_burst(1, {.to = id(6)}, header, arguments, now_ms);
+  session.join_burst(1, header, arguments);
+  add_chunk("session_chunk/burst");
+  out.add("session_chunk/end", encode(session.last_chunk({errc::unreachable, "its node has stopped"})));
+  session.add({}, {bytes(internal::session_chunk_size, std::byte{1})}, now_ms);
+  for (const auto* part : {"beginning", "rest"}) add_chunk("session_large_frame/" + std::string{part});
+  out.add("session_name/protocol", to_string(internal::session_protocol()));
+  out.add("session_name/probe", encode(call_header{.kind = call_kind::probe, .handler = internal::asks_for_session}));
 }
 
 topic_event sample_event(std::uint64_t seq = 1) {
@@ -298,6 +345,7 @@ std::vector<encoding> all_encodings() {
   add_identities(out);
   add_signed_values(out);
   add_links(out);
+  add_sessions(out);
   add_topics(out);
   add_domains(out);
   add_content(out);

@@ -17,6 +17,7 @@
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/topics/topic_keeping.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/transport/link/hello.hpp"
@@ -54,6 +55,11 @@ void reads_canonical(byte_view in) {
 void reads_envelope(byte_view in) {
   const auto value = decode_envelope(shared_bytes::copy_of(in));
   if (value && encode(*value) != to_bytes(in)) std::abort();
+}
+
+void reads_session_chunk(byte_view in) {
+  const auto chunk = internal::decode_session_chunk(shared_bytes::copy_of(in));
+  if (chunk && encode(*chunk) != to_bytes(in)) std::abort();
 }
 
 void reads_payload(byte_view in) {
@@ -102,6 +108,8 @@ std::vector<target> decoders() {
       {"topic_advert", reads<decode_topic_advert>},
       {"domain_advert", reads<decode_domain_advert>},
       {"unicast_control", reads_canonical<decode_unicast_control>},
+      {"session_chunk", reads_session_chunk},
+      {"session_hello", reads_canonical<internal::decode_session_hello>},
       {"multicast_control", reads_canonical<decode_multicast_control>},
       {"monitor", reads<decode_monitor_message>},
       {"event", reads_shared<decode_event>},

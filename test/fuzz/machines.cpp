@@ -4,6 +4,7 @@
 #include "hanse/domains/storage/block_exchange.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
 #include "hanse/protocols/topics/topics.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/transport/carriers/relay.hpp"
 #include "hanse/transport/link/fragments.hpp"
 #include "hanse/transport/link/link.hpp"
@@ -259,6 +260,45 @@ void blocks(byte_view in) {
   });
 }
 
+/// Checks that a frame which was read arrives unchanged when it is sent on, even if its bytes come in two chunks.
+void pass_on(const internal::session_frame& frame, std::size_t cut) {
+  internal::ordered_session sender{1, SIZE_MAX}, receiver{2, SIZE_MAX};
+  sender.add(frame, {}, begin_ms);
+  bytes data;
+  while (const auto wire = sender.next_chunk(1)) append(data, internal::decode_session_chunk(*wire)->data.view());
+  cut %= data.size();
+  const auto early = receiver.receive({false, 1, 0, 0, shared_bytes::copy_of(byte_view{data}.first(cut))});
+  const auto got = receiver.receive({false, 1, 0, cut, shared_bytes::copy_of(byte_view{data}.subspan(cut))});
+  if (!early || !early->empty() || !got || got->size() != 1 || receiver.incomplete_bytes() != 0) std::abort();
+  const auto head_of = [](const internal::session_frame& f) {
+    const bool is_tell = f.is == internal::session_frame::kind::tell; // only a burst writes its number
+    return std::tuple{f.is, is_tell ? 0 : f.number, f.from, f.to, f.protocol, f.ttl_ms, f.deadline_ms};
+  };
+  if (head_of(got->front()) != head_of(frame) || !equal(got->front().body.view(), frame.body.view())) std::abort();
+}
+
+void sessions(byte_view in) {
+  using origin = internal::ordered_session::origin;
+  std::optional<internal::ordered_session> machine{std::in_place, 1, SIZE_MAX};
+  std::uint64_t offset = 0;
+  for_each_step(in, [&](unsigned what, byte_view message, time_ms) {
+    auto chunk = internal::decode_session_chunk(shared_bytes::copy_of(message));
+    if (!chunk) return;
+    if (what % 4 != 0) *chunk = {chunk->ends, 2, 1, offset, chunk->data}; // otherwise, few would reach the frames
+    if (machine->origin_of(*chunk) != origin::this_session)
+      return static_cast<void>(encode(chunk->refusal({errc::unreachable, "no such session"})));
+    const auto frames = chunk->ends ? errc::unreachable : machine->receive(*chunk);
+    if (!frames) {
+      machine.emplace(1, SIZE_MAX);
+      offset = 0;
+      return;
+    }
+    if (chunk->offset == offset) offset += chunk->data.size();
+    if (machine->incomplete_bytes() > offset) std::abort(); // a length alone must cost no memory
+    for (const auto& frame : *frames) pass_on(frame, what);
+  });
+}
+
 } // namespace
 
 bytes step_of(unsigned what, byte_view message) {
@@ -271,6 +311,7 @@ bytes step_of(unsigned what, byte_view message) {
 std::vector<target> machines() {
   return {
       {"unicast_machine", unicast, {"envelope", "unicast_control"}},
+      {"session_machine", sessions, {"session_chunk"}},
       {"multicast_machine", multicast, {"multicast_control", "parcel"}},
       {"topics_machine", all_topics, {"topics"}},
       {"plumtree_machine", spreads<'p'>, {"topics"}},

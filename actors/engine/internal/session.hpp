@@ -23,6 +23,7 @@ public:
   /// Charges what waits in a session or a mailbox for a peer's sake. Error: `queue_full`, which ends its session.
   expected<unit> charge(const identity& peer, bool is_own, std::size_t size);
   void give_back(const identity& peer, std::size_t size);
+  bool has_ample_room(const identity& peer); ///< so that its senders need not wait for their receivers
 
   /// The keys of this node, and of its engines that are not durable.
   void add_key(const key_pair& key);
@@ -98,6 +99,7 @@ public:
   bool has_ended() const noexcept { return has_ended_; }
   bool is_busy(); ///< frames are unconfirmed, or the peer waits for answers
   std::optional<time_ms> oldest_unconfirmed_ms();
+  bool has_ample_room() { return commons_->has_ample_room(peer); }
 
   // --- what the peer has said ---
   bool has_signed(const identity& engine);

@@ -19,6 +19,8 @@ inline const protocol_id& session_protocol() {
 
 /// A probe with this `handler` asks whether a session can reach its receiver.
 inline constexpr std::uint64_t asks_for_session = 2;
+/// A barrier with this `handler` only asks for room. A node that has room answers before its actor has caught up.
+inline constexpr std::uint64_t asks_for_room = 3;
 
 inline constexpr std::size_t session_message_size_max = (std::size_t{1} << 31) - 1; ///< bytes of arguments
 inline constexpr std::size_t session_chunk_size = 256 * 1024; ///< larger: the link's other messages wait longer
@@ -63,6 +65,21 @@ struct session_chunk {
 
 bytes encode(const session_chunk& chunk);
 expected<session_chunk> decode_session_chunk(const shared_bytes& wire); ///< errors: `truncated`, `bad_type`
+
+/// The body of the frame `hello`.
+struct session_hello {
+  bytes proof;         ///< that the sender has the secret of its own system; empty if it has none
+  std::string process; ///< CAF's node id of the sender
+};
+
+bytes encode(const session_hello& hello);
+expected<session_hello> decode_session_hello(byte_view body); ///< errors: those of msgpack_reader
+
+/// What an engine signs in the frame `signer`. It holds only for one half of one session.
+digest statement_of_signer(const identity& node, const identity& peer, std::uint64_t half);
+
+/// What a node signs of a chunk that another node forwards.
+digest statement_of_chunk(const identity& to, byte_view chunk);
 
 /// Not thread-safe.
 class ordered_session {
