@@ -303,7 +303,7 @@ private:
     if (!to.receiver && needs_receiver(kind)) return refuse(a, {errc::engine_down, "the engine has ended"}, host);
     if (const auto result = options_.durable ? std::nullopt : numbers_.screen(a.in, to.header->position))
       return requests.report_handled(a.as_request(), *result, host);
-    if (kind == call_kind::barrier) return answer_after_mailbox(to.receiver, a.as_request(), host);
+    if (kind == call_kind::barrier) return answer_barrier(a, host);
     if (kind == call_kind::call && to.handlers && internal::asks_for_description(a.payload)) {
       const bool is_operator = to.who.id == table_->services().self && !to.header->named;
       const auto describe = is_operator ? internal::describe_for_operator : internal::describe_handlers;
@@ -317,6 +317,14 @@ private:
     const auto done = kind == call_kind::call ? take_call(a, host) : take_control(to, a.payload, host);
     if (!done) return refuse(a, done.error(), host);
     if (kind != call_kind::call && a.is_awaited()) requests.finish(a.as_request(), {}, host);
+  }
+
+  void answer_barrier(const arrival& a, compat::host_type* host) {
+    auto r = a.as_request();
+    if (a.to.header->handler != internal::asks_for_room || !a.to.through || !a.to.through->has_ample_room())
+      return answer_after_mailbox(a.to.receiver, std::move(r), host);
+    a.credits = std::exchange(r.credits, {}); // the earlier messages are still in the mailbox
+    requests.finish(r, {}, host);
   }
 
   /// A probe with a number checks a stream; see remote_streams.

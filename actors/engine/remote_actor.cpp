@@ -321,7 +321,7 @@ void remote_actor::send_in_turn(durable_engine& turn, outgoing message) {
 }
 
 bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
-  // A session acknowledges on arrival, so only an answer tells a fast sender that its receiver keeps up.
+  // A session acknowledges on arrival, so only an answer tells a fast sender that its receiver has room for more.
   auto* const through = message.session_at ? nullptr : in_session();
   if (message.stays_here && !through) {
     await_departures(std::move(message.done));
@@ -413,7 +413,8 @@ void remote_actor::ask_for_bursts(compat::host_type* host) {
 const remote_actor::plan& remote_actor::plan_for(const outgoing& message, passed_handles passed, call_form form) {
   const auto& usual = usual_plan_for(message, form);
   if (usual.delegated) note_passed(passed, usual.delegated->where.at, usual.delegated->use());
-  if (!named && passed.empty() && message.deadline_ms == 0 && message.number_in_stream == 0 && !message.session_at)
+  if (!named && passed.empty() && message.deadline_ms == 0 && message.number_in_stream == 0 && !message.session_at &&
+      !message.stays_here)
     return usual;
   thread_local plan with_lineages;
   with_lineages = usual;
@@ -422,6 +423,8 @@ const remote_actor::plan& remote_actor::plan_for(const outgoing& message, passed
   with_lineages.header.has_deadline = message.deadline_ms != 0;
   with_lineages.header.position.number = message.number_in_stream;
   if (message.session_at) with_lineages.header.handler = asks_for_session;
+  // An engine confirms a reliable message when it has handled it. Programs may rely on that in a session, too.
+  if (message.stays_here && where.ref) with_lineages.header.handler = asks_for_room;
   with_lineages.encoded_header = encode(with_lineages.header);
   return with_lineages;
 }

@@ -77,20 +77,72 @@ TEST_CASE("a burst beyond a node's bound on memory ends the session for both sid
   }
 }
 
-TEST_CASE("a sender that waits with when_sent stays within the bound of a busy receiver") {
-  crew c{test::seed(), {.adjust = bound_memory_of("hub")}};
-  std::function<void(hand&, int)> send = [&send](hand& self, int left) {
-    self.put(self.known["hub"], megabyte);
-    if (left > 1)
-      when_sent(&self, self.known["hub"], [&send, &self, left](const caf::error&) { send(self, left - 1); });
+TEST_CASE("senders that wait with when_sent stay within the bound of a busy receiver") {
+  for (const std::string receiver : {"hub", "child"})
+    for (const auto size : {megabyte, megabyte / 10}) {
+      const auto count = 40 * megabyte / size;
+      INFO(count, " messages to the ", receiver);
+      crew c{test::seed(), {.adjust = bound_memory_of("hub")}};
+      std::function<void(hand&, int)> send = [&send, &receiver, size](hand& self, int left) {
+        self.put(self.known[receiver], size);
+        if (left > 1)
+          when_sent(&self, self.known[receiver], [&send, &self, left](const caf::error&) { send(self, left - 1); });
+      };
+      for (const auto* worker : {"a", "b"}) c.fetch(worker, "child", caf::spawn_atom_v);
+      for (const auto* worker : {"a", "b"})
+        c.in(worker, [&send, &receiver, count](hand& self) {
+          compat::send(&self, self.known[receiver], caf::idle_atom_v, 60'000);
+          send(self, count);
+        });
+      c.w.run_for(300'000);
+      for (const std::string worker : {"a", "b"}) {
+        CHECK(std::ssize((*c.seen)["hub from " + worker]) == count);
+        CHECK_FALSE(c.saw(worker + " from hub", "down"));
+      }
+    }
+}
+
+TEST_CASE("when_sent waits for the link, but not for the handler of a plain actor") {
+  std::vector<std::string> news;
+  const auto note = [&news](const char* what) {
+    return [&news, what](const caf::error& why) { news.emplace_back(why ? "failed" : what); };
   };
-  c.in("a", [&send](hand& self) {
-    compat::send(&self, self.known["hub"], caf::idle_atom_v, 60'000);
-    send(self, 70);
+  crew c{test::seed(), {}};
+  c.fetch("a", "child", caf::spawn_atom_v);
+  c.w.cut_off("hub");
+  c.in("a", [&note](hand& self) {
+    compat::send(&self, self.known["child"], caf::idle_atom_v, 60'000);
+    self.put(self.known["child"], megabyte);
+    when_handled(&self, self.known["child"], note("handled"));
+    when_sent(&self, self.known["child"], note("sent"));
   });
-  c.w.run_for(200'000);
-  CHECK((*c.seen)["hub from a"].size() == 70);
-  CHECK_FALSE(c.saw("a from hub", "down"));
+  c.w.run_for(1000);
+  CHECK(news.empty());
+  c.w.heal();
+  c.w.run_for(20'000);
+  CHECK(news == std::vector<std::string>{"sent"});
+  c.w.run_for(60'000);
+  CHECK(news == std::vector<std::string>{"sent", "handled"});
+}
+
+TEST_CASE("when_sent waits for the handler of an engine, in a session as outside of one") {
+  for (const bool is_in_session : {true, false}) {
+    bool is_sent = false;
+    crew c{test::seed(), {}};
+    const remote_options options{.ttl_ms = is_in_session ? ttl_default_ms : ttl_default_ms + 1};
+    const auto hub = caf::actor_cast<caf::actor>(*c.w["a"].connect<hand_actor>(c.address, options));
+    c.in("a", [&](hand& self) {
+      compat::send(&self, hub, caf::idle_atom_v, 5000);
+      self.put(hub, 1);
+      when_sent(&self, hub, [&is_sent](const caf::error& why) { is_sent = !why; });
+    });
+    c.w.run_for(3000);
+    CHECK((internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(hub))->in_session() != nullptr) ==
+          is_in_session);
+    CHECK_FALSE(is_sent);
+    c.w.run_for(5000);
+    CHECK(is_sent);
+  }
 }
 
 TEST_CASE("a session carries a message above the limit of other handles") {
@@ -251,6 +303,13 @@ TEST_CASE("the setting of own peers refuses what it cannot use, and does not rep
     REQUIRE(parsed.code() == errc::bad_config);
     CHECK(parsed.error().detail.find("prefix") == std::string::npos);
   }
+}
+
+TEST_CASE("the proof of an own system's secret has the bytes that released nodes expect") {
+  seeded_random random{1};
+  const auto from = key_pair::generate(random).identity(), to = key_pair::generate(random).identity();
+  CHECK(to_hex(internal::own_system::parse({"secret:known to the whole crew"})->proof(from, to)) ==
+        "92b4e3e33246415b5b9edc05581acb3a5d7448cc01e4d70f49d511796fb81e50");
 }
 
 } // namespace handles_test
