@@ -59,6 +59,9 @@ expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::
 expected<unit> read_body(byte_view body, std::size_t arguments,
                          const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool = false);
 
+/// Reads a `char` from a machine of either kind. CAF takes it for an `int8_t` on x86, and for a `uint8_t` on ARM.
+bool read_char(caf::deserializer& f, char& x) noexcept;
+
 /// Reads the 33 bytes of an identity, or its text, which people write in JSON.
 bool read_identity(msgpack_reader& in, identity& x);
 
@@ -139,9 +142,12 @@ bool inspect(Inspector& f, digest& x) {
 
 } // namespace hanse
 
-/// Reads a `char` from a machine of either kind. CAF takes it for an `int8_t` on x86, and for a `uint8_t` on ARM.
+/// Reads a `char` as internal::read_char does. The library cannot define this, because GCC and Clang give it different
+/// symbols. It is always inlined, so that the linker cannot put CAF's own version in its place.
 template <>
-bool caf::deserializer::value<char>(char& x) noexcept;
+[[gnu::always_inline]] inline bool caf::deserializer::value<char>(char& x) noexcept {
+  return hanse::internal::read_char(*this, x);
+}
 
 /// Writes bytes in one piece. CAF would call a virtual function for each of them.
 template <class Byte>

@@ -588,18 +588,16 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
   return content;
 }
 
-} // namespace hanse
-
-template <>
-bool caf::deserializer::value<char>(char& x) noexcept {
+bool internal::read_char(caf::deserializer& f, char& x) noexcept {
   const auto read_as = [&](auto number) {
-    if (!value(number)) return false;
+    if (!f.value(number)) return false;
     x = static_cast<char>(number);
     return true;
   };
   // The bytes that are stored and signed must not change, so writers keep their machine's sign and readers take both.
-  const bool is_signed = hanse::internal::reader_of(*this) != nullptr
-                             ? static_cast<hanse::body_loader&>(*this).is_next_char_signed()
-                             : std::is_signed_v<char>;
+  const bool is_signed =
+      reader_of(f) != nullptr ? static_cast<body_loader&>(f).is_next_char_signed() : std::is_signed_v<char>;
   return is_signed ? read_as(std::int8_t{}) : read_as(std::uint8_t{});
 }
+
+} // namespace hanse
