@@ -67,6 +67,18 @@ internal::peer_list::peer_list(std::map<std::string, identity> peers) : by_name(
   for (const auto& [name, id] : by_name) names.push_back(name);
 }
 
+/// Returns the last engine's list if it has the same peers. Otherwise, a simulation would need memory in the square of
+/// its nodes.
+static std::shared_ptr<const internal::peer_list> list_of_peers(const std::map<std::string, identity>& peers) {
+  static std::mutex mutex;
+  static std::weak_ptr<const internal::peer_list> last;
+  if (peers.empty()) return std::make_shared<internal::peer_list>(peers);
+  const std::lock_guard guard{mutex};
+  auto list = last.lock();
+  if (!list || list->by_name != peers) last = list = std::make_shared<internal::peer_list>(peers);
+  return list;
+}
+
 struct engine_context::profile {
   std::string name;
   std::shared_ptr<const internal::peer_list> peers;
@@ -77,7 +89,7 @@ struct engine_context::profile {
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
   auto rules = core_->handles->earlier_rules.complete(self_, {options.callers, options.handler_callers});
-  auto peers = options.shared_peers ? options.shared_peers : std::make_shared<internal::peer_list>(options.peers);
+  auto peers = options.shared_peers ? options.shared_peers : list_of_peers(options.peers);
   profile_ = std::make_shared<profile>(profile{options.name, std::move(peers), *options.key, std::move(rules)});
 }
 

@@ -18,6 +18,9 @@ expected<identity> engine_registry::spawn(node& n, const std::string& type, engi
     return error{errc::not_found, "no engine type is called " + type + "; there are: " + known};
   }
   options.type = type;
+  // Only a type with a factory of its own lacks an interface. That factory may read or change the peers.
+  if (options.shared_peers && !interfaces_.contains(type))
+    options.peers = std::exchange(options.shared_peers, nullptr)->by_name;
   return i->second(n, std::move(options), parameters);
 }
 

@@ -144,6 +144,42 @@ class Composition(Case):
         for runner in "sim", "cluster":
             self.run_scenario(runner, tellers(2, *steps, links=[], network="loopback"))
 
+    def test_a_factory_of_a_plugin_reads_and_changes_the_peers_on_both_platforms(self) -> None:
+        scenario = tellers(3, order("peer", "node2"), order("peer", "node3", 'this engine has no peer called "node3"; add it to the engine\'s "peers"'),
+                           links=[], network="loopback")
+        scenario["nodes"][0]["engines"][0]["type"] = "picky_teller"
+        for runner in "sim", "cluster":
+            self.run_scenario(runner, scenario)
+
+
+class FirstCalls(Case):
+    """The first call to a silent node ends as it does over a link that was up before."""
+
+    def outcome(self, *steps: Json, runner: str = "sim", call: Json = {}, status: int = 0, **keys: Any) -> str:
+        last = {"do": "call", "from": "node1", "to": "node2/e", "protocol": "echo/1.0", "body": ["x"], "timeout_s": 2, **call}
+        scenario = {"network": "auto" if runner == "sim" else "loopback", "faults": [], "steps": [*steps, last],
+                    "nodes": [{"name": "node", "count": 2, "engines": ECHO}], **keys}
+        return str(self.run_scenario(runner, scenario, status=status)["said"])
+
+    def test_a_pause_gives_the_same_error_on_both_platforms(self) -> None:
+        for runner in "sim", "cluster":
+            self.assertIn("timed_out: ", self.outcome({"do": "pause", "node": "node2"}, runner=runner, status=1))
+
+    def test_a_partition_or_a_schedule_gives_that_error_too(self) -> None:
+        self.assertIn("timed_out: ", self.outcome({"do": "partition", "node": "node2"}, status=1))
+        schedule = [{"do": "pause", "node": "node2", "at_ms": 0, "until_ms": 9000}]
+        self.assertIn("timed_out: ", self.outcome(wait(1), schedule=schedule, steps_begin="with_faults", status=1))
+
+    def test_a_step_may_expect_a_timeout_or_a_doubt_after_any_silence(self) -> None:
+        for fault in "pause", "partition", "kill":
+            for call in {"expect_error": "timed_out"}, {"expect_error": "in_doubt", "reliable": True}:
+                with self.subTest(fault=fault, **call):
+                    self.outcome({"do": fault, "node": "node2"}, call=call, figures=[{"name": "sent", "protocol": "echo"}])
+
+    def test_a_killed_node_is_unreachable_on_both_platforms(self) -> None:
+        for runner in "sim", "cluster":
+            self.outcome({"do": "kill", "node": "node2"}, wait(0.5), runner=runner, call={"expect_error": "unreachable"})
+
 
 class Links(Case):
     def round_trip_us(self, a: Json = {}, b: Json = {}, **keys: Any) -> int:

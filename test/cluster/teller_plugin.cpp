@@ -1,4 +1,5 @@
-// The engine type "teller" for research.py and debugging.py. It reports each message that it sends or hears.
+// The engine type "teller" for research.py and debugging.py. It reports each message that it sends or hears. The type
+// "picky_teller" is the same, but its own factory takes the last of its peers away.
 #include <hanse/actors/plugin.hpp>
 
 #include <csignal>
@@ -69,8 +70,16 @@ struct state {
   std::int64_t tells;
 };
 
+hanse::expected<hanse::identity> make_picky(hanse::node& n, hanse::engine_options options, const std::string&) {
+  if (options.peers.empty()) return hanse::error{hanse::errc::bad_config, "the factory has got no peers"};
+  options.peers.erase(std::prev(options.peers.end()));
+  HANSE_TRY(const auto made, (n.spawn_engine<teller_actor, state>(std::move(options), settings{})));
+  return made.id;
+}
+
 } // namespace teller
 
-HANSE_PLUGIN(hanse::no_type_ids, [](hanse::engine_registry& registry) {
+HANSE_PLUGIN(hanse::no_type_ids, [](hanse::engine_registry& registry) -> hanse::expected<hanse::unit> {
+  HANSE_CHECK(registry.add("picky_teller", teller::make_picky));
   return registry.add<teller::teller_actor, teller::state>("teller");
 })

@@ -65,12 +65,35 @@ bool depends_on_links(const scenario_node& node) {
   return std::ranges::any_of(node.config.value("engines", json::array()), is_program);
 }
 
+/// Returns whether one of `steps`, or of the steps in them, expects that a call leaves and gets no answer.
+bool expects_silence(const json& steps) {
+  return steps.is_array() && std::ranges::any_of(steps, [](const json& step) {
+           if (!step.is_object()) return false;
+           const auto code = step.value("expect_error", json{});
+           return code == "timed_out" || code == "in_doubt" || expects_silence(step.value("steps", json{}));
+         });
+}
+
+/// Returns whether the file itself pauses or cuts off a node. A schedule beside `faults` was drawn from them, and does
+/// not count, because it must be replayed with the same links.
+bool silences_nodes(const json& steps, const scenario_file& f) {
+  const auto is_silence = [](const sim::action& a) {
+    return a.what == sim::action_kind::pause || a.what == sim::action_kind::block || a.what == sim::action_kind::clog;
+  };
+  return has_step(steps, "pause") || has_step(steps, "partition") ||
+         (f.scenario.faults.empty() && f.schedule && std::ranges::any_of(*f.schedule, is_silence));
+}
+
 /// Returns whether the scenario tests, lists or uses links themselves, and not only what they carry.
 bool needs_mesh(object_reader& in, const scenario_file& f) {
-  const auto* steps = in.find("steps");
+  const auto* found = in.find("steps");
+  const auto steps = found ? *found : json{};
   for (const auto* kind :
        {"add", "assert", "wait_until", "inject", "nat", "forget_mappings", "domain_create", "move_engine"})
-    if (steps && has_step(*steps, kind)) return true;
+    if (has_step(steps, kind)) return true;
+  // The first call to a silent node could not leave without a link, and would fail with another error than among
+  // processes. But declared figures need the same model at every size.
+  if (expects_silence(steps) || (silences_nodes(steps, f) && f.figures.empty())) return true;
   return f.is_judged || f.scenario.limits == sim::limit_sizes::tiny || std::ranges::any_of(f.nodes, depends_on_links);
 }
 
