@@ -99,7 +99,7 @@ section made_of(top_section which, const text_table& table, const std::set<std::
 std::vector<json> findings_at(const json& node, bool wants_hints) {
   std::vector<json> found;
   for (const auto& f : node.value("findings", json::array()))
-    if (!f.value("ok", true) && (field(f, "level") == "hint") == wants_hints) found.push_back(f);
+    if (field(f, "level") == "hint" ? wants_hints : !wants_hints && !f.value("ok", true)) found.push_back(f);
   return found;
 }
 

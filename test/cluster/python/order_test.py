@@ -181,7 +181,6 @@ class OrderTest(NodeTest):
 
     async def test_drain_names_what_is_left_and_who_may_wait_for_it(self):
         await self.begin_durably()
-        await self.finding("bob", self.ids["alice"])  # by then, Bob has asked Alice about the deposit
         (left,), warning = await self.drain_alice()
         names = [text.split()[0] for text in (left["engine"], left["receiver"], *left["may_wait"])]
         self.assertEqual((names, left["messages"]), (["alice", "bank", "bob"], 1))

@@ -59,7 +59,7 @@ std::string info_metric(const std::string& name, const identity& self) {
   return text;
 }
 
-/// Returns a sample for each finding that is not ok, and one for each number of a finding.
+/// Returns a sample for each fault and hint, and one for each number of a finding.
 std::string finding_metrics(const std::string& node, const nlohmann::json& findings) {
   std::map<std::string, std::map<std::string, std::string>> gauges; // values by name and labels
   for (const auto& f : findings) {
@@ -71,7 +71,7 @@ std::string finding_metrics(const std::string& node, const nlohmann::json& findi
     const auto numbers = f.value("gauges", nlohmann::json::object());
     for (const auto& [name, value] : numbers.items()) gauges[name][labels] = value.dump();
     for (const auto* key : {"about", "level", "advice"}) add_label(key);
-    if (f.at("ok") != true) gauges["hanse_finding"][labels] = "1";
+    if (f.at("ok") != true || field(f, "level") == "hint") gauges["hanse_finding"][labels] = "1";
   }
   std::string text;
   for (const auto& [name, samples] : gauges) {

@@ -4,7 +4,7 @@ const place = id => document.getElementById(id);
 const answering = view => view.nodes.filter(n => n.ok);
 
 // Returns what is wrong at a node, either its faults or its hints.
-const findings_at = (n, wants_hints) => (n.findings || []).filter(f => !f.ok && (f.level === "hint") === wants_hints);
+const findings_at = (n, wants_hints) => (n.findings || []).filter(f => f.level === "hint" ? wants_hints : !wants_hints && !f.ok);
 
 function show_findings(view, sides) {
   const columns = [{title: "node"}, {title: "about"}, {title: "finding"}, {title: "what to do"}];
