@@ -32,7 +32,8 @@ void chacha20_xor(std::span<std::byte> out, byte_view in, std::span<const std::b
       EVP_EncryptInit_ex(context.get(), EVP_chacha20(), nullptr, as_uint8(byte_view{key}), counter_and_nonce.data()) !=
           1 ||
       EVP_EncryptUpdate(context.get(), as_uint8(out), &size, as_uint8(in), static_cast<int>(in.size())) != 1) {
-    std::fputs("hanse: OpenSSL cannot run ChaCha20; it lacks memory or its default provider\n", stderr);
+    const auto why = internal::setup_failure("OpenSSL cannot run ChaCha20; it lacks memory or its default provider");
+    std::fprintf(stderr, "hanse: %s\n", why.detail.c_str());
     std::abort();
   }
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/error.hpp"
 
 #include <openssl/core_names.h>
 #include <openssl/err.h>
@@ -23,6 +24,14 @@ struct freer {
 using kdf_ptr = std::unique_ptr<EVP_KDF, freer<EVP_KDF_free>>;
 using kdf_context = std::unique_ptr<EVP_KDF_CTX, freer<EVP_KDF_CTX_free>>;
 using cipher_context = std::unique_ptr<EVP_CIPHER_CTX, freer<EVP_CIPHER_CTX_free>>;
+
+/// Returns the error for an algorithm that OpenSSL could not set up. OpenSSL's own reason never names FIPS mode.
+inline error setup_failure(std::string detail) {
+  if (EVP_default_properties_is_fips_enabled(nullptr) != 1) return {errc::internal, std::move(detail)};
+  return {errc::bad_config,
+          "OpenSSL is in FIPS mode, which lacks algorithms that Hanse needs; if your rules allow it, give this process "
+          "an OpenSSL configuration without fips=yes, such as OPENSSL_CONF=/dev/null"};
+}
 
 /// `data` as a parameter. OpenSSL takes a non-const pointer, but does not write.
 inline OSSL_PARAM bytes_param(const char* name, byte_view data) {

@@ -64,7 +64,7 @@ expected<secret_bytes> scrypt_key(const encrypted_pkcs8& fields, byte_view passp
       OSSL_PARAM_construct_end(),
   };
   secret_bytes key(32);
-  if (!derive("SCRYPT", params.data(), key)) return error{errc::internal, "scrypt failed (out of memory?)"};
+  if (!derive("SCRYPT", params.data(), key)) return setup_failure("scrypt failed (out of memory?)");
   return key;
 }
 

@@ -46,6 +46,15 @@ mistake 'neither a key file nor a group file' 'hanse id new' -- "$hanse" id show
 mistake 'bad.key: already_exists' 'Nothing is overwritten' -- "$hanse" id new --no-passphrase --out bad.key
 mistake 'keys/config.json: already exists' 'Nothing is overwritten' -- "$hanse" node init keys --no-passphrase
 
+# OpenSSL's FIPS mode.
+printf '%s\n' 'openssl_conf = init' '[init]' 'alg_section = algorithms' '[algorithms]' 'default_properties = fips=yes' >fips.cnf
+new_node fips
+in_fips_mode=('OpenSSL is in FIPS mode' 'OPENSSL_CONF=/dev/null' -- env OPENSSL_CONF="$PWD/fips.cnf" "$hanse")
+mistake "${in_fips_mode[@]}" node run fips/config.json
+chmod 600 right
+mistake "${in_fips_mode[@]}" id new --out fips.key --passphrase-file right
+mistake "${in_fips_mode[@]}" id show keys/node.key --check --passphrase-file right
+
 # Configuration.
 new_node c
 mistake 'nowhere/config.json: No such file' 'hanse node init DIR' -- "$hanse" node run nowhere/config.json

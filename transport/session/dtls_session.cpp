@@ -301,7 +301,7 @@ expected<dtls_context> dtls_context::make(const key_pair& node, time_ms now) {
   if (!ctx || !shared->bio || !configure(ctx) || SSL_CTX_use_certificate(ctx, delegated.certificate.get()) != 1 ||
       SSL_CTX_use_PrivateKey(ctx, delegated.key.get()) != 1 || SSL_CTX_check_private_key(ctx) != 1 ||
       SSL_CTX_add1_chain_cert(ctx, certificate.get()) != 1)
-    return error{errc::internal, "DTLS: " + take_openssl_error()};
+    return internal::setup_failure("DTLS: " + take_openssl_error());
   internal::install_cookies(ctx);
   return dtls_context{std::move(shared)};
 }

@@ -10,7 +10,7 @@ namespace hanse::internal {
 namespace {
 
 error openssl_failure(const char* what) {
-  return {errc::internal, std::string{what} + ": " + take_openssl_error()};
+  return setup_failure(std::string{what} + ": " + take_openssl_error());
 }
 
 /// `until`: none for the node's own certificate, which does not expire.

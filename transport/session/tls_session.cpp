@@ -312,7 +312,7 @@ expected<tls_context> tls_context::make(const key_pair& node, std::uint64_t reke
   if (!ctx || !shared->bio || !configure_protocol(ctx) || !configure_callbacks(ctx) ||
       SSL_CTX_use_certificate(ctx, certificate.get()) != 1 || SSL_CTX_use_PrivateKey(ctx, key.get()) != 1 ||
       SSL_CTX_check_private_key(ctx) != 1)
-    return error{errc::internal, "TLS: " + take_openssl_error()};
+    return internal::setup_failure("TLS: " + take_openssl_error());
   return tls_context{std::move(shared)};
 }
 

@@ -1,7 +1,7 @@
 // Owning pointers for OpenSSL objects, and the errors of its thread-local queue. Private to transport.
 #pragma once
 
-#include "hanse/crypto/error.hpp"
+#include "hanse/crypto/internal/evp.hpp"
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
