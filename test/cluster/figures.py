@@ -83,6 +83,15 @@ class Figures(Case):
             empty, absent, off = ([run[name] for name in ("calls", "messages", "bytes", "p99_ms")] for run in rows("compare-runs.csv"))
             self.assertEqual((empty[0], empty, absent), ("80", off, off))
 
+    def test_the_title_of_a_plot_is_the_name_of_the_scenario_and_never_a_path(self):
+        for name, title in ("Two offices", "Two offices"), (None, "offices"), ("${rate} calls", "offices"):
+            scenario = {key: value for key, value in json.loads(small()).items() if key != "name"}
+            file = Path("offices.json").resolve()
+            file.write_text(json.dumps({**scenario, "name": name} if name else scenario))
+            self.call(HANSE, "sim", "compare", str(file), "--vary", "rate=2,4", "--repeat", "1")
+            for plot in "compare.svg", "compare-series.svg":
+                self.assertEqual(ElementTree.parse(plot).find(".//{*}text").text, title)
+
     def test_each_parameter_has_a_column_and_the_first_numeric_one_is_the_x_axis(self):
         Path("s.json").write_text(json.dumps({**json.loads(small()), "links": [{"latency_ms": 1}]}))
         self.call(HANSE, "sim", "compare", "s.json", "--vary", "links.0.latency_ms=[1,2],[20,30]", "--vary", "rate=8,2,4", "--repeat", "1")

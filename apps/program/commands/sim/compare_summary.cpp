@@ -21,6 +21,15 @@ std::string variant_name(const json& record, std::size_t index) {
   return record.at("variants").at(index).at("variant").get<std::string>();
 }
 
+/// Returns the title of the plots: the scenario's name, or that of its file if the variants do not share a name.
+std::string title_of(const std::string& file, const json& record) {
+  std::set<json> names;
+  for (const auto& v : record.at("variants")) names.insert(v.at("scenario").value("name", json{}));
+  const auto name = names.size() == 1 && names.begin()->is_string() ? names.begin()->get<std::string>() : "";
+  const bool differs_by_variable = name.find("${") != name.npos;
+  return name.empty() || differs_by_variable ? std::filesystem::path{file}.stem().string() : name;
+}
+
 /// Returns each note of each variant once, with the first seed that has it.
 std::vector<std::string> notes_of_runs(const json& record, const compared_runs& runs) {
   constexpr std::size_t notes_max = 40; // a note with a number in it may differ in each run
@@ -123,7 +132,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   add_undeclared_figures(runs);
   auto summary = judge_runs(scenario, record, runs);
   const auto origin = field(record, "runner") + "; Hanse " + field(record, "version");
-  comparison all{scenario, lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
+  comparison all{title_of(scenario, record), lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
                  record.at("interval_ms").get<std::uint32_t>()};
   for (std::size_t i = 0; i < record.at("variants").size(); ++i) all.variants.push_back({variant_name(record, i)});
   for (const auto& p : record.value("parameters", json::array())) {
