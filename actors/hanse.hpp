@@ -22,3 +22,4 @@
 #include "hanse/actors/objects.hpp"
 #include "hanse/actors/system_config.hpp"
 #include "hanse/actors/topic_handle.hpp"
+#include "hanse/domains/config/domain_draft.hpp"

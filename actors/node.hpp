@@ -386,7 +386,8 @@ public:
   expected<identity> add(std::string_view ticket);
 
   /// Creates a domain that this node owns and introduces newcomers to. The same node and name give the same domain, so
-  /// a program can call this at every start; it then also publishes the node's new addresses.
+  /// a program can call this at every start; it then also publishes the node's new addresses. For a domain that a
+  /// group owns, use a domain_draft.
   /// Errors: `bad_value`, `too_long` (the name has at most 64 bytes), `table_full`.
   expected<domain_handle> create_domain(const std::string& name, const create_options& options = {});
 
