@@ -93,6 +93,9 @@ public:
   }
 
   // --- content, which members can read if they have its capability ---
+  //
+  // An `eris_capability` has a type id, so it can be an argument or a field of a message or an event. It travels as its
+  // text, "urn:eris:…", which `hanse get` and Python take. `to_urn` writes that text, and `parse_eris_urn` reads it.
 
   /// Stores up to 16 MiB, and returns when they are durable here and at the replicas. Errors: `too_long`, `table_full`
   /// (the quota), `threshold_not_met` (too few replicas; the content stays where it was stored).

@@ -11,6 +11,7 @@
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/capability_type.hpp"
 #include "hanse/actors/engine/internal/engine_rules.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/engine/internal/own_system.hpp"
@@ -89,6 +90,7 @@ void init_global_meta_objects() {
   caf::core::init_global_meta_objects();
   internal::register_types<caf::id_block::hanse_types>();
   internal::register_types<caf::id_block::hanse>();
+  internal::register_capability_type();
 }
 
 caf::strong_actor_ptr node_core::local(const identity& engine) const {

@@ -1,5 +1,5 @@
-// The CAF type ids of identities, digests and error codes, which programs share with Hanse. The ids of the node's own
-// messages follow them (interfaces.hpp).
+// The CAF type ids of identities, digests, error codes and capabilities, which programs share with Hanse. The ids of
+// the node's own messages follow the first three (interfaces.hpp).
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
@@ -7,6 +7,8 @@
 
 #include <caf/is_error_code_enum.hpp>
 #include <caf/type_id.hpp>
+
+#include <concepts>
 
 // The first id can be moved (CMake: HANSE_TYPE_ID_START), so that a host program keeps its ids; the default leaves 800
 // ids after CAF's own to the host.
@@ -23,3 +25,19 @@ CAF_ADD_TYPE_ID(hanse_types, (hanse::digest))
 CAF_END_TYPE_ID_BLOCK(hanse_types)
 
 CAF_ERROR_CODE_ENUM(hanse::errc)
+
+namespace hanse {
+struct eris_capability;
+} // namespace hanse
+
+// A capability has the last of Hanse's 700 ids, so that the blocks before it keep theirs. A program may register the
+// type itself. Its explicit specialisations then win over these partial ones, and its name for the type differs from
+// this one, so that looking up that name finds the program's id.
+template <std::same_as<hanse::eris_capability> T>
+struct caf::type_id<T> {
+  static constexpr type_id_t value = id_block::hanse_types::begin + 699;
+};
+template <std::same_as<hanse::eris_capability> T>
+struct caf::type_name<T> {
+  static constexpr auto value = decltype(type_name<void>::value){"hanse::capability"};
+};

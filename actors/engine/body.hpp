@@ -71,6 +71,19 @@ bool read_digest(msgpack_reader& in, digest& x);
 /// Reads 64 hexadecimal digits. Returns false for any other text.
 bool parse_digest(std::string_view text, digest& x);
 
+/// The text form of a capability, for this header, which has only the name of that type.
+std::string capability_text(const eris_capability& x);
+bool parse_capability(std::string_view text, eris_capability& x);
+
+template <class Inspector>
+bool inspect_capability(Inspector& f, eris_capability& x) {
+  if constexpr (std::is_same_v<Inspector, caf::deserializer>)
+    if (note_shape(f, "text")) return true;
+  auto get = [&x] { return capability_text(x); };
+  auto set = [&x](const std::string& text) { return parse_capability(text, x); };
+  return f.apply(get, set);
+}
+
 /// Reads binary data, a list of bytes, or text such as "0x00ff", which people write in JSON. The result may be a view
 /// of `buffer`.
 byte_view read_bytes(msgpack_reader& in, bytes& buffer);
@@ -138,6 +151,12 @@ bool inspect(Inspector& f, digest& x) {
   auto get = [&x] { return to_hex(x.view()); };
   auto set = [&x](const std::string& text) { return internal::parse_digest(text, x); };
   return f.apply(get, set);
+}
+
+/// A capability is its text, "urn:eris:…", in every format. A program's own `inspect` for it wins over this template.
+template <class Inspector, std::same_as<eris_capability> Capability>
+bool inspect(Inspector& f, Capability& x) {
+  return internal::inspect_capability(f, x);
 }
 
 } // namespace hanse

@@ -3,6 +3,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/domain_news.hpp"
+#include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/hanse.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
@@ -381,6 +382,43 @@ TEST_CASE_FIXTURE(
   wrong.root.key[0] ^= std::byte{1};
   CHECK(!joined.get_file(wrong, files / "out"));
   CHECK(fs::file_size(files / "out") == 6);
+}
+
+TEST_CASE("nodes join the domain of a signed draft, and a later draft changes that domain") {
+  test::world w{1};
+  for (const auto* name : {"a", "b", "c"}) w.start(name);
+  const auto board = must(signer_group::of(2, {w.key("x").identity(), w.key("y").identity(), w.key("z").identity()}));
+  const auto ticket_of = [&](const std::string& introducer, std::uint64_t version) {
+    auto draft = must(domain_draft::make({"club", board, {w[introducer].ticket()}, true, version}));
+    for (const auto* owner : {"x", "z"}) must(draft.sign(w.key(owner)));
+    return must(draft.ticket());
+  };
+  const auto club = must(w["a"].join(ticket_of("a", 1), {.psk = secret}));
+  CHECK(club.id() == board.id());
+  must(w["b"].join(club.ticket(), {.psk = secret}));
+
+  must(w["b"].join(ticket_of("b", 2), {.psk = secret}));
+  w.run_for(10'000);
+  CHECK(must(w["a"].domain("club")).ticket() == ticket_of("b", 2));
+  w.crash("a");
+  must(w["c"].join(ticket_of("b", 2), {.psk = secret}));
+}
+
+TEST_CASE("a capability is a field of an event, and travels as its text") {
+  using shelf_actor = caf::typed_actor<caf::result<void>(eris_capability)>;
+  small_lab lab;
+  const auto stored = must(lab.a->put(to_bytes("a report")));
+  std::optional<eris_capability> heard;
+  must(lab.b->topic<shelf_actor>("shelf").subscribe([&](const eris_capability& x) { heard = x; }));
+  must(lab.a->topic<shelf_actor>("shelf").publish(stored));
+  REQUIRE(lab.w.run_until([&] { return heard.has_value(); }));
+  CHECK(must(lab.b->get(*heard)) == to_bytes("a report"));
+
+  CHECK(must(encode_message(caf::make_message(stored))) == must(encode_body(to_urn(stored))));
+  CHECK(std::get<0>(must(decode_body<eris_capability>(must(encode_body(to_urn(stored)))))) == stored);
+  CHECK_FALSE(decode_body<eris_capability>(must(encode_body(std::string{"urn:eris:"}))));
+  CHECK(internal::describe_types(caf::make_type_id_list<eris_capability>(), nullptr) ==
+        internal::describe_types(caf::make_type_id_list<std::string>(), nullptr));
 }
 
 } // namespace domain_handle_test

@@ -19,11 +19,17 @@ void register_types() {
   (caf::detail::make_type_id_sequence<Block>{});
 }
 
+/// Registers a type that is in no block. The name must outlive all actor systems.
+template <class T>
+void register_type(caf::type_id_t id, decltype(caf::detail::meta_object::type_name) name) {
+  const auto type = caf::detail::make_meta_object<T>(name);
+  caf::detail::set_global_meta_objects(id, {&type, std::size_t{1}});
+}
+
 /// CAF aborts if a module has the middleman's place and the first type id of `caf::io` is free. This fills that id.
 inline void stand_in_for_io_types() {
   if (!caf::detail::global_meta_objects()[caf::detail::io_module_begin].type_name.empty()) return;
-  const auto type = caf::detail::make_meta_object<caf::unit_t>("hanse::remoting");
-  caf::detail::set_global_meta_objects(caf::detail::io_module_begin, {&type, std::size_t{1}});
+  register_type<caf::unit_t>(caf::detail::io_module_begin, "hanse::remoting");
 }
 
 } // namespace hanse::internal
