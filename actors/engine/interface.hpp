@@ -186,6 +186,9 @@ std::vector<protocol_id> protocols_of(const engine_interface& interface);
 
 void add_known_interface(std::string_view protocol, std::span<const handler_types> handlers);
 
+/// Returns a protocol of this program whose interface has a type that is not registered, or an empty text.
+std::string protocol_with_unregistered_type();
+
 /// Notes the handlers that only the durable objects of an interface reach, for its description. Their `results` are the
 /// answers that they take. It runs before `main`.
 bool add_continuations(std::span<const handler_types> interface, std::span<const handler_types> continuations);

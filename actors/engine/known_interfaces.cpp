@@ -54,6 +54,16 @@ void internal::add_known_interface(std::string_view protocol, std::span<const ha
   if (auto id = parse_protocol_id(protocol)) known.all.emplace(*std::move(id), ids_of_handlers(handlers));
 }
 
+std::string internal::protocol_with_unregistered_type() {
+  const auto is_missing = [](caf::type_id_t id) { return id != caf::invalid_type_id && compat::type_name(id).empty(); };
+  auto& known = known_interfaces::of_process();
+  const std::lock_guard guard{known.mutex};
+  for (const auto& [protocol, handlers] : known.all)
+    for (const auto& ids : handlers)
+      if (std::ranges::any_of(ids, is_missing)) return to_string(protocol);
+  return {};
+}
+
 bool internal::add_continuations(std::span<const handler_types> interface,
                                  std::span<const handler_types> continuations) {
   auto& known = known_interfaces::of_process();

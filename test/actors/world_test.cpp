@@ -39,6 +39,22 @@ TEST_CASE("test kit: engines on several nodes answer in virtual time") {
   CHECK_FALSE(never->has_value());
 }
 
+TEST_CASE("test kit: the two results of a handler arrive as a tuple") {
+  using divider_actor = caf::typed_actor<caf::result<std::int32_t, std::string>(std::int32_t)>;
+  world w{1};
+  const auto divider = w.actors().spawn([]() -> divider_actor::behavior_type {
+    return {[](std::int32_t x) -> caf::result<std::int32_t, std::string> {
+      if (x < 0) return caf::make_error(caf::sec::invalid_argument);
+      return {x / 2, std::string{x % 2 == 0 ? "even" : "odd"}};
+    }};
+  });
+  using results = std::tuple<std::int32_t, std::string>;
+  const auto half = w.ask<results>(divider, 7);
+  REQUIRE(half);
+  CHECK((*half == results{3, "odd"}));
+  CHECK(w.ask<results>(divider, -1).error() == caf::sec::invalid_argument);
+}
+
 TEST_CASE("test kit: a path that loses everything delivers nothing") {
   world w{1, {.loss_permille = 1000}};
   host_calculator(w, "a");

@@ -18,6 +18,16 @@ namespace {
 constexpr std::size_t shorter_runs_max = 100;
 constexpr std::chrono::seconds progress_every{10};
 
+/// Says which types the program still has to register, because CAF would abort at their first use. A program that has
+/// registered Hanse's types itself is not checked: it may leave out the blocks of interfaces that it does not use.
+std::optional<std::string> missing_types() {
+  if (!seeded_system::provide_types()) return std::nullopt;
+  const auto protocol = hanse::internal::protocol_with_unregistered_type();
+  if (protocol.empty()) return std::nullopt;
+  return "the message types of " + protocol +
+         " are not registered; name their block of type ids, as in hanse::test::search<caf::id_block::NAME>(test)";
+}
+
 } // namespace
 
 /// Runs a test with several seeds, and remembers what has held in any of them.
@@ -76,6 +86,7 @@ void world::sometimes(bool holds, const std::string& what) {
 }
 
 std::optional<finding> find_failure(const std::function<void(world&)>& test, const search_options& options) {
+  if (auto why = missing_types()) return finding{options.first, *std::move(why), {}, {}, {}};
   seed_runs runs{test, options.path};
   auto found = runs.run(options.first, options.seeds, {});
   if (!found) return found;
@@ -95,6 +106,10 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
 }
 
 int search(const std::function<void(world&)>& test, const search_options& options) {
+  if (const auto why = missing_types()) {
+    std::cout << "cannot search: " << *why << std::endl;
+    return 1;
+  }
   sim::counts faults;
   std::uint64_t runs = 0;
   auto shown = std::chrono::steady_clock::now();

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/caf_private/internal/stepped_system.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/node.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -54,7 +55,18 @@ public:
   std::set<std::pair<std::uint64_t, std::size_t>> due; ///< the first timer of each machine
 };
 
-seeded_system::seeded_system() : impl_(std::make_unique<impl>()) {
+bool seeded_system::provide_types() {
+  static const bool were_missing = [] {
+    if (!compat::type_name(caf::type_id_v<identity>).empty()) return false;
+    init_global_meta_objects();
+    return true;
+  }();
+  return were_missing;
+}
+
+seeded_system::seeded_system() {
+  provide_types();
+  impl_ = std::make_unique<impl>();
   impl_->system.await_actors_before_shutdown(false); // no thread would run them
 }
 seeded_system::~seeded_system() = default;

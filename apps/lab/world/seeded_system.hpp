@@ -18,6 +18,9 @@ public:
   seeded_system(const seeded_system&) = delete;
   seeded_system& operator=(const seeded_system&) = delete;
 
+  /// Registers the type ids of CAF and Hanse, unless the program has. Returns false if the program has.
+  static bool provide_types();
+
   caf::actor_system& actors() noexcept;
 
   /// Returns the number of actors that have something to do.

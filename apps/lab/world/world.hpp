@@ -7,7 +7,7 @@
 //     auto sold = w.ask<void>(w["alice"].remote<office_actor>(w.key("office").identity()), sell_atom_v, 7);
 //     w.expect(sold.has_value(), "a free seat is sold");
 //   }
-//   int main() { return hanse::test::search(seats_are_sold_once); } // shortens and prints the first failure
+//   int main() { return hanse::test::search<caf::id_block::sales>(seats_are_sold_once); } // prints the first failure
 #pragma once
 
 #include "hanse/actors/hanse.hpp"
@@ -54,6 +54,12 @@ struct sighting {
 };
 
 using sim::engine_report;
+
+/// Whether R stands for the several results of a handler. A tuple that has a type id is one result.
+template <class R>
+inline constexpr bool is_several_results_v = false;
+template <class... Rs>
+inline constexpr bool is_several_results_v<std::tuple<Rs...>> = !caf::has_type_id_v<std::tuple<Rs...>>;
 
 class disk;
 struct node_backup;
@@ -108,7 +114,8 @@ public:
 
   // --- requests ---
 
-  /// Sends a request with a result of type R. Time passes only while the world runs.
+  /// Sends a request with a result of type R. For a handler that returns `caf::result<A, B>`, R is `std::tuple<A, B>`.
+  /// Time passes only while the world runs.
   template <class R, class Handle, class... Ts>
   reply<R> call(const Handle& to, Ts... xs) {
     auto answer = std::make_shared<std::optional<caf::expected<R>>>();
@@ -116,13 +123,16 @@ public:
       auto failed = [answer](const caf::error& why) { answer->emplace(why); };
       if constexpr (std::is_void_v<R>)
         compat::request(self, to, caf::infinite, xs...).then([answer] { answer->emplace(); }, failed);
+      else if constexpr (is_several_results_v<R>)
+        compat::request(self, to, caf::infinite, xs...).then(collect_results(answer), failed);
       else
         compat::request(self, to, caf::infinite, xs...).then([answer](R& x) { answer->emplace(std::move(x)); }, failed);
     });
     return answer;
   }
 
-  /// Sends a request and runs until the answer arrives. The test fails if this takes more than ten minutes.
+  /// Sends a request like `call`, and runs until the answer arrives. The test fails if this takes more than ten
+  /// minutes.
   template <class R, class Handle, class... Ts>
   caf::expected<R> ask(const Handle& to, Ts... xs) {
     auto answer = call<R>(to, std::move(xs)...);
@@ -279,6 +289,11 @@ private:
     time_ms done_ms = 0; ///< with its next message; 0: it has not begun; `stuck`: never
   };
 
+  template <class... Rs>
+  static auto collect_results(const reply<std::tuple<Rs...>>& answer) {
+    return [answer](Rs&... xs) { answer->emplace(std::tuple<Rs...>{std::move(xs)...}); };
+  }
+
   void boot(const std::string& name, host& h);
   void announce(const std::string& name, std::uint32_t number, time_ms pause_ms);
   bool run(time_ms until, const std::function<bool()>& done);
@@ -352,6 +367,16 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
 
 /// For `main`: prints what `find_failure` finds and how to replay it. Returns 1 after a failure. The environment
 /// variable HANSE_SEED ("17", or "17:2,5" for only the faults 2 and 5) replays one run and prints its trace.
+/// If the program has registered no types, it registers those of CAF and Hanse. If a HANSE_PROTOCOL then needs others,
+/// it says so and returns 1.
 int search(const std::function<void(world&)>& test, const search_options& options = {});
+
+/// Registers the program's own blocks of type ids first, as system_config does: `search<caf::id_block::mine>(test)`.
+template <class TypeIdBlock, class... More>
+int search(const std::function<void(world&)>& test, const search_options& options = {}) {
+  caf::init_global_meta_objects<TypeIdBlock>();
+  (caf::init_global_meta_objects<More>(), ...);
+  return search(test, options);
+}
 
 } // namespace hanse::test
