@@ -29,6 +29,12 @@ foreach(example seat_sales replicas bank transactions raft)
   hanse_compile_quickly(${example})
 endforeach()
 
+# The tutorial's application is a project of its own, which test/package/weather.py builds. These targets are for tools.
+add_executable(weather EXCLUDE_FROM_ALL weather/main.cpp)
+add_executable(weather_test EXCLUDE_FROM_ALL weather/test.cpp)
+target_link_libraries(weather PRIVATE hanse::actors hanse_build_options)
+target_link_libraries(weather_test PRIVATE hanse::test hanse_build_options)
+
 find_package(Boost 1.74 CONFIG QUIET) # only headers, for Beast
 if(Boost_FOUND)
   set(with_boost websocket)

@@ -27,7 +27,8 @@ package_test(system_update TIMEOUT 120 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/syste
 find_program(PYTHON_PROGRAM python3)
 if(PYTHON_PROGRAM)
   package_test(guides TIMEOUT 600 COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${prefix} ${CMAKE_CXX_COMPILER})
-  set_tests_properties(package_guides PROPERTIES FIXTURES_REQUIRED hanse_installed)
+  package_test(weather TIMEOUT 600 COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/weather.py ${prefix} ${CMAKE_CXX_COMPILER})
+  set_tests_properties(package_guides package_weather PROPERTIES FIXTURES_REQUIRED hanse_installed)
 endif()
 package_test(subproject TIMEOUT 300 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/subproject.sh ${PROJECT_SOURCE_DIR}
   ${CMAKE_BINARY_DIR}/package/subproject ${caf_prefix} ${CMAKE_CXX_COMPILER})

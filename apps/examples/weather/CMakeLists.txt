@@ -1,0 +1,7 @@
+cmake_minimum_required(VERSION 3.25)
+project(weather LANGUAGES CXX)
+find_package(hanse REQUIRED)
+add_executable(weather main.cpp)
+target_link_libraries(weather PRIVATE hanse::actors)
+add_executable(weather_test test.cpp)
+target_link_libraries(weather_test PRIVATE hanse::test)
