@@ -68,10 +68,10 @@ void a_seat_is_sold_once(hanse::test::world& w) {
 // [test]
 // clang-format on
 
+// The whole `main` of a test would be: return hanse::test::search<caf::id_block::seat_sales>(a_seat_is_sold_once);
 int main() {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::seat_sales>();
-  // A test would end with: return hanse::test::search(a_seat_is_sold_once);
   const auto found = hanse::test::find_failure(a_seat_is_sold_once, {.seeds = 1000});
   if (!found) return std::cout << "no race was found" << std::endl, 1;
   std::cout << "does not hold: " << found->what << std::endl;
