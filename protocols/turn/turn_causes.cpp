@@ -202,8 +202,11 @@ std::vector<identity> turn_causes::take_late(time_ms now) {
 }
 
 void turn_causes::note_follower(const identity& engine, const lasting_cause& cause) {
-  std::erase_if(followed_,
-                [this](const auto& known) { return outbox_.first_call_to(known.destination) > known.number; });
+  if (cause.source != engine_) return;
+  const auto is_delivered = [this](const auto& known) {
+    return outbox_.first_call_to(known.destination) > known.number;
+  };
+  if (followed_.size() == kept_causes_max) std::erase_if(followed_, is_delivered);
   add_cause(followed_, {engine, cause.destination, cause.number});
 }
 
@@ -253,7 +256,7 @@ std::optional<post> turn_causes::hear(const identity& from, const sibling_part& 
   if (part.of.word == sibling_word::causes_wanted) {
     for (auto& cause : *about) {
       const auto settled = settled_part_of(cause);
-      if (cause.source == engine_ && settled != cause.number) note_follower(from, cause);
+      if (settled != cause.number) note_follower(from, cause);
       cause.number = settled;
     }
     return word_to(from, sibling_word::causes, *about);

@@ -206,7 +206,10 @@ void turn_sender::send(post&& p, const turn_cause& caused_by) {
     return;
   }
   if (is_answer_kind(p.message)) callers_.answered(p.message);
-  if (!p.reliable) return after_commit(std::move(p));
+  if (!p.reliable) {
+    p.causes = causes_.causes_of(UINT64_MAX, p.message.destination); // they count if it stays on this node
+    return after_commit(std::move(p));
+  }
   m_.commits.require(m_.now_us, p.message.body.size());
   after_commit(outbox_->add(std::move(p), caused_by, m_.now_us));
 }
@@ -263,8 +266,10 @@ void turn_sender::name_causes(post& p) {
   auto causes = causes_.causes_of(p.token, p.message.destination);
   if (causes.empty() || is_notice(p.message)) return;
   if (is_answer_kind(p.message)) return causes_.watch_unnamed(causes); // its caller stores nothing of it
-  if (const auto call = read_call(p.message.body.view()); call && !is_sibling_message(p.message, call->header))
-    p.causes = std::move(causes);
+  const auto call = read_call(p.message.body.view());
+  if (!call || is_sibling_message(p.message, call->header)) return;
+  for (const auto& cause : causes) causes_.note_follower(p.message.destination, cause);
+  p.causes = std::move(causes);
 }
 
 void turn_sender::watch_unnamed(const std::vector<lasting_cause>& unnamed) {

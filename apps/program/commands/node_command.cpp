@@ -243,10 +243,11 @@ void node_run(command_context& c, const node_run_options& o) {
 void warn_of_undelivered(command_context& c, const json& undelivered) {
   for (const auto& left : undelivered) {
     std::string others;
-    for (const auto& engine : left.at("may_wait")) others += printable(engine.get<std::string>()) + " and ";
-    c.err << "hanse: " << field(left, "engine") << " has not delivered " << left.at("messages") << " messages to "
-          << field(left, "receiver") << ". Later messages to that receiver may wait for them: those of " << others
-          << "any engine that has heard from the sender since\n";
+    for (const auto& engine : left.at("may_wait")) others += printable(engine.get<std::string>()) + ", and from ";
+    c.err << "hanse: " << field(left, "engine") << " has not delivered " << left.at("messages")
+          << " of its messages to " << field(left, "receiver")
+          << ". Messages to that receiver may wait if they come from " << others
+          << "an engine that has heard of these\n";
   }
   if (!undelivered.empty())
     c.err << "hanse: to deliver them, start this node again. To give them up, start it and run `hanse engine delete "

@@ -54,7 +54,9 @@ public:
   std::vector<identity> take_late(time_ms now);
   bool watches_any() const noexcept { return !unnamed_.empty(); }
 
-  /// Returns the engines that have asked about the undelivered messages to `receiver`. Their own messages may wait.
+  /// A *follower* has been told of an undelivered message of this engine, or has asked about one. So the follower's own
+  /// messages to that receiver may wait. The engine keeps a few followers in memory, only to name them to an operator.
+  void note_follower(const identity& engine, const lasting_cause& cause);
   std::vector<identity> followers_at(const identity& receiver) const;
 
   // --- what is settled ---
@@ -74,7 +76,6 @@ private:
   bool is_waived(const lasting_cause& cause) const;
   std::uint64_t settled_part_of(const lasting_cause& cause) const;
   void forget(const std::function<bool(const lasting_cause&)>& is_settled);
-  void note_follower(const identity& engine, const lasting_cause& cause);
   post word_to(const identity& engine, sibling_word word, const causes& about) const;
 
   const identity& engine_;
@@ -85,7 +86,7 @@ private:
   std::map<std::uint64_t, causes> pasts_; ///< by the engine's last number before them; none is empty
   causes waived_;                         ///< by an operator
   causes unnamed_;
-  causes followed_; ///< messages of this engine, with the engine that has asked about them in place of their source
+  causes followed_;                      ///< messages of this engine, with a follower in place of their source
   std::map<identity, absence> absences_; ///< by the sender of the cause
   time_ms ask_ms_ = 0, pause_ms_ = 0;
 };
