@@ -56,6 +56,8 @@ foreach(example compare_gossip flood_dissemination cordial_miners)
 endforeach()
 
 if(HANSE_BUILD_TESTS)
+  # The README's program must use nothing that CAF deprecates. A source's options come after those of hanse_build_options.
+  set_source_files_properties(first_engine.cpp PROPERTIES COMPILE_OPTIONS -Werror=deprecated-declarations)
   add_test(NAME example_first_engine COMMAND first_engine)
   set_tests_properties(example_first_engine PROPERTIES LABELS unit PASS_REGULAR_EXPRESSION "hello, world" TIMEOUT 60)
   add_test(NAME example_calculator COMMAND ${PROJECT_SOURCE_DIR}/test/users/calculator.sh

@@ -36,10 +36,16 @@ hanse::expected<hanse::bytes> countersign(caf::actor_system& system) {
 
   hanse::collector<std::string> signatures{chamber, "land registry"};
   caf::scoped_actor self{system};
-  for (const auto& id : {notaries[0], notaries[1], notaries[3]})
-    self->request(buyer->remote<notary_actor>(id), std::chrono::seconds{10}, "Plot 7 belongs to Ada")
-        .receive([&](const hanse::signed_value<std::string>& deed) { signatures.add(deed); },
-                 [](const caf::error& why) { std::cout << to_string(why) << '\n'; });
+  for (const auto& id : {notaries[0], notaries[1], notaries[3]}) {
+    const auto signer = buyer->remote<notary_actor>(id);
+#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
+    auto request = self->mail("Plot 7 belongs to Ada").request(signer, std::chrono::seconds{10});
+#else // CAF 0.18
+    auto request = self->request(signer, std::chrono::seconds{10}, "Plot 7 belongs to Ada");
+#endif
+    std::move(request).receive([&](const hanse::signed_value<std::string>& deed) { signatures.add(deed); },
+                               [](const caf::error& why) { std::cout << to_string(why) << '\n'; });
+  }
   const auto certificate = signatures.certificate();
   if (!certificate) return hanse::errc::threshold_not_met;
   const hanse::bytes file = certificate->wire();

@@ -34,7 +34,12 @@ struct office_engine {
     return {[this](sales::buy_atom, const std::string& buyer, std::int32_t seat) -> caf::result<void> {
       if (sold->contains(seat)) return caf::make_error(caf::sec::invalid_argument, "this seat is sold");
       auto done = self->make_response_promise<void>();
-      self->request(bank, std::chrono::seconds{10}, sales::charge_atom_v, buyer)
+#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
+      auto charge = self->mail(sales::charge_atom_v, buyer).request(bank, std::chrono::seconds{10});
+#else // CAF 0.18
+      auto charge = self->request(bank, std::chrono::seconds{10}, sales::charge_atom_v, buyer);
+#endif
+      std::move(charge)
           .then([=, this]() mutable { sold->emplace(seat, buyer); done.deliver(); }, // somebody else may have it by now
                 [=](const caf::error& why) mutable { done.deliver(why); });
       return done;

@@ -36,7 +36,11 @@ struct bank_account {
         [this](transfer_atom, const hanse::identity& to, std::int64_t amount) {
           add(-amount);
           const auto other = context.remote<account_actor>(to, {.reliable = true});
-          hanse::compat::send(self, other, deposit_atom_v, amount);
+#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
+          self->mail(deposit_atom_v, amount).send(other);
+#else // CAF 0.18
+          self->send(other, deposit_atom_v, amount);
+#endif
         },
         [this](later_atom, const std::string& name, std::int64_t amount) {
           context.set_timer(name, 1min, deposit_atom_v, amount);

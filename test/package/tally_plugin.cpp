@@ -12,6 +12,7 @@ bool inspect(Inspector& f, tally_entry& x) {
   return f.object(x).fields(f.field("what", x.what), f.field("many", x.many));
 }
 
+#pragma GCC diagnostic ignored "-Wunused-const-variable" // CAF defines a constant for each atom, which only callers use
 CAF_BEGIN_TYPE_ID_BLOCK(tally, caf::first_custom_type_id + 3000)
 CAF_ADD_TYPE_ID(tally, (tally_entry))
 CAF_ADD_TYPE_ID(tally, (std::vector<tally_entry>))
