@@ -10,10 +10,6 @@
 //  if (!engine || !known) return 1;
 //
 //  auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
-//  caf::scoped_actor self{system};
-//  self->request(greeter, std::chrono::seconds{10}, greeting::greet_atom_v, "world")
-//      .receive([](const std::string& text) { std::cout << text << std::endl; },
-//               [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
 #pragma once
 
 #include "hanse/actors/base/service_actors.hpp"

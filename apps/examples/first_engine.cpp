@@ -26,8 +26,6 @@ int main() {
   hanse::system_config<caf::id_block::greeter> config;
   caf::actor_system system{config};
 
-  // The two branches differ only in the request. Each is complete, because the documents quote them.
-#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
   // [use]
   auto here = hanse::node::start(system, {.name = "here", .listen = {"tls://127.0.0.1:0"}});
   auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
@@ -37,26 +35,18 @@ int main() {
   if (!engine || !known) return 1;
 
   auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
+  // [use]
   caf::scoped_actor self{system};
+#if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
+  // [call]
   self->mail(greeting::greet_atom_v, "world")
       .request(greeter, std::chrono::seconds{10})
       .receive([](const std::string& text) { std::cout << text << std::endl; },
                [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
-  // [use]
+  // [call]
 #else // CAF 0.18
-  // [use]
-  auto here = hanse::node::start(system, {.name = "here", .listen = {"tls://127.0.0.1:0"}});
-  auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
-  if (!here || !there) return 1;
-  auto engine = (*there)->spawn_engine<greeter_actor, greeter_engine>({.name = "greeter"});
-  auto known = (*here)->add((*there)->ticket());
-  if (!engine || !known) return 1;
-
-  auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
-  caf::scoped_actor self{system};
   self->request(greeter, std::chrono::seconds{10}, greeting::greet_atom_v, "world")
       .receive([](const std::string& text) { std::cout << text << std::endl; },
                [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
-  // [use]
 #endif
 }
