@@ -241,6 +241,7 @@ struct engine_entry {
 
   // The router calls these in its own thread, if the engine is durable. See protocols/turn/internal/turn_causes.hpp.
   std::function<bool(const internal::lasting_cause&)> has_cause = {};
+  /// A message has left without these causes. An empty list stands for all that the engine has now.
   std::function<void(const std::vector<internal::lasting_cause>&)> on_unnamed_causes = {};
 };
 

@@ -206,10 +206,7 @@ void turn_sender::send(post&& p, const turn_cause& caused_by) {
     return;
   }
   if (is_answer_kind(p.message)) callers_.answered(p.message);
-  if (!p.reliable) {
-    p.causes = causes_.causes_of(UINT64_MAX, p.message.destination); // they count if it stays on this node
-    return after_commit(std::move(p));
-  }
+  if (!p.reliable) return after_commit(std::move(p));
   m_.commits.require(m_.now_us, p.message.body.size());
   after_commit(outbox_->add(std::move(p), caused_by, m_.now_us));
 }
@@ -273,7 +270,7 @@ void turn_sender::name_causes(post& p) {
 }
 
 void turn_sender::watch_unnamed(const std::vector<lasting_cause>& unnamed) {
-  causes_.watch_unnamed(unnamed);
+  causes_.watch_unnamed(unnamed.empty() ? causes_.causes_of(UINT64_MAX, {}) : unnamed);
   report_late_causes();
 }
 

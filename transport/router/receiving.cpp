@@ -221,7 +221,12 @@ void dispatch(router_parts& r, inbound&& in) {
 /// Work that passes between two engines here takes its causes along, also without a stream. The node needs none,
 /// because it follows all engines anyway.
 static void note_hop(router_parts& r, const inbound& in, const identity& to) {
-  if (in.peer == r.self() && !in.delivery && to != r.self()) r.streams.note_hop(in.message.source, to, r.now());
+  if (in.peer != r.self() || in.delivery) return;
+  const auto& m = in.message;
+  if (to != r.self()) r.streams.note_hop(m.source, to, r.now());
+  // Lasting causes travel only in streams. What the machines of two engines tell each other passes no work on.
+  const auto* sender = m.protocol.name == actors_protocol().name ? nullptr : r.engines.find(m.source);
+  if (sender && sender->on_unnamed_causes) sender->on_unnamed_causes({});
 }
 
 static void to_engine(router_parts& r, inbound&& in) {

@@ -31,7 +31,6 @@ static account account_of_receiver(const router_parts& r, const identity& destin
 static bool expect_outcome(router_parts& r, post& p, const account& charged);
 static bool is_handed_over(router_parts& r, const envelope& e);
 static void name_causes(const router_parts& r, post& p);
-static void leave_unnamed(const router_parts& r, const identity& sender, const std::vector<lasting_cause>& causes);
 static void enter_stream(router_parts& r, envelope&& e, const account& asker, const account& charged);
 static void start_group(router_parts& r, post p);
 static bool deliver_here(router_parts& r, envelope& e);
@@ -233,10 +232,7 @@ static void admit(router_parts& r, post&& p) {
   }
   if (!p.group) r.scope.trace(e, "post");
   if (p.next_hop) return send_to_node(r, p.next_hop, std::move(e), p.dials);
-  if (!p.reliable || is_handed_over(r, e)) {
-    if (!p.causes.empty() && r.engines.contains(e.destination)) leave_unnamed(r, e.source, p.causes);
-    return resolve(r, std::move(e), r.now());
-  }
+  if (!p.reliable || is_handed_over(r, e)) return resolve(r, std::move(e), r.now());
   if (!p.causes.empty()) name_causes(r, p);
   enter_stream(r, std::move(e), asker, charged);
 }
@@ -328,13 +324,8 @@ static void name_causes(const router_parts& r, post& p) {
     else
       unnamed.push_back(cause);
   if (!deps.empty()) p.message.stream.emplace().deps = std::move(deps);
-  if (!unnamed.empty()) leave_unnamed(r, p.message.source, unnamed);
-}
-
-/// Tells a durable engine that a message leaves without these causes, because a plain engine is involved.
-static void leave_unnamed(const router_parts& r, const identity& sender, const std::vector<lasting_cause>& causes) {
-  if (const auto* engine = r.engines.find(sender); engine && engine->on_unnamed_causes)
-    engine->on_unnamed_causes(causes);
+  const auto* sender = unnamed.empty() ? nullptr : r.engines.find(p.message.source);
+  if (sender && sender->on_unnamed_causes) sender->on_unnamed_causes(unnamed);
 }
 
 /// The stream passes each copy that it transmits to `resolve`.
