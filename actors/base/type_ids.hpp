@@ -30,12 +30,14 @@ namespace hanse {
 struct eris_capability;
 } // namespace hanse
 
-// A capability has the last of Hanse's 700 ids, so that the blocks before it keep theirs. A program may register the
-// type itself. Its explicit specialisations then win over these partial ones, and its name for the type differs from
-// this one, so that looking up that name finds the program's id.
+// Programs may use any id after Hanse's blocks, so these cannot grow. A capability has the last of the ids that CAF
+// reserves, of which CAF uses two thirds. A program may register the type itself. Its explicit specialisations then win
+// over these partial ones, and its name for the type differs from this one, so that looking up that name finds the
+// program's id.
 template <std::same_as<hanse::eris_capability> T>
 struct caf::type_id<T> {
-  static constexpr type_id_t value = id_block::hanse_types::begin + 699;
+  static constexpr type_id_t value = first_custom_type_id - 1;
+  static_assert(value >= id_block::core_module::end + 40, "CAF's other modules need the ids after those of its core");
 };
 template <std::same_as<hanse::eris_capability> T>
 struct caf::type_name<T> {
