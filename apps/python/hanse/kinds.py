@@ -588,6 +588,8 @@ class OneOf(Kind):
         fitting = [member.beside(fitting) if isinstance(member, Remade) else member for member in fitting]
         makes = {getattr(member, "make", None) for member in fitting}
         if len(makes) > 1 and makes <= {list, tuple, EitherSequence} and isinstance(value, list):
+            # The result is a list, so it takes its items from a member that admits a list.
+            fitting.sort(key=lambda member: getattr(member, "make", None) is tuple)
             results = [EitherSequence(member.read(value, memo)) for member in fitting]
         elif all(member.is_bare for member in fitting):
             results = [member.read(value, memo) for member in fitting]

@@ -362,6 +362,10 @@ class Conversions(unittest.TestCase):
         for declared in (object, typing.Hashable, typing.SupportsInt, typing.Any, decimal.Decimal | int):
             self.assert_arrives(declared, 7)
 
+    def test_a_list_in_a_union_with_a_tuple_has_the_items_of_the_list(self):
+        (item,) = hanse.convert(["yes"], tuple[Word, ...] | list[Name])
+        self.assertIs(type(item), Name)
+
     def test_a_union_converts_as_its_members_do(self):
         who = hanse.Identity(b"\1" * 33)
         for declared, sent, got in [(str | int, who, str(who)), (bytes | int, "0x01", b"\1"), (hanse.Identity | int, str(who), who),
