@@ -286,7 +286,11 @@ void reliable_sender::go_on(out_stream& s, time_ms now, unicast_effects& out) {
   }
   if (s.skip_due) send_skip(s, now, out);
   pump(s, now, out);
+  // A retry that is planned stays. Otherwise, messages that expire one after the other would put it off for as long
+  // as any of them is left, although the destination may be back.
+  const auto planned = s.retry_at;
   arm_retry(s, now);
+  if (planned != 0) s.retry_at = std::min(s.retry_at, planned);
   s.idle_at = now + config_.idle_ms;
 }
 

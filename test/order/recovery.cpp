@@ -10,8 +10,8 @@
 namespace market {
 namespace {
 
-/// A dial waits for up to 30 s after a long outage, and an outbox for up to 5 s. The backlog itself takes seconds.
-constexpr time_ms recovery_max_ms = 45'000;
+/// A stream and an outbox each pause for up to about 5 s between two tries. The backlog itself takes a second or two.
+constexpr time_ms recovery_max_ms = 15'000;
 
 class story {
 public:
