@@ -7,6 +7,7 @@
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/protocols/routing/internal/fenced_copies.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
@@ -51,6 +52,9 @@ expected<unit> end_with_last_answers(node& n, const identity& engine, const std:
     core.services->log(log_level::warning, "callers_not_told",
                        {{"engine", to_string(engine)}, {"reason", to_string(told.error())}});
   if (router_hosts(core, engine)) HANSE_CHECK(n.release(engine, false));
+  // Other engines may wait for its undelivered messages. A copy that another one has replaced must not speak, though.
+  if (host_for_signing(core, engine, key))
+    HANSE_CHECK(ask<engine_entry>(core, core.router, remove_engine_atom_v, engine, deletion()));
   return ok();
 }
 

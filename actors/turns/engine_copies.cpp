@@ -175,17 +175,6 @@ expected<unit> internal::retire_key(const node_core& core, const key_pair& key) 
   return ask<unit>(core, core.router, advertise_atom_v, std::vector{sign(retirement, key).wire, sign(end, key).wire});
 }
 
-expected<unit> internal::advertise_deletion(const node_core& core, const key_pair& key) {
-  HANSE_CHECK(core.durable->write_and_wait(core, {})); // so that the advert of the engine's end is stored
-  HANSE_TRY(const auto ours, read_copy_row(core, key.identity()));
-  HANSE_TRY(const auto known, adverts_of(core, key.identity()));
-  const bool is_replaced = !ours.stopped.empty() || generation_of(known.of_newest_copy) > ours.generation;
-  if (known.last.node != core.services->self || is_replaced) return ok();
-  const auto version = next_advert_version(known.last.version, core.services->now_ms());
-  const engine_advert last{key.identity(), core.services->self, version, {}, std::string{deleted_engine_name}};
-  return ask<unit>(core, core.router, advertise_atom_v, std::vector<bytes>{sign(last, key).wire});
-}
-
 expected<std::vector<identity>> internal::retired_receivers_of(const node_core& core, const identity& engine) {
   std::vector<identity> receivers, retired;
   const auto list_receivers = [&receivers](turn_machine& machine) {

@@ -254,7 +254,9 @@ bool advert_store::remove(const identity& subject, advert_effects& out) {
 
 void advert_store::disown(const identity& id, advert_effects& out) {
   const auto it = engines_.find(id);
-  if (it == engines_.end() || !it->second.former) return erase_engine(id, &out);
+  // Peers that are away must still learn of a newer generation, and of a deletion.
+  if (it == engines_.end() || (!it->second.former && !internal::is_deleted(it->second.advert.value)))
+    return erase_engine(id, &out);
   auto& e = it->second;
   e.origin = advert_origin::learned;
   rank(engine_order_, id, e, true);
@@ -312,6 +314,11 @@ std::vector<identity> advert_store::engines_of(const identity& node_id) const {
 std::uint8_t advert_store::trust(const identity& id) const noexcept {
   const auto it = trust_.find(id);
   return it != trust_.end() ? it->second : trust_default;
+}
+
+std::uint8_t advert_store::trust_in_engine(const identity& engine, const identity& node) const noexcept {
+  const auto own = trust(engine), of_node = trust(node);
+  return own == trust_default || of_node == trust_banned ? of_node : own;
 }
 
 expected<unit> advert_store::set_trust(const identity& id, std::uint8_t value, advert_effects& out) {

@@ -150,6 +150,11 @@ public:
   /// The local trust in a node or engine: 0 is banned, 128 is the default.
   std::uint8_t trust(const identity& id) const noexcept;
 
+  /// The trust that counts for an engine at `node`: its own level if one is set, and otherwise its node's. A ban on
+  /// either holds.
+  std::uint8_t trust_in_engine(const identity& engine, const identity& node) const noexcept;
+  bool has_trust_levels() const noexcept { return !trust_.empty(); } ///< false: all have the default
+
   /// Sets the trust in `id`; trust_default removes the entry. Error: `table_full`.
   expected<unit> set_trust(const identity& id, std::uint8_t value, advert_effects& out);
 

@@ -117,6 +117,8 @@ bool turn_causes::lacks_cause(const inbound& in, time_ms now) {
 
 void turn_causes::absorb(const inbound& in, time_ms now) {
   if (!in.message.stream) return;
+  // Its sender waits no longer, although the cause may never have come.
+  std::erase_if(absences_, [&in](const auto& entry) { return entry.second.what.waiter == in.message.source; });
   std::optional<causes> past;
   bool has_changed = false;
   for (const auto& dep : in.message.stream->deps) {

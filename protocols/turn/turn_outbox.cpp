@@ -344,12 +344,6 @@ bool turn_outbox::is_held_up(std::uint64_t number) const {
          (found->second.at == stage::waiting || is_failing(found->second.message.message.destination));
 }
 
-std::size_t turn_outbox::count_sent_before(time_ms time) const {
-  return static_cast<std::size_t>(std::ranges::count_if(unsent_, [time](const auto& entry) {
-    return entry.second.at != stage::held && entry.second.message.message.sent_ms < time;
-  }));
-}
-
 bool turn_outbox::has_number_in(std::uint64_t after, std::uint64_t until) const {
   // A restored engine has messages from before and after the restore, and the count of restores sorts them first.
   for (auto u = unsent_.begin(); u != unsent_.end();) {

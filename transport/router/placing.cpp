@@ -20,9 +20,10 @@ static std::uint64_t advertise(router_parts& r, const engine_entry& e, std::uint
 }
 
 /// An advert without protocols tells all nodes that an engine has ended.
-static bytes advertise_end(router_parts& r, const engine_entry& e) {
+static bytes advertise_end(router_parts& r, const engine_entry& e, const error& reason = {}) {
   r.advert_version = rising_number::after(r.advert_version, r.now());
-  const auto name = e.access && e.access->is_hidden() ? std::string{} : e.name;
+  auto name = e.access && e.access->is_hidden() ? std::string{} : e.name;
+  if (reason.detail == deletion().detail) name = deleted_engine_name;
   const auto advert = sign(engine_advert{e.id, r.self(), r.advert_version, {}, name}, *e.key);
   r.known.add_own(advert);
   return advert.wire;
@@ -87,7 +88,7 @@ static void let_move(router_parts& r, engine_entry& entry) {
 }
 
 static void note_end(router_parts& r, const engine_entry& entry, const error& reason, bytes exit_reason) {
-  auto last_advert = advertise_end(r, entry);
+  auto last_advert = advertise_end(r, entry, reason);
   // It has ended by itself, and may have last words. One that was removed must be silent at once.
   if (!exit_reason.empty()) r.departed.add(*entry.key, std::move(last_advert), r.now());
   monitor_message down{.engine = entry.id, .down = reason.code, .why = reason.detail};

@@ -23,10 +23,6 @@ expected<record> record_of_restore(const node_core& core, const identity& engine
 /// Tells all nodes that no copy of this stopped engine may run any more. Errors: `io_error`, `bad_checksum`.
 expected<unit> retire_key(const node_core& core, const key_pair& key);
 
-/// Tells all nodes that the undelivered messages of this stopped engine will never come. It does nothing if another
-/// copy has replaced this one. Errors: as above.
-expected<unit> advertise_deletion(const node_core& core, const key_pair& key);
-
 /// Returns the engines with a retired key for which this running engine has undelivered messages. Errors: as above.
 expected<std::vector<identity>> retired_receivers_of(const node_core& core, const identity& engine);
 

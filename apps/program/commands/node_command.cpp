@@ -250,7 +250,8 @@ void warn_of_undelivered(command_context& c, const json& undelivered) {
           << "an engine that has heard of these\n";
   }
   if (!undelivered.empty())
-    c.err << "hanse: to deliver them, start this node again. To give them up, start it and run `hanse engine delete "
+    c.err << "hanse: to deliver them, start this node and its programs again. To give them up, start it and run `hanse "
+             "engine delete "
              "SENDER`, or run `hanse engine resume RECEIVER --end-waiting` at the receiver's node\n";
 }
 

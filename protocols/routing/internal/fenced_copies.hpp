@@ -24,6 +24,11 @@ inline bool is_deleted(const engine_advert& advert) {
   return advert.protocols.empty() && advert.name == deleted_engine_name;
 }
 
+/// The reason for which the router removes an engine with that advert.
+inline error deletion() {
+  return {errc::engine_down, "the engine was deleted"};
+}
+
 /// Returns the error for a copy that `rival` fences. `ours` is that copy's generation, and `name` may be empty.
 inline error fenced_by(const engine_advert& rival, const std::string& name, std::uint32_t ours) {
   const auto id = to_string(rival.engine), where = " at the node " + to_string(rival.node);

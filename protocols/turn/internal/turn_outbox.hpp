@@ -105,9 +105,6 @@ public:
   /// Whether a message is undelivered, and is not on its first way to its receiver.
   bool is_held_up(std::uint64_t number) const;
 
-  /// Returns how many committed messages from before that time are undelivered.
-  std::size_t count_sent_before(time_ms time) const;
-
   /// Whether a message has a number whose time is above `after`, and at most `until`.
   bool has_number_in(std::uint64_t after, std::uint64_t until) const;
 

@@ -170,10 +170,24 @@ class OrderTest(NodeTest):
         await self.engines["alice"].stop()
         self.assertFalse((await self.finding("alice", "undelivered messages", about="engine"))["ok"])
         await self.shell("engine", "delete", "alice", at="alice")
+        await self.check_that_the_news_goes_on()
+
+    async def test_a_node_that_was_away_learns_that_a_running_engine_was_deleted(self):
+        await self.begin_durably()
+        await self.nodes["bob"].stop()
+        await self.shell("engine", "delete", "alice", at="alice")
+        self.nodes["bob"] = await self.start("bob")
+        await self.shell("add", (await self.nodes["bob"].status())["ticket"], at="alice")
+        await self.open_durable("bob")
+        await self.check_that_the_news_goes_on()
+
+    async def check_that_the_news_goes_on(self):
         async with asyncio.timeout(25):  # less than the life of the cause in memory
             while "bank news" not in self.seen:
                 await asyncio.sleep(0.1)
         self.assertNotIn("bank deposit", self.seen)
+        done = await asyncio.to_thread(subprocess.run, self.command("node", "doctor", at="bank"), capture_output=True, text=True)
+        self.assertNotIn("waits for its cause", done.stdout)
 
     async def drain_alice(self):
         done = await asyncio.to_thread(subprocess.run, self.command("--json", "node", "drain", at="alice"), capture_output=True, check=True)
@@ -192,6 +206,26 @@ class OrderTest(NodeTest):
         await asyncio.sleep(0.5)
         self.assertEqual(await self.order_after_healing(), ["bank deposit", "bank news"])
         self.assertEqual(await drained, (None, ""))
+
+    async def test_drain_leaves_nothing_behind_of_an_engine_that_keeps_sending(self):
+        await self.acquaint()
+        await self.open_durable("bank")
+        test, sent = self, []
+
+        class Ticker:
+            def __init__(self, context):
+                self.context = context
+
+            def put(self, caller, step: str) -> None:
+                sent.append(step)
+                self.context.send(test.ids["bank"], "party/1.0", "put", step)
+                self.context.set_timer("next", 0.002, "put", str(int(step) + 1))
+
+        ticker = await self.nodes["alice"].durable_engine("party/1.0", name="alice")(Ticker)
+        await self.nodes["alice"].remote(ticker.identity, "party/1.0", reliable=True).put("0")
+        await wait_for(lambda: "bank 50" in self.seen)
+        self.assertEqual(await self.drain_alice(), (None, ""))
+        self.assertEqual(self.seen, [f"bank {step}" for step in sent])
 
     async def begin_durably_and_restart_bob(self):
         await self.begin_durably()

@@ -4,7 +4,6 @@
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
-#include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/body_text.hpp"
@@ -47,10 +46,6 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   if (e.place == engine_place::here) { // otherwise its callers wait for the copy that has left
     if (auto own = h.keys().key_of(e)) signer = *std::move(own);
     HANSE_CHECK(internal::end_with_last_answers(h.node(), e.id, signer));
-    // Other engines may wait for its undelivered messages. Damaged data must not keep it from going, though.
-    if (const auto told = signer ? internal::advertise_deletion(*h.node().core(), *signer) : ok(); !told)
-      h.node().services().log(log_level::warning, "callers_not_told",
-                              {{"engine", to_string(e.id)}, {"reason", to_string(told.error())}});
     if (spread_of(h.node(), e.id)) h.deleted_siblings().insert(e.id);
   }
   e.place = engine_place::gone;

@@ -58,16 +58,30 @@ private:
   std::vector<engine_info> known_;
 };
 
-/// Waits while the durable engines deliver what they have sent so far. Their later messages do not count, because a
-/// timer may send new ones for ever.
+/// Lets the durable engines handle what they have queued, and waits while they deliver their messages to other nodes.
+/// They begin no further turns, because a timer could send new messages for ever.
 expected<unit> await_deliveries(const node_parts& n, const node_life& life, std::chrono::steady_clock::time_point end) {
   constexpr std::chrono::milliseconds silence_max{internal::outbox_retry_max_ms + 1000}; // each outbox tries by then
-  const auto sent_before_ms = n.node->services().now_ms() + 1;
-  std::size_t fewest = SIZE_MAX;
-  for (auto until = end; !life.is_ending(); std::this_thread::sleep_for(std::chrono::milliseconds{50})) {
-    HANSE_TRY(const auto left, count_undelivered(*n.node, sent_before_ms));
-    if (left < fewest) until = std::min(end, steady_now() + silence_max);
-    fewest = std::min(fewest, left);
+  HANSE_TRY(const auto hosted, n.node->local_engines());
+  std::map<identity, std::shared_ptr<durable_engine>> engines;
+  for (const auto& e : hosted)
+    if (auto engine = n.node->core()->durable->find(e.id)) engines.emplace(e.id, std::move(engine));
+  for (const auto& [id, engine] : engines)
+    engine->after_queued([weak = std::weak_ptr{engine}] {
+      if (const auto alive = weak.lock()) alive->pause();
+    });
+  const auto count_work = [&engines, &n] {
+    std::size_t count = 0;
+    for (const auto& [id, engine] : engines) {
+      if (const auto state = engine->state(); !state.is_closed && (state.may_begin || !state.is_idle)) ++count;
+      for (const auto& some : undelivered_of(*n.node, id)) count += engines.contains(some.receiver) ? 0 : some.count;
+    }
+    return count;
+  };
+  std::size_t before = SIZE_MAX;
+  for (auto until = end; !life.is_ending(); std::this_thread::sleep_for(std::chrono::milliseconds{20})) {
+    const auto left = count_work();
+    if (std::exchange(before, left) != left) until = std::min(end, steady_now() + silence_max);
     if (left == 0 || steady_now() >= until) break;
   }
   return ok();

@@ -169,18 +169,6 @@ bool has_undelivered(node& n, const identity& engine) {
   return has_stored_call(n, engine, [](const envelope&) { return true; });
 }
 
-expected<std::size_t> count_undelivered(node& n, time_ms sent_before_ms) {
-  HANSE_TRY(const auto running, n.local_engines());
-  std::size_t count = 0;
-  const auto add = [&](internal::turn_machine& machine) {
-    count += machine.outbox().count_sent_before(sent_before_ms);
-    return ok();
-  };
-  for (const auto& e : running)
-    if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, add));
-  return count;
-}
-
 std::optional<internal::key_spread> spread_of(node& n, const identity& engine) {
   const auto disk = n.core()->durable->disk();
   return disk ? stored_spread(internal::rows_of(*disk, engine)) : std::nullopt;

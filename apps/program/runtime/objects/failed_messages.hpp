@@ -36,9 +36,6 @@ struct undelivered_messages {
 std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine);
 bool has_undelivered(node& n, const identity& engine);
 
-/// Returns how many messages from before that time the running engines have not delivered yet.
-expected<std::size_t> count_undelivered(node& n, time_ms sent_before_ms);
-
 /// Returns the last change that an engine has stored, also if it does not run.
 std::optional<internal::key_spread> spread_of(node& n, const identity& engine);
 
