@@ -533,9 +533,10 @@ expected<std::vector<engine_entry>> node::local_engines() {
 }
 
 expected<route_explanation> node::why(const identity& destination, const routing_preferences& routing,
-                                      const transport_preferences& transport, std::uint32_t ttl_ms) {
+                                      const transport_preferences& transport, std::uint32_t ttl_ms,
+                                      const protocol_id& protocol) {
   return ask<route_explanation>(*core_, core_->router, explain_atom_v,
-                                route_request{destination, routing, transport, 0, 0, ttl_ms});
+                                route_request{destination, routing, transport, 0, 0, ttl_ms, 0, {}, protocol});
 }
 
 expected<unit> node::set_trust(const identity& id, std::uint8_t trust) {

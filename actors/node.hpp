@@ -505,8 +505,11 @@ public:
   expected<std::vector<peer_info>> peers();
   expected<std::vector<engine_info>> engines();
   expected<std::vector<engine_entry>> local_engines();
+
+  /// Says where a message would go now. For a domain, that depends on the message's `protocol`.
   expected<route_explanation> why(const identity& destination, const routing_preferences& routing = {},
-                                  const transport_preferences& transport = {}, std::uint32_t ttl_ms = ttl_default_ms);
+                                  const transport_preferences& transport = {}, std::uint32_t ttl_ms = ttl_default_ms,
+                                  const protocol_id& protocol = {});
   expected<unit> set_trust(const identity& id, std::uint8_t trust);
 
 private:

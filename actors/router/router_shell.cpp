@@ -284,12 +284,7 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](resolve_atom, const route_request& request) {
         return answer_of(run([&] { return router_.known().decide(request); }));
       },
-      [this](explain_atom, const route_request& request) {
-        return run([&] {
-          router_.known().consult(request.destination);
-          return router_.known().explain(request);
-        });
-      },
+      [this](explain_atom, const route_request& request) { return run([&] { return router_.explain(request); }); },
       [this](watch_routes_atom, const caf::strong_actor_ptr& follower) {
         followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
         compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(routes_changed_atom_v),

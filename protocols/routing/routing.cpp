@@ -38,6 +38,10 @@ bool routing_view::in_domain(const identity& node, const identity& id) const {
   return known && known->contains(node);
 }
 
+std::uint8_t routing_view::trust_in_member(const identity& node, const protocol_id&) const {
+  return adverts().trust(node);
+}
+
 namespace {
 
 /// What a usable candidate is ranked by; smaller is better.
@@ -93,6 +97,7 @@ public:
     if (!request_.topic_nodes.empty()) return spread();
     const auto kind = table_.kind_of(to, view_);
     if (why_) why_->kind = kind;
+    is_to_domain_ = kind == destination_kind::domain;
     // The two common cases need no candidate list: the hot path allocates nothing.
     if (!why_ && table_.direct_[static_cast<std::size_t>(kind)] && !table_.policy_of(kind)) {
       route_candidate only{to, internal::host_of(to, kind, view_), 1};
@@ -109,7 +114,7 @@ private:
   expected<route> route_to(const identity& to, const candidate_set& set, std::size_t depth,
                            const routing_policy* policy);
   expected<route> judge(const route_candidate& c, rank_key& rank, candidate_report* report);
-  expected<way> check(const route_candidate& c, bool local, candidate_report* report);
+  expected<way> check(const route_candidate& c, std::uint8_t trust, bool local, candidate_report* report);
   expected<unit> check_group(const identity& to);
   expected<std::vector<usable>> usable_candidates(const candidate_set& set, std::size_t depth, bool reports);
   expected<unit> apply(const routing_policy& policy, std::vector<usable>& list);
@@ -119,14 +124,15 @@ private:
   const route_request& request_;
   const routing_view& view_;
   route_explanation* why_;
+  bool is_to_domain_ = false;
   std::vector<candidate_report> unexplained_; ///< the reports for policies if there is no explanation
   std::vector<candidate_report>& reports_ = why_ ? why_->candidates : unexplained_;
 };
 
 /// Returns the way to a candidate if trust and preferences allow it. Fills in `report`, which may be null.
-expected<way> routing::decider::check(const route_candidate& c, bool local, candidate_report* report) {
+expected<way> routing::decider::check(const route_candidate& c, std::uint8_t trust, bool local,
+                                      candidate_report* report) {
   const auto& store = view_.adverts();
-  const auto trust = std::min(store.trust(c.destination), c.node ? store.trust(c.node) : trust_default);
   if (report) {
     report->trust = trust;
     report->reputation = store.reputation(c.node, request_.now);
@@ -153,7 +159,10 @@ expected<way> routing::decider::check(const route_candidate& c, bool local, cand
 /// Returns the route to an individual candidate and sets its rank, or returns why it is excluded.
 expected<route> routing::decider::judge(const route_candidate& c, rank_key& rank, candidate_report* report) {
   const bool local = c.node == view_.self();
-  HANSE_TRY(auto by, check(c, local, report));
+  const auto& store = view_.adverts();
+  const auto trust = is_to_domain_ && c.destination == c.node ? view_.trust_in_member(c.node, request_.protocol)
+                                                              : store.trust_in_engine(c.destination, c.node);
+  HANSE_TRY(auto by, check(c, trust, local, report));
   if (report && !local) report->by = to_string(by);
   route r;
   r.what = local ? route::kind::local : route::kind::remote;
@@ -164,11 +173,10 @@ expected<route> routing::decider::judge(const route_candidate& c, rank_key& rank
     r.connected = view_.connected(c.node);
     r.by = std::move(by);
   }
-  const auto& store = view_.adverts();
   const auto& m = store.measured(c.node);
   rank.remote = !local;
   rank.unconnected = !local && !r.connected;
-  rank.distrust = 255 - std::min(store.trust(c.destination), store.trust(c.node));
+  rank.distrust = 255 - trust;
   rank.disrepute = -(store.reputation(c.node, request_.now) / 100);
   rank.rtt_us = m.rtt_us.value_or(UINT32_MAX); // nodes that were measured come first
   rank.loss_ppm = m.loss_ppm.value_or(0);

@@ -67,6 +67,9 @@ public:
 
   /// Whether `node` is a member of `domain`, for scope_kind::domain. The default asks `domain`.
   virtual bool in_domain(const identity& node, const identity& domain) const;
+
+  /// The trust in a member of a domain, for a message of this protocol. The default is the trust in the node.
+  virtual std::uint8_t trust_in_member(const identity& node, const protocol_id& protocol) const;
 };
 
 struct route_request {
@@ -79,6 +82,7 @@ struct route_request {
   std::size_t size_bytes = 0;            ///< of its body
   /// For a topic: the nodes to which its protocols are about to send. The route's members are those that may get it.
   std::span<const identity> topic_nodes = {};
+  protocol_id protocol = {}; ///< of a message to a domain; without a name if it is unknown
 };
 
 /// Where one message, or a copy of it, goes.
@@ -109,7 +113,7 @@ struct candidate_report {
   identity node;         ///< where it is; none if unknown or a group
   std::size_t depth = 0; ///< groups above it
   std::uint32_t weight = 1;
-  std::uint8_t trust = trust_default; ///< the lower of the engine's and its node's
+  std::uint8_t trust = trust_default; ///< see advert_store::trust_in_engine, and routing_view::trust_in_member
   std::int32_t reputation = 0;
   measurements measured;
   bool local = false;

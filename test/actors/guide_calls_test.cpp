@@ -44,7 +44,6 @@ hanse::expected<hanse::unit> call_a_group(node_fixture& f) {
   CHECK(three_plus_four(system, anyone) == 7);
 
   HANSE_CHECK(client->set_trust(west->id(), 200));
-  HANSE_CHECK(client->set_trust(west_sums.id, 200));
   // [constraints]
   const auto trusted = client->remote<calculator_actor>(sums, {.routing = {.trust_min = 150}});
   HANSE_TRY(const auto decision, client->why(sums, {.trust_min = 150}));

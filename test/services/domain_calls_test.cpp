@@ -73,6 +73,24 @@ struct job_service {
     return (**answer)->text;
   }
 
+  /// Returns the error of a call that fails within a few round trips.
+  error refusal(const remote_options& options = {}, const std::string& from = "front") {
+    const auto answer = call(options, from);
+    REQUIRE(w.run_until([&] { return answer->has_value(); }, 500));
+    REQUIRE_FALSE(**answer);
+    return to_hanse((*answer)->error());
+  }
+
+  /// Returns the name of the node that `why` chooses.
+  std::string foretell(const routing_preferences& routing = {}, const std::string& from = "front") {
+    const auto why = w[from].why(lab, routing, {}, ttl_default_ms, {"jobs", 1, 0});
+    REQUIRE(why);
+    const auto chosen = std::ranges::find(why->candidates, true, &candidate_report::chosen);
+    for (const auto& name : w.node_names())
+      if (chosen != why->candidates.end() && w[name].id() == chosen->node) return name;
+    return std::string{to_string(why->outcome.code)};
+  }
+
   /// Makes ten calls in each millisecond, and returns the 99th percentile of their times.
   time_ms load(std::size_t calls) {
     std::vector<time_ms> times;
@@ -174,6 +192,59 @@ TEST_CASE("a more trusted member gets all calls") {
   job_service s;
   REQUIRE(s.w["front"].set_trust(s.w["b"].id(), 200));
   for (int i = 0; i < 6; ++i) CHECK(s.ask() == "b");
+}
+
+TEST_CASE("the trust in an engine counts for the calls to its domain") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w.key("c").identity(), 200));
+  for (int i = 0; i < 6; ++i) CHECK(s.ask() == "c");
+}
+
+TEST_CASE("a banned engine gets no call through its domain, not even at its own node") {
+  job_service s;
+  for (const auto* caller : {"front", "a"}) {
+    REQUIRE(s.w[caller].set_trust(s.w.key("a").identity(), trust_banned));
+    for (std::uint64_t key = 0; key < 12; ++key) CHECK(s.ask({.routing = {.key = key}}, caller) != "a");
+  }
+  REQUIRE(s.w["idle"].set_trust(s.w["a"].id(), 200));
+  CHECK(s.ask({}, "idle") == "a"); // the ban is an opinion of the caller's node
+}
+
+TEST_CASE("a call that trust keeps from all servers of a domain fails at once, and says so") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["idle"].id(), 200));
+  for (const bool reliable : {false, true}) {
+    const auto why = s.refusal({.reliable = reliable, .routing = {.trust_min = 150}});
+    CHECK(why.code == errc::untrusted);
+    CHECK(why.detail.find("trust 128 is below 150") != std::string::npos);
+  }
+  CHECK(s.foretell({.trust_min = 150}) == "untrusted");
+}
+
+TEST_CASE("under any trust, a call to a domain goes where `why` says, and to a most trusted server") {
+  job_service s;
+  for (int round = 0; round < 60; ++round) {
+    const auto draw = [&s] { return std::array<std::uint8_t, 4>{100, 128, 128, 200}.at(s.w.random().below(4)); };
+    const routing_preferences wanted{.trust_min = draw(), .key = s.w.random().below(2) * s.w.random().next_u64()};
+    std::map<std::string, std::uint8_t> trust;
+    std::uint8_t most = 0;
+    for (const auto& name : s.workers) {
+      const auto of_node = draw(), of_engine = s.w.random().below(4) == 0 ? trust_banned : draw();
+      // Below the default, a node would no longer count its fellow member as established.
+      REQUIRE(s.w["front"].set_trust(s.w[name].id(), std::max(of_node, trust_default)));
+      REQUIRE(s.w["front"].set_trust(s.w.key(name).identity(), of_engine));
+      trust[name] = of_engine != trust_default ? of_engine : std::max(of_node, trust_default);
+      most = std::max(most, trust[name]);
+    }
+    const auto foretold = s.foretell(wanted);
+    if (most < wanted.trust_min) {
+      CHECK(foretold == "untrusted");
+      CHECK(s.refusal({.routing = wanted}).code == errc::untrusted);
+    } else {
+      CHECK(trust[foretold] == most);
+      CHECK(s.ask({.routing = wanted}) == foretold);
+    }
+  }
 }
 
 TEST_CASE("calls with one key reach one member from all callers, and only the keys of a dead member move") {

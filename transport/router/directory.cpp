@@ -132,7 +132,38 @@ expected<route> directory::route_of(const envelope& message) {
   return decide({to, wanted, message.transport, message.id, 0, message.ttl_ms, message.body.size()});
 }
 
-route_explanation directory::explain(route_request request) const {
+std::vector<identity> directory::servers_at(const identity& node, const protocol_id& protocol) const {
+  const auto fits = [&](const protocol_id& p) {
+    return protocol.name.empty() || (p.name == protocol.name && p.major == protocol.major);
+  };
+  auto engines = store_.engines_of(node);
+  std::erase_if(engines, [&](const identity& engine) {
+    const auto* advert = shown_advert(engine);
+    return !advert || std::ranges::none_of(advert->protocols, fits);
+  });
+  return engines;
+}
+
+std::uint8_t directory::trust_in_member(const identity& node, const protocol_id& protocol) const {
+  if (!store_.has_trust_levels() || protocol.name.empty()) return store_.trust(node);
+  std::optional<std::uint8_t> least;
+  for (const auto& engine : servers_at(node, protocol))
+    least = std::min(least.value_or(UINT8_MAX), store_.trust_in_engine(engine, node));
+  return least.value_or(store_.trust(node));
+}
+
+error directory::exclusion_of_server(const route_request& request) const {
+  route_explanation why;
+  static_cast<void>(routing_.decide(request, *this, &why)); // the candidates are there in any case
+  for (const auto& c : why.candidates)
+    if ((c.verdict == errc::untrusted || c.verdict == errc::constraint) &&
+        !servers_at(c.node, request.protocol).empty())
+      return {c.verdict, "the server at the node " + to_short_string(c.node) + " is excluded: " + c.reason};
+  return {};
+}
+
+route_explanation directory::explain(route_request request,
+                                     const std::function<void(route_explanation&)>& choose) const {
   request.now = scope_.now();
   std::vector<identity> neighbours; // the router does not know which of them take part in the topic
   if (options_.policies.topic.order && routing_.kind_of(request.destination, *this) == destination_kind::topic) {
@@ -145,6 +176,7 @@ route_explanation directory::explain(route_request request) const {
   if (auto decided = routing_.decide(request, *this, &why); !decided) why.outcome = decided.error();
   if (why.kind == destination_kind::unknown && why.outcome == errc::no_route && flood_->publishes())
     why.outcome.detail += "; a message looks it up, because the network is large";
+  if (choose && why.outcome == errc::none) choose(why);
   for (auto& c : why.candidates) {
     if (c.verdict == errc::none && !c.by.empty())
       c.reason = excluded_ways(c.node, request.transport, request.ttl_ms, *this, options_.addresses);

@@ -120,7 +120,20 @@ public:
   /// Errors: those of routing::decide.
   expected<route> decide(route_request request);
   expected<route> route_of(const envelope& message); ///< cached until something changes, if possible
-  route_explanation explain(route_request request) const;
+
+  /// `choose` may move the mark `chosen` to another candidate, before the explanation says whether that is reachable.
+  route_explanation explain(route_request request, const std::function<void(route_explanation&)>& choose = {}) const;
+
+  /// Returns the engines at a node that speak the protocol, or any protocol if that has no name. Adverts do not say
+  /// which domains an engine serves, so each of these may be the one that gets a message to a domain.
+  std::vector<identity> servers_at(const identity& node, const protocol_id& protocol) const;
+
+  /// The member chooses among its servers, so the least trusted one counts.
+  std::uint8_t trust_in_member(const identity& node, const protocol_id& protocol) const override;
+
+  /// Returns why trust or a constraint has excluded a member of a domain that has a server. None if it has not.
+  error exclusion_of_server(const route_request& request) const;
+
   bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   const directory_options& options() const noexcept { return options_; }

@@ -51,7 +51,28 @@ void drop_results(answer& a) {
   a.body = {};
 }
 
+route_request request_of(const envelope& e) {
+  return {e.destination, e.routing, e.transport, e.id, 0, e.ttl_ms, 0, {}, e.protocol};
+}
+
 } // namespace
+
+expected<route> group_table::choose(const envelope& e) {
+  HANSE_TRY(auto decided, directory_.decide(request_of(e)));
+  if (decided.what != route::kind::group) { // a routing protocol may return a single destination
+    route only;
+    only.what = route::kind::group;
+    only.threshold = decided.weight;
+    only.members.push_back(std::move(decided));
+    decided = std::move(only);
+  }
+  if (!directory_.domain(e.destination) || directory_.has_domain_policy() || load_.order(e, decided.members))
+    return decided;
+  // A member without a known engine is worth a try, because its advert may be late. But if there is a server that the
+  // sender has ruled out, the sender needs to hear that.
+  if (auto excluded = directory_.exclusion_of_server(request_of(e)); excluded != errc::none) return excluded;
+  return decided;
+}
 
 expected<unit> group_table::start(const post& p) {
   const auto& e = p.message;
@@ -74,7 +95,7 @@ void group_table::find_members(message_id id) {
   auto& g = entries_.at(id);
   const auto& e = g.original.message;
   const auto now = scope_.now();
-  auto decided = directory_.decide({e.destination, e.routing, e.transport, id, 0, e.ttl_ms});
+  auto decided = choose(e);
   if (!decided) {
     const bool soon = decided.code() == errc::no_route || decided.code() == errc::threshold_not_met;
     const bool is_sought = soon && scope_.lookup && scope_.lookup->seek_members(e, g.since_ms);
@@ -83,15 +104,7 @@ void group_table::find_members(message_id id) {
     scope_.drop(decided.error());
     return end(id, failed(0, fault_of(decided.error())));
   }
-  if (decided->what != route::kind::group) { // a routing protocol may return a single destination
-    route only;
-    only.what = route::kind::group;
-    only.threshold = decided->weight;
-    only.members.push_back(std::move(*decided));
-    decided = std::move(only);
-  }
   g.is_to_domain = directory_.domain(e.destination) != nullptr;
-  if (g.is_to_domain && !directory_.has_domain_policy()) load_.order(e, decided->members);
   if (g.is_to_domain) consider_trial(g, id, decided->members.front());
   g.machine.emplace(*decided, e.expires_ms());
   group_effects effects;
@@ -261,6 +274,11 @@ void group_table::end(message_id id, answer a) {
     g.is_unhandled = false;
   }
   if (g.is_to_domain) note_unanswered(g);
+  // The members that were asked have no server. Their engines may speak the protocol for another domain.
+  if (g.is_to_domain && g.is_unhandled && a.fault &&
+      (a.fault->code == errc::engine_down || a.fault->code == errc::unsupported_protocol))
+    if (const auto excluded = directory_.exclusion_of_server(request_of(g.original.message)); excluded != errc::none)
+      a.fault = fault_of(excluded);
   // Only the error of a handler, and `in_doubt`, leave open that a reliable message was handled.
   const bool has_failed = a.fault && outcome_of(*a.fault) == request_outcome::failed;
   const bool says_unhandled = a.fault && !has_failed && a.fault->code != errc::in_doubt;

@@ -25,6 +25,10 @@ public:
   /// Starts a message that has its id. Errors: `bad_value`, `constraint`, `queue_full`.
   expected<unit> start(const post& p);
 
+  /// Returns the members that would get the copies of a message, best first. Errors: those of directory::decide, and
+  /// why the only servers of a domain are excluded.
+  expected<route> choose(const envelope& message);
+
   /// Returns the next copy to post. Call it after every other function.
   std::optional<post> next_copy();
 

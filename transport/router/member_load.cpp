@@ -88,26 +88,20 @@ member_load::load& member_load::load_of(const envelope& message, const identity&
   return loads_[{message.destination, node, message.protocol.name}];
 }
 
-bool member_load::has_engine_for(const protocol_id& protocol, const identity& node) const {
-  const auto is_same = [&](const protocol_id& p) { return p.name == protocol.name && p.major == protocol.major; };
-  return std::ranges::any_of(directory_.adverts().engines_of(node), [&](const identity& engine) {
-    const auto* advert = directory_.shown_advert(engine);
-    return advert && std::ranges::any_of(advert->protocols, is_same);
-  });
-}
-
-void member_load::order(const envelope& message, std::vector<route>& members) {
+bool member_load::order(const envelope& message, std::vector<route>& members) {
   const auto& adverts = directory_.adverts();
   const auto key = message.routing.key;
   std::vector<ranked_member> all;
+  bool has_any_engine = false;
   for (auto& way : members) {
     const auto& node = way.destination;
     const auto& known = load_of(message, way.next_hop);
     const bool is_remote = way.what != route::kind::local;
-    const bool has_engine = has_engine_for(message.protocol, node);
+    const bool has_engine = !directory_.servers_at(node, message.protocol).empty();
+    has_any_engine |= has_engine;
     member_standing s{.is_gone = is_remote && way.by.carrier.empty() && directory_.undialable(node),
                       .cannot_serve = scope_.now() < known.refuses_until,
-                      .distrust = UINT8_MAX - adverts.trust(node)};
+                      .distrust = UINT8_MAX - directory_.trust_in_member(node, message.protocol)};
     if (s.is_gone && !has_engine) continue;
     if (key != 0) { // callers must agree, although each has its own links and measurements
       s.cannot_serve |= !has_engine && (way.connected || !is_remote);
@@ -123,7 +117,7 @@ void member_load::order(const envelope& message, std::vector<route>& members) {
     }
     all.push_back({s, known.answer_time(), known.silence(scope_.now_us), &way});
   }
-  if (all.empty()) return; // one of them may come back while the message waits
+  if (all.empty()) return false; // one of them may come back while the message waits
   fall_back_on_paused_members(all);
   if (key == 0) mark_slow_members(all, copies_ % slow_probe_calls == 0);
   std::ranges::stable_sort(all, {}, &ranked_member::standing);
@@ -131,6 +125,7 @@ void member_load::order(const envelope& message, std::vector<route>& members) {
   sorted.reserve(all.size());
   for (const auto& m : all) sorted.push_back(std::move(*m.way));
   members = std::move(sorted);
+  return has_any_engine;
 }
 
 void member_load::sent(const envelope& message, const identity& node) {
@@ -162,7 +157,7 @@ void member_load::missed(const envelope& message, const identity& node, time_us 
 }
 
 bool member_load::is_untried(const envelope& message, const identity& node) {
-  return scope_.now() >= load_of(message, node).serves_until && has_engine_for(message.protocol, node);
+  return scope_.now() >= load_of(message, node).serves_until && !directory_.servers_at(node, message.protocol).empty();
 }
 
 void member_load::refused(const envelope& message, const identity& node) {

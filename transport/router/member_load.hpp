@@ -34,7 +34,8 @@ public:
   member_load(const router_scope& scope, const directory& known) : scope_(scope), directory_(known) {}
 
   /// Sorts the members for `message`, best first. Removes those that are gone and could not do the work anyway.
-  void order(const envelope& message, std::vector<route>& members);
+  /// Returns whether any of them advertises an engine with the message's protocol.
+  bool order(const envelope& message, std::vector<route>& members);
 
   // For each copy, call `sent`, and then one of the others. `node` is none for this node.
   void sent(const envelope& message, const identity& node);
@@ -67,7 +68,6 @@ private:
   };
 
   load& load_of(const envelope& message, const identity& node);
-  bool has_engine_for(const protocol_id& protocol, const identity& node) const;
 
   const router_scope& scope_;
   const directory& directory_;

@@ -264,6 +264,13 @@ void router::handle_sent(const identity& engine) {
   parts_->watchers.renew(engine, parts_->now());
 }
 
+route_explanation router::explain(const route_request& request) {
+  auto& r = *parts_;
+  r.known.consult(request.destination);
+  if (!r.known.domain(request.destination)) return r.known.explain(request);
+  return r.known.explain(request, [&](route_explanation& why) { internal::sending::explain_member(r, request, why); });
+}
+
 // --- causal order ---
 
 void router::share_pasts() {

@@ -161,6 +161,9 @@ public:
   void stop();                     ///< answers every post that waits for an answer
   void close_links();              ///< closes all links and opens no new ones
 
+  /// Says where a message would go now, by the same decision that routes it.
+  route_explanation explain(const route_request& request);
+
   directory& known() noexcept;
   const directory& known() const noexcept;
   service_table& services() noexcept;

@@ -68,7 +68,10 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
   const auto* d = r.known.domain(e.destination);
   if (!d || (!d->contains(r.self()) && std::ranges::find(d->introducers, r.self()) == d->introducers.end()))
     return error{errc::permission_denied, "this node is no member of the domain " + to_short_string(e.destination)};
-  return r.engines.serving(e.destination, e.protocol, [&](const engine_entry& engine) {
+  return r.engines.serving(e.destination, e.protocol, [&](const engine_entry& engine) -> expected<unit> {
+    // Trust is this node's opinion, so a ban holds only for its own messages.
+    if (r.known.adverts().trust(engine.id) == trust_banned && key_of(r, e.source))
+      return error{errc::untrusted, "the engine of this node that serves the domain is banned"};
     const auto decided = ask ? ask(engine) : verdict{};
     return decided ? ok() : expected<unit>{decided.why};
   });

@@ -280,6 +280,8 @@ void add_question_commands(CLI::App& program, command_context& context) {
                       print_why);
   why.add("DEST", "destination", "An identity, or the name of an engine, node, domain or topic known there")
       ->required();
+  why.add("--protocol", "protocol",
+          "The message's protocol, such as calculator/1.0; it decides among a domain's members");
   add_way_options(why);
 
   request_command trust(program, context, "trust", "Set how much this node trusts another node or an engine",

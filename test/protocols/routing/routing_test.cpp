@@ -145,7 +145,10 @@ TEST_CASE("routing: if the only candidate is excluded, the error says why") {
   r.routing.trust_min = 129;
   CHECK(refusal(v, r) == errc::untrusted);
   v.trust(node(1), 200);
-  CHECK(refusal(v, r) == errc::untrusted); // the engine itself has 128
+  CHECK(refusal(v, r) == errc::none); // the engine has no level of its own
+  v.trust(engine(1), 127);
+  CHECK(refusal(v, r) == errc::untrusted);
+  v.trust(node(1), 50);
   v.trust(engine(1), 129);
   CHECK(refusal(v, r) == errc::none);
   v.trust(node(1), trust_banned);
@@ -200,8 +203,7 @@ TEST_CASE("routing: anycast prefers local, connected, trusted, reputable, near a
   CHECK(best(three(0, 1)) == engine(0));
   v.links.erase(node(1));
   CHECK(best(three(1, 2)) == engine(2));
-  v.trust(engine(3), 129); // the lower of the engine and its node counts
-  v.trust(node(3), 129);
+  v.trust(node(3), 129); // its engine has that trust, too
   for (int i = 0; i < 300; ++i) v.store.note(node(4), reputation_event::delivered, start, out);
   CHECK(best(three(3, 4)) == engine(3));
   v.rtt(node(5), 10);

@@ -286,11 +286,13 @@ json json_of(const candidate_report& c, const std::string& name) {
 control_result why(const node_parts& n, control_request& r) {
   const auto to = r.in.required_text("destination");
   const auto timeout = read_timeout(r.in, 10'000);
+  const auto spoken = r.in.text("protocol");
   auto wishes = read_constraints(r.in);
   HANSE_CHECK(r.check());
+  HANSE_TRY(const auto protocol, spoken.empty() ? protocol_id{} : parse_protocol_id(spoken));
   HANSE_TRY(const auto destination, resolve(n, to));
   HANSE_CHECK(resolve_scope(n, wishes));
-  HANSE_TRY(const auto why, n.node->why(destination, wishes.routing, wishes.transport, ttl_of(timeout)));
+  HANSE_TRY(const auto why, n.node->why(destination, wishes.routing, wishes.transport, ttl_of(timeout), protocol));
   auto candidates = json::array();
   json chosen = nullptr;
   for (const auto& c : why.candidates) {
@@ -304,6 +306,8 @@ control_result why(const node_parts& n, control_request& r) {
                            ? std::to_string(candidates.size()) + " candidate(s); " + std::string{to_string(why.pattern)}
                            : to_string(why.outcome);
   if (!why.policy.empty() && why.outcome.code == errc::none) reason += "; ordered by the routing policy " + why.policy;
+  if (why.kind == destination_kind::domain && spoken.empty() && why.outcome.code == errc::none)
+    reason += "; the choice may depend on --protocol";
   return json{{"destination", destination}, {"kind", to_string(why.kind)},       {"chosen", chosen},
               {"protocol", why.protocol},   {"pattern", to_string(why.pattern)}, {"reason", reason},
               {"constraints", constraints}, {"candidates", candidates}};
