@@ -20,9 +20,6 @@ CAF_ADD_ATOM(hanse_engines, hanse::engines, append_atom)
 
 CAF_END_TYPE_ID_BLOCK(hanse_engines)
 
-static_assert(caf::id_block::hanse_engines::end < caf::id_block::hanse_types::begin + 700,
-              "the last of Hanse's type ids belongs to capabilities");
-
 namespace hanse::engines {
 
 /// Returns its argument.
