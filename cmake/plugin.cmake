@@ -28,8 +28,8 @@ function(hanse_renew_precompiled_header target)
   file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/${target}_renew.sh @ONLY CONTENT [[
 stamp=$1 folder=$2
 shift 2
-for old in "$folder"/*.pch "$folder"/*/*.pch; do
-  [ ! -f "$old" ] || "$@" -verify-pch "$old" 2>/dev/null || touch "$stamp"
+for old in "$folder"/*.pch "$folder"/*/*.pch; do # without the language, Clang reads it as C, and crashes
+  [ ! -f "$old" ] || "$@" -x c++ -std=c++20 -verify-pch "$old" 2>/dev/null || touch "$stamp"
 done
 [ -f "$stamp" ] || touch "$stamp"
 ]])

@@ -11,6 +11,7 @@ mkdir system
 cat >CMakeLists.txt <<CMAKE
 cmake_minimum_required(VERSION 3.25)
 project(updated LANGUAGES CXX)
+set(CMAKE_CXX_STANDARD 20)
 set(HANSE_QUICK_BUILD ON)
 include("$source/cmake/build_speed.cmake")
 include("$source/cmake/plugin.cmake")
@@ -28,8 +29,9 @@ target_precompile_headers(plugin PRIVATE <edition.h>)
 CMAKE
 printf '#include <edition.h>\nint main() { return EDITION; }\n' >main.cpp
 
+# The header has real C++ in it, because Clang's check of a header with only macros passes in any language.
 install_edition() {
-  printf '#ifndef EDITION\n#define EDITION %s\n#endif\n' "$1" >system/edition.h
+  printf '#include <iostream>\n#include <memory>\n#ifndef EDITION\n#define EDITION %s\n#endif\n' "$1" >system/edition.h
   touch -d "$((30 - $1)) days ago" system/edition.h
 }
 
