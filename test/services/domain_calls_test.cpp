@@ -223,6 +223,8 @@ TEST_CASE("a call that trust keeps from all servers of a domain fails at once, a
 
 TEST_CASE("under any trust, a call to a domain goes where `why` says, and to a most trusted server") {
   job_service s;
+  // Among equal members that have had no call yet, the id of the message decides, and `why` has no message.
+  while (std::ranges::any_of(s.workers, [&s](const auto& name) { return s.done[name].empty(); })) s.ask();
   for (int round = 0; round < 60; ++round) {
     const auto draw = [&s] { return std::array<std::uint8_t, 4>{100, 128, 128, 200}.at(s.w.random().below(4)); };
     const routing_preferences wanted{.trust_min = draw(), .key = s.w.random().below(2) * s.w.random().next_u64()};
