@@ -177,7 +177,8 @@ class OrderTest(NodeTest):
         await self.nodes["bob"].stop()
         await self.shell("engine", "delete", "alice", at="alice")
         self.nodes["bob"] = await self.start("bob")
-        await self.shell("add", (await self.nodes["bob"].status())["ticket"], at="alice")
+        for other in "alice", "bank":  # Bob has another port now, and cannot dial either of them
+            await self.shell("add", (await self.nodes["bob"].status())["ticket"], at=other)
         await self.open_durable("bob")
         await self.check_that_the_news_goes_on()
 
