@@ -71,7 +71,7 @@ class Reference(Lab):
             self.assertEqual(known - documented - {"command"}, set(), request)
 
     def test_the_requests_of_the_client_socket(self):
-        documented = re.search("may use the commands(.*?)All others", section("clients"), re.S)[1]
+        documented = re.search("may use these commands(.*?)all other commands", section("clients"), re.S)[1]
         known = listed_in(refusal_at(Path(self.node.socket).with_name("client.sock"), command=UNKNOWN))
         self.assertEqual(names_in(documented), known)
 
