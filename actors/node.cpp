@@ -324,6 +324,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   for (auto& a : options.advertise_too) advert.addresses.push_back({a, 1});
   std::erase_if(advert.addresses, [&](const weighted_address& a) { return is_local(a.address); });
   if (!options.relay.tickets.empty() && options.advertise.empty()) internal::drop_loopback_addresses(advert.addresses);
+  advert.addresses = internal::without_zones(std::move(advert.addresses));
   if (auto fine = check(advert); !fine) return error{errc::bad_config, "the node's advert: " + to_string(fine.error())};
   core->advert = sign(advert, *core->key);
   HANSE_CHECK(ask<unit>(*core, core->router, advertise_atom_v, std::vector<bytes>{core->advert.wire}));

@@ -38,6 +38,7 @@ public:
     HANSE_TRY(auto socket, listen_tcp(address.host, address.port, has_ipv4));
     auto actual = address;
     actual.port = local_port(socket);
+    if (is_link_local_ipv6(address.host)) actual.host = local_host(socket); // with the name of its interface
     if (takes_ipv4(socket, actual.port)) ipv4_hosts_[actual.port] = local_host(socket);
     return transport_listener{std::move(actual), std::move(socket)};
   }

@@ -103,10 +103,14 @@ private:
   }
 
   /// The relay's address counts as advertised.
-  expected<tcp_ends> ends_towards(const identity& relay, const ip_endpoint& remote) const {
+  expected<tcp_ends> ends_towards(const identity& relay, ip_endpoint remote) const {
     HANSE_CHECK(check_resolved(remote.host, host().core().allow_private || is_next_door(remote)));
     HANSE_TRY(const auto link, ends_of_link(relay));
-    return tcp_ends{link.local, remote};
+    // A link-local address comes with the relay's zone. Here, it lies behind the interface that leads to the relay.
+    const auto zone_at = [](const std::string& host) { return std::min(host.find('%'), host.size()); };
+    if (is_link_local_ipv6(remote.host))
+      remote.host = remote.host.substr(0, zone_at(remote.host)) + link.local.host.substr(zone_at(link.local.host));
+    return tcp_ends{link.local, std::move(remote)};
   }
 
   // --- the dialling node ---

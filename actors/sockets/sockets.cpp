@@ -1,6 +1,7 @@
 // TCP_NODELAY is set everywhere, because frames are collected already.
 #include "hanse/actors/sockets/sockets.hpp"
 
+#include "hanse/actors/sockets/internal/link_local.hpp"
 #include "hanse/transport/pool/selection.hpp"
 
 #include <algorithm>
@@ -150,6 +151,7 @@ socket_fd::~socket_fd() {
 
 expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive,
                                const std::function<bool()>& cancelled) {
+  if (internal::is_link_local_ipv6(host)) return internal::look_up_link_local(host, port, kind, passive);
   const int flags = passive ? AI_PASSIVE : 0;
   if (!cancelled || classify_ip(host)) return resolve_now(host, port, kind, flags);
   // Nothing interrupts getaddrinfo, so it gets a thread that may be left behind.

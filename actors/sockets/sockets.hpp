@@ -52,7 +52,8 @@ expected<socket_fd> listen_unix(const std::string& path);
 expected<std::optional<socket_fd>> accept_from(const socket_fd& listener);
 
 /// Returns at least one address of a host for sockets of type `kind` (SOCK_STREAM, SOCK_DGRAM). Waits for the name
-/// service, unless `cancelled` says to give up. `passive`: addresses to listen on. Errors: `not_found`, `cancelled`.
+/// service, unless `cancelled` says to give up. `passive`: addresses to listen on. A link-local IPv6 address without a
+/// zone is returned once for each interface that may lead to it. Errors: `not_found`, `cancelled`.
 using address_list = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
 expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive,
                                const std::function<bool()>& cancelled = {});

@@ -1,4 +1,5 @@
-// Sources: RFC 3986 (syntax), RFC 1123 (host names), RFC 6890 and the IANA special-purpose registries (ranges).
+// Sources: RFC 3986 (syntax), RFC 1123 (host names), RFC 4007 (zones), RFC 6890 and the IANA special-purpose registries
+// (ranges).
 #include "hanse/transport/pool/address.hpp"
 
 #include <arpa/inet.h> // inet_pton and inet_ntop: text conversion only
@@ -13,6 +14,7 @@ namespace {
 constexpr std::size_t dns_name_max = 253; // RFC 1035 section 2.3.4, as text
 constexpr std::size_t dns_label_max = 63;
 constexpr std::size_t name_max = 64;
+constexpr std::size_t zone_max = 15; // the longest name of a network interface
 
 using ipv4 = std::array<std::uint8_t, 4>;
 using ipv6 = std::array<std::uint8_t, 16>;
@@ -85,14 +87,25 @@ expected<std::uint16_t> read_port(std::string_view text) {
   return port;
 }
 
+// The zone keeps its case, because the names of interfaces are case-sensitive.
+expected<std::string> read_ipv6_host(std::string_view text) {
+  const auto percent = text.find('%');
+  const auto ip = read_ipv6(std::string{text.substr(0, percent)});
+  if (!ip) return error{errc::bad_value, "IPv6 address"};
+  char shortest[INET6_ADDRSTRLEN];
+  std::string host{inet_ntop(AF_INET6, ip->data(), shortest, sizeof shortest)};
+  if (percent == std::string_view::npos) return host;
+  if (!internal::is_link_local_ipv6(host))
+    return error{errc::bad_value, "only a link-local address (fe80::/10) can name an interface"};
+  const auto zone = text.substr(percent + 1);
+  if (zone.empty() || zone.size() > zone_max || zone.find_first_of("%/[") != std::string_view::npos)
+    return error{errc::bad_value, "expected an interface after the %, as in [fe80::1%eth0]:7480"};
+  return host.append(text.substr(percent));
+}
+
 expected<std::string> read_host(std::string_view text, bool bracketed) {
+  if (bracketed) return read_ipv6_host(text);
   const std::string host = lowered(text);
-  if (bracketed) {
-    const auto ip = read_ipv6(host);
-    if (!ip) return error{errc::bad_value, "IPv6 address"};
-    char shortest[INET6_ADDRSTRLEN];
-    return std::string{inet_ntop(AF_INET6, ip->data(), shortest, sizeof shortest)};
-  }
   if (read_ipv4(host) || is_dns_name(host)) return host;
   return error{errc::bad_value, "host name"};
 }
@@ -173,12 +186,16 @@ std::optional<ipv4> embedded(const ipv6& ip) noexcept {
   return std::nullopt;
 }
 
+bool is_link_local(const ipv6& ip) noexcept {
+  return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80;
+}
+
 address_range range_of(const ipv6& ip) noexcept {
   if (const auto v4 = embedded(ip)) return range_of(*v4);
   static constexpr ipv6 loopback{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
   if (ip == loopback) return address_range::loopback;
   if ((ip[0] & 0xfe) == 0xfc) return address_range::private_use;
-  if (ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80) return address_range::link_local;
+  if (is_link_local(ip)) return address_range::link_local;
   if (ip[0] == 0xfe && (ip[1] & 0xc0) == 0xc0) return address_range::private_use; // site-local, deprecated
   if (ip[0] == 0x20 && ip[1] == 0x01 && ip[2] == 0x0d && ip[3] == 0xb8) return address_range::unusable; // documentation
   if ((ip[0] & 0xe0) == 0x20) return address_range::global; // only 2000::/3 is routed
@@ -238,7 +255,7 @@ std::string_view to_string(address_range range) noexcept {
 }
 
 expected<address_range> classify_ip(std::string_view ip) {
-  const std::string text{ip};
+  const std::string text{ip.substr(0, ip.find('%'))};
   if (const auto v4 = read_ipv4(text)) return range_of(*v4);
   if (const auto v6 = read_ipv6(text)) return range_of(*v6);
   return error{errc::bad_value, "IP address"};
@@ -276,6 +293,20 @@ bool are_private(std::span<const std::string> addresses, std::span<const transpo
   }
   const auto& ranges = own.empty() ? of_relays : own;
   return !ranges.empty() && std::ranges::all_of(ranges, is_private);
+}
+
+bool internal::is_link_local_ipv6(std::string_view host) {
+  const auto ip = read_ipv6(std::string{host.substr(0, host.find('%'))});
+  return ip && is_link_local(*ip);
+}
+
+std::vector<weighted_address> internal::without_zones(std::vector<weighted_address> addresses) {
+  for (auto& a : addresses) {
+    const auto host = a.address.find("://[");
+    const auto zone = a.address.find('%', host), end = a.address.find(']', host);
+    if (zone < end && end != std::string::npos) a.address.erase(zone, end - zone);
+  }
+  return addresses;
 }
 
 std::string internal::relay_of(const transport_address& address) {

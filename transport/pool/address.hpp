@@ -11,7 +11,7 @@ namespace hanse {
 /// An address in canonical form, so that equal addresses compare equal.
 struct transport_address {
   std::string scheme; ///< lower case
-  std::string host;   ///< host without brackets; or the path, the name, the opaque rest
+  std::string host;   ///< host without brackets, with its zone; or the path, the name, the opaque rest
   std::uint16_t port = 0;
   address_form form = address_form::opaque;
 
@@ -19,9 +19,9 @@ struct transport_address {
 };
 
 /// Parses an address into its canonical form: scheme and DNS name in lower case, IP addresses in their shortest form.
-/// Accepts port 0, with which a listener asks for any port, and schemes that are not `known` (as `opaque`). Refuses
-/// zone ids, and numbers that only some resolvers read as IPv4 ("127.1", "0x7f000001"). Errors: `too_long`
-/// (transport_address_size_max), `bad_value`.
+/// Accepts port 0, with which a listener asks for any port, and schemes that are not `known` (as `opaque`). A
+/// link-local IPv6 address may name a network interface as its zone, as in "[fe80::1%eth0]". Refuses numbers that only
+/// some resolvers read as IPv4 ("127.1", "0x7f000001"). Errors: `too_long` (transport_address_size_max), `bad_value`.
 expected<transport_address> parse_transport_address(std::string_view text,
                                                     std::span<const transport_traits> known = builtin_transports());
 
@@ -46,7 +46,7 @@ std::string_view to_string(address_range range) noexcept;
 /// address that contains the address of its relay.
 address_range classify(const transport_address& address);
 
-/// The range of an IP address in text, without brackets or zone. Errors: `bad_value`.
+/// The range of an IP address in text, without brackets. Its zone is ignored. Errors: `bad_value`.
 expected<address_range> classify_ip(std::string_view ip);
 
 /// Whether the range is private. A node dials such an address only if its operator configured or allowed it.
@@ -64,6 +64,13 @@ std::string relay_of(const transport_address& address);
 
 /// Returns where that relay listens. Empty if the address does not say.
 std::string relay_location_of(const transport_address& address);
+
+/// Whether a host is a link-local IPv6 address, with or without a zone. It is unique only at one network interface.
+bool is_link_local_ipv6(std::string_view host);
+
+/// Returns the addresses without their zones. A zone means something only on the machine that wrote it, so a node
+/// neither advertises one nor follows one from an advert.
+std::vector<weighted_address> without_zones(std::vector<weighted_address> addresses);
 
 } // namespace internal
 

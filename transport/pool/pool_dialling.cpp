@@ -94,11 +94,7 @@ expected<unit> pool::keep_for_program(const identity& peer, const std::string& a
 
 expected<unit> pool::hear_nearby(const identity& peer, const std::string& address, time_ms now, pool_effects& fx) {
   if (stopped_) return errc::cancelled;
-  const auto zone = std::min(address.find('%'), address.size()),
-             end = std::min(address.find(']', zone), address.size());
-  HANSE_TRY(auto at,
-            parse_transport_address(address.substr(0, zone) + address.substr(end), config_.addresses.transports));
-  at.host += address.substr(zone, end - zone);
+  HANSE_TRY(auto at, parse_transport_address(address, config_.addresses.transports));
   if (peers_.size() >= config_.peers_max && !peers_.contains(peer)) return errc::table_full;
   auto& entry = *peers_.try_emplace(peer).first;
   auto& p = entry.second;

@@ -102,7 +102,7 @@ std::vector<weighted_address> with_detours(std::vector<weighted_address> address
 }
 
 expected<unit> check_resolved(std::string_view ip, bool private_allowed) {
-  HANSE_TRY(const auto range, classify_ip(ip.substr(0, ip.find('%'))));
+  HANSE_TRY(const auto range, classify_ip(ip));
   if (range == address_range::unusable) return error{errc::bad_value, "no host can have this address"};
   if (is_private(range) && !private_allowed)
     return error{errc::permission_denied, std::string{to_string(range)} + " address behind an advertised name"};

@@ -227,7 +227,9 @@ public:
 
   // --- listings ---
   address_origin origin_of(const identity& node) const override;
-  std::vector<weighted_address> addresses_of(const identity& node) const override { return store_.addresses_of(node); }
+  std::vector<weighted_address> addresses_of(const identity& node) const override {
+    return internal::without_zones(store_.addresses_of(node));
+  }
   std::vector<peer_info> peers() const;
   std::vector<engine_info> engines() const;
 

@@ -33,6 +33,20 @@ TEST_CASE("an address has one canonical spelling") {
   CHECK(canonical("quic+x://whatever/it:takes?") == "quic+x://whatever/it:takes?");
 }
 
+TEST_CASE("a link-local address may name its interface") {
+  CHECK(canonical("tls://[FE80:0::B%enP2s0.7]:1") == "tls://[fe80::b%enP2s0.7]:1");
+  CHECK(canonical("dtls://[fe80::b%3]:1") == "dtls://[fe80::b%3]:1");
+  CHECK(range_of("tls://[fe80::b%eth0]:1") == address_range::link_local);
+}
+
+TEST_CASE("an address loses its zone, and nothing else, on its way to another machine") {
+  const auto shared = [](const char* text) { return internal::without_zones({{text, 1}}).front().address; };
+  CHECK(shared("tls://[fe80::b%eth0]:1") == "tls://[fe80::b]:1");
+  CHECK(shared("circuit://relay/tls://[fe80::b%eth0]:1") == "circuit://relay/tls://[fe80::b]:1");
+  for (const char* text : {"tls://[::1]:1", "unix:///run/[a%b]", "ws://[::1]:1/a%20b", "ws://[a%b"})
+    CHECK(shared(text) == text);
+}
+
 TEST_CASE("malformed addresses are refused") {
   for (const char* text : {"",
                            "tls",
@@ -50,7 +64,12 @@ TEST_CASE("malformed addresses are refused") {
                            "tls://[::1:1",
                            "tls://::1:1",
                            "tls://[127.0.0.1]:1",
-                           "tls://[fe80::1%eth0]:1",
+                           "tls://[fe80::1%]:1",
+                           "tls://[fe80::1%a%b]:1",
+                           "tls://[fe80::1%a/b]:1",
+                           "tls://[fe80::1%sixteen-letters-]:1",
+                           "tls://[fd00::1%eth0]:1",
+                           "tls://169.254.0.1%eth0:1",
                            "tls://a..b:1",
                            "tls://-a:1",
                            "tls://a-:1",
