@@ -108,6 +108,10 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
   if (report.level == level_none || !report.lacks.empty()) // the history may be in an archive, which introducers have
     for (const auto& i : report.introducers) now_in.emplace(i, report.level == level_none);
   now_in.erase(core_->services->self);
+  // While members move from a domain to its successor, each of the two lacks some of them.
+  const auto is_open = [this](const identity& domain) { return entries_.contains(domain); };
+  e.may_lack_members = report.level == level_none || !report.lacks.empty() || !report.successor.is_none() ||
+                       std::ranges::any_of(report.predecessors, is_open);
   e.predecessors = report.predecessors;
   e.has_successor = !report.successor.is_none();
   e.has_heir = !report.heir.is_none();
@@ -139,10 +143,12 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     e.machine->allow_store(member, may_store);
     e.members.insert(member);
   }
+  auto sources = e.members;
   for (const auto& p : peers) {
-    if (members.contains(p.id) && stores_nothing(p, e.protocol.id)) e.machine->allow_store(p.id, false);
+    if (stores_nothing(p, e.protocol.id) && sources.erase(p.id) != 0) e.machine->allow_store(p.id, false);
     if (p.connected) e.machine->peer_up(p.id);
   }
+  e.machine->set_block_sources(e.may_lack_members ? std::nullopt : std::optional{std::move(sources)});
   const auto shares_grow = e.members.size() < before.size();
   if (shares_grow && !failed_ && !checked(disk_->own->forget_refusals(lineage_of(domain)))) return;
   const auto is_new = [&](const identity& member) { return members.contains(member) && !before.contains(member); };

@@ -52,12 +52,7 @@ block_actor::behavior_type block_shell::make_behavior() {
           for (const auto wait : {4 * starting_time, 16 * starting_time}) self_->run_delayed(wait, ask);
       },
       [this](link_down_atom, const identity& peer) {
-        for (auto& [domain, e] : entries_) {
-          if (!e.machine) continue;
-          block_effects out;
-          e.machine->peer_down(peer, now(), out);
-          go_on(domain, std::move(out));
-        }
+        check_ban(peer, [this, peer] { peer_down(peer); }); // a ban is the better reason for what fails now
       },
       [this](stop_atom) { stop(); },
       [this](const domain_change& change) {
@@ -115,6 +110,37 @@ block_actor::behavior_type block_shell::make_behavior() {
   };
 }
 
+void block_shell::peer_down(const identity& peer) {
+  for (auto& [domain, e] : entries_) {
+    if (!e.machine) continue;
+    block_effects out;
+    e.machine->peer_down(peer, now(), out);
+    if (core_->services->path_to(peer).is_linked) e.machine->peer_up(peer); // a new link has come up meanwhile
+    go_on(domain, std::move(out));
+  }
+}
+
+/// Tells the machines if `peer` has banned this node, and then calls `then`. Such a peer cannot refuse a request
+/// itself, because the router drops all messages to it.
+void block_shell::check_ban(const identity& peer, const std::function<void()>& then) {
+  if (std::ranges::none_of(entries_, [&peer](const auto& e) { return e.second.members.contains(peer); })) return then();
+  const auto on_failure = [this, peer, then](const caf::error& failure) {
+    const auto why = to_hanse(failure);
+    for (auto& [domain, e] : entries_) {
+      if (why != errc::untrusted || !e.machine) continue;
+      block_effects out;
+      e.machine->member_refuses(peer, {why.code, "the member " + to_short_string(peer) + " is cut off: " + why.detail},
+                                now(), out);
+      go_on(domain, std::move(out));
+    }
+    then();
+  };
+  route_request request;
+  request.destination = peer;
+  compat::request(self_, core_->router, caf::infinite, resolve_atom_v, std::move(request))
+      .then([then](const route&) { then(); }, on_failure);
+}
+
 /// The entry of a domain whose members exchange blocks here. Errors: why they do not.
 expected<block_shell::entry*> block_shell::open(const identity& domain) {
   if (failed_) return *failed_;
@@ -151,9 +177,16 @@ void block_shell::receive(inbound& in) {
                         : machine.receive(in.peer, m.body.view(), now(), out);
   const auto is_offence = [](const auto& effect) { return std::holds_alternative<block_misbehaviour>(effect); };
   if (!done && std::ranges::none_of(out, is_offence)) // `perform` counts and logs those
-    refuse("blocks_refused", in.peer, done.error());
+    refuse_blocks(in.peer, done.error());
   if (in.credit) in.credit->add_cost(tiny_blocks_cost_ms(offered() - before, m.body.size()));
   go_on(m.routing.domain, std::move(out));
+}
+
+/// A refusal for trust follows from a setting of the operator, who needs to see it.
+void block_shell::refuse_blocks(const identity& peer, const error& why) {
+  if (why != errc::untrusted) return refuse("blocks_refused", peer, why);
+  core_->services->counters.drop(why.code);
+  core_->services->log(log_level::info, "blocks_refused", {{"who", to_short_string(peer)}, {"reason", to_string(why)}});
 }
 
 /// Performs effects, and continues the domain's operations, until nothing more happens.
@@ -253,6 +286,8 @@ void block_shell::send(const identity& domain, const protocol_id& protocol, peer
   p.message.routing.domain = domain;
   p.message.transport.patient = true;
   posts_.push_back(std::move(p));
+  const bool may_be_awaited = !gets_.empty() || !spreads_.empty();
+  if (may_be_awaited && !core_->services->path_to(m.to).is_linked) check_ban(m.to, [] {});
 }
 
 void block_shell::send_posts() {

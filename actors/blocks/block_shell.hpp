@@ -93,6 +93,7 @@ private:
     bool is_bridged = false; ///< `machine` is a bridged_storage, because other instances use other protocols
     std::set<identity> members;
     bool knows_members = false;
+    bool may_lack_members = true; ///< further members may have blocks, although this node does not know them
     repair_state repairs;
     std::vector<identity> predecessors;           ///< their content counts as this domain's
     bool has_successor = false, has_heir = false; ///< see domain_report
@@ -137,9 +138,12 @@ private:
 
   // block_shell.cpp
   void receive(inbound& in);
+  void refuse_blocks(const identity& peer, const error& why);
   expected<entry*> open(const identity& domain);
   void go_on(const identity& domain, block_effects effects);
   void go_on_all();
+  void peer_down(const identity& peer);
+  void check_ban(const identity& peer, const std::function<void()>& then);
   void perform(const identity& domain, entry& e, block_effects effects);
   void schedule();
   void flush(done_function done);

@@ -78,8 +78,9 @@ void domain_shell::fetch_archive(const identity& domain) {
 void domain_shell::archive_came(const identity& domain, std::uint64_t number, std::optional<shared_bytes> data,
                                 const error& why) {
   const auto at = archives_.find(domain);
-  if (at == archives_.end() || at->second.number != number) return; // another archive is wanted now
-  if (why.code == errc::not_found && blocks_ && ++at->second.tries < archive_tries_max)
+  if (at == archives_.end() || at->second.number != number) return;             // another archive is wanted now
+  const bool may_come_later = why == errc::not_found || why == errc::untrusted; // from a member that is away now
+  if (may_come_later && blocks_ && ++at->second.tries < archive_tries_max)
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{archive_again_ms}, fetch_archive_atom_v,
                                         domain);
   if (const auto holder = blocks(); holder && data)

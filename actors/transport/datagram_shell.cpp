@@ -1,5 +1,6 @@
 #include "hanse/actors/transport/datagram_shell.hpp"
 
+#include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
 
@@ -183,7 +184,7 @@ void datagram_shell::perform(const bytes& address, datagram_link_effects& fx) {
   }
   for (const auto& payload : fx.data) {
     e.active = now();
-    arrival a{.charge = credit_};
+    arrival a{.charge = credit_, .then = [this, peer = e.peer](const error& why) { close_if_banned(peer, why); }};
     a.content.sender = e.peer;
     a.content.payload = to_bytes(payload.view());
     host().deliver(std::move(a));
@@ -208,6 +209,11 @@ void datagram_shell::send_datagram(const bytes& to, const bytes& datagram, const
 void datagram_shell::came_up(const bytes& address, entry& e, const link_up& up) {
   e.peer = up.peer;
   by_peer_[e.peer] = address;
+  route_request request;
+  request.destination = e.peer;
+  compat::request(host().self(), host().core().router, caf::infinite, resolve_atom_v, std::move(request))
+      .then([](const route&) {},
+            [this, peer = e.peer](const caf::error& why) { close_if_banned(peer, to_hanse(why)); });
   if (!up.theirs.advert.empty())
     internal::tell_adverts(host().self(), host().core().router, e.peer, {up.theirs.advert}, credit_);
   host().report_session(e.peer, true);
@@ -220,6 +226,16 @@ void datagram_shell::came_up(const bytes& address, entry& e, const link_up& up) 
     run(address, [&](auto& fx) { (void)i->second.machine->send_adverts(encode_adverts(adverts), now(), fx); });
     schedule();
   });
+}
+
+/// Ends the session if the router's verdict on the peer is a ban. The peer learns the reason, and gives it to the
+/// messages that wait for the session.
+void datagram_shell::close_if_banned(const identity& peer, const error& verdict) {
+  const auto address = by_peer_.find(peer);
+  if (verdict != errc::untrusted || address == by_peer_.end()) return;
+  auto& machine = *links_.at(address->second).machine;
+  run(address->second, [&](auto& fx) { machine.close(verdict, fx); });
+  schedule();
 }
 
 /// Sends waiting messages, once the peer has acknowledged the adverts of their sources.

@@ -56,6 +56,7 @@ private:
   void perform(const bytes& address, datagram_link_effects& fx);
   void send_datagram(const bytes& to, const bytes& datagram, const bytes& local);
   void came_up(const bytes& address, entry& e, const link_up& up);
+  void close_if_banned(const identity& peer, const error& verdict);
   void flush(const identity& peer);
   void ended(const bytes& address, const error& why);
   void tick();

@@ -247,6 +247,8 @@ expected<unit> content_replication::pump(time_ms now, block_effects& out) {
       replicas_.push_back({node, 0, false, std::nullopt});
       targets_.push_back({eris_walk{capability_}, false, false, {}, {}});
     }
+    if (!nobody_left_ || last_refusal_) continue;
+    if (auto why = exchange_.why_members_are_left_out(); why != errc::none) last_refusal_ = std::move(why);
   }
 }
 

@@ -60,7 +60,8 @@ public:
 
   /// Requests the next blocks, and gives up to about `bytes_max` of content to `sink`, in order. Call it at the start,
   /// after each burst of effects that brought a block_arrived, and when the sink has room again.
-  /// An error ends the get: `not_found` (no member has a block), `io_error`, and those of eris_decoder::provide.
+  /// An error ends the get: `not_found` (no member has a block), `untrusted` (the same, but a member has refused to
+  /// say), `io_error`, and those of eris_decoder::provide.
   expected<unit> pump(time_ms now, std::uint64_t bytes_max, const eris_content_sink& sink, block_effects& out);
 
   /// Pass in all such effects of the exchange. Those for other blocks are ignored.

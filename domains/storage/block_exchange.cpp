@@ -45,7 +45,7 @@ void block_exchange::drop_member(const identity& node, block_effects& out) {
   const auto found = members_.find(node);
   if (found == members_.end()) return;
   give_up_flights(found->second, node);
-  end_pushes(node, found->second, out);
+  end_pushes(node, found->second, errc::unreachable, out);
   forget_queue(node, found->second);
   std::erase(fresh_, node);
   members_.erase(found);
@@ -63,17 +63,35 @@ void block_exchange::peer_down(const identity& node, time_ms now, block_effects&
   auto& m = found->second;
   give_up_flights(m, node);
   m.gives = m.is_present = false;
-  m.idle_until = std::max(m.idle_until, now + config_.search_wait_ms);
-  end_pushes(node, m, out);
+  // The link to a member that has banned this node ends again and again. Each put should still learn the reason.
+  if (m.refused_below == 0) m.idle_until = std::max(m.idle_until, now + config_.search_wait_ms);
+  end_pushes(node, m, errc::unreachable, out);
   m.window.restart(); // the next link may be another one
   m.push_window.restart();
   pump(now, out);
   look_around(now, out);
 }
 
-void block_exchange::end_pushes(const identity& node, member& m, block_effects& out) {
-  for (const auto& [id, p] : std::exchange(m.pushes, {}))
-    out.push_back(block_pushed{node, p.token, errc::unreachable, std::nullopt});
+/// The member is asked again in the next round, and for the next content, because its operator may trust this node
+/// then.
+void block_exchange::member_refuses(const identity& node, const error& why, time_ms now, block_effects& out) {
+  const auto found = members_.find(node);
+  if (found == members_.end()) return;
+  auto& m = found->second;
+  m.refusal = why;
+  m.refused_below = next_order_;
+  m.refuses_until = now + config_.refusal_ms;
+  m.gives = false;
+  for (const auto& [name, f] : m.flights)
+    if (const auto w = wants_.find(name); w != wants_.end()) w->second.has.erase(node);
+  give_up_flights(m, node);
+  end_pushes(node, m, why, out);
+  pump(now, out);
+  look_around(now, out);
+}
+
+void block_exchange::end_pushes(const identity& node, member& m, const error& why, block_effects& out) {
+  for (const auto& [id, p] : std::exchange(m.pushes, {})) out.push_back(block_pushed{node, p.token, why, std::nullopt});
   m.pushed_bytes = 0;
 }
 
@@ -110,6 +128,19 @@ std::vector<identity> block_exchange::candidates(time_ms now) {
     return std::pair{now < m.refuses_until, !m.is_present};
   });
   return result;
+}
+
+/// Precondition: `node` is a member.
+error block_exchange::distrust_of(const identity& node) const {
+  return {errc::untrusted, "this node gives the member " + to_short_string(node) + " the trust " +
+                               std::to_string(members_.at(node).trust) + ", which is below serve_trust_min (" +
+                               std::to_string(config_.serve_trust_min) + ")"};
+}
+
+error block_exchange::why_members_are_left_out() const {
+  for (const auto& [node, m] : members_)
+    if (m.trust < config_.serve_trust_min) return distrust_of(node);
+  return {};
 }
 
 /// Up to `count` random trusted members.
@@ -159,13 +190,11 @@ expected<unit> block_exchange::receive(const identity& from, byte_view body, tim
   if (failed_) return errc::io_error;
   const auto found = members_.find(from);
   if (found == members_.end()) return hold(from, body, now);
-  if (found->second.trust < config_.serve_trust_min) {
-    ++stats_.refused;
-    return error{errc::untrusted, "blocks are for trusted members"};
-  }
-  if (now < found->second.punished_until) return errc::untrusted;
+  if (found->second.trust < config_.serve_trust_min) return refuse_distrusted(from, body, out);
+  if (now < found->second.punished_until) return error{errc::untrusted, "the member has misbehaved lately"};
   found->second.punished_until = 0;
   found->second.is_present = true;
+  found->second.refused_below = 0;
   auto m = decode_block_message(body);
   if (!m) { // a later version is no offence; honest members never cause other errors
     if (m.error() != errc::bad_version) misbehaved(from, m.error(), now, out);
@@ -174,6 +203,18 @@ expected<unit> block_exchange::receive(const identity& from, byte_view body, tim
   auto done = std::visit([&](const auto& message) { return on(from, message, now, out); }, *m);
   if (!done && done.error() == errc::io_error) fail(done.error(), out);
   return done;
+}
+
+/// Answers only requests, so that two members that distrust each other do not refuse each other's refusals.
+error block_exchange::refuse_distrusted(const identity& from, byte_view body, block_effects& out) {
+  ++stats_.refused;
+  if (const auto m = decode_block_message(body)) {
+    if (const auto* put = std::get_if<blocks_put>(&*m))
+      send(from, blocks_stored{put->id, errc::untrusted, {}}, out);
+    else if (std::holds_alternative<blocks_get>(*m) || std::holds_alternative<blocks_ask>(*m))
+      send(from, blocks_stored{0, errc::untrusted, {}}, out);
+  }
+  return distrust_of(from);
 }
 
 /// Keeps a request from a node that is not known as a member yet. A node that has just joined may send one before this
@@ -189,7 +230,7 @@ expected<unit> block_exchange::hold(const identity& from, byte_view body, time_m
     return refuse({errc::queue_full, "requests of nodes that are no members yet"});
   const auto m = decode_block_message(body);
   if (!m || !(std::holds_alternative<blocks_get>(*m) || std::holds_alternative<blocks_ask>(*m)))
-    return refuse({errc::untrusted, "blocks are for trusted members"});
+    return refuse({errc::untrusted, "the sender is not known as a member"});
   early_.push_back({from, to_bytes(body), now + config_.early_ms});
   return ok();
 }

@@ -8,6 +8,9 @@
 // (answer_window.hpp: LEDBAT, RFC 6298). Sources: want/have/don't-have as in Bitswap 1.2, random walks of Lv et al.,
 // "Search and replication in unstructured peer-to-peer networks" (2002).
 //
+// In a small domain, a search also asks every member in turn, and ends when all have denied the block. A member denies
+// a block by saying that it lacks it, or by refusing this node.
+//
 // Blocks are hashed before anything else is done with them. A member that sends wrong bytes is reported and not used
 // for a while, and the block is fetched elsewhere. Stored blocks are never fetched again, so a crash loses no progress.
 #pragma once
@@ -72,6 +75,8 @@ public:
   void allow_store(const identity& node, bool allowed) override;
   void peer_up(const identity& node) override;
   void peer_down(const identity& node, time_ms now, block_effects& out) override;
+  void member_refuses(const identity& node, const error& why, time_ms now, block_effects& out) override;
+  void set_block_sources(const std::optional<std::set<identity>>& sources) override;
   void set_tree(const identity& topic, std::vector<identity> neighbours) override;
   expected<unit> want(std::span<const digest> names, std::span<const identity> providers, time_ms now,
                       block_effects& out) override;
@@ -83,6 +88,7 @@ public:
   void tick(time_ms now, block_effects& out) override;
   std::optional<time_ms> next_timer() const override;
   std::vector<identity> candidates(time_ms now) override;
+  error why_members_are_left_out() const override;
   std::size_t push_room(const identity& to) const override;
   const storage_stats& stats() const noexcept override { return stats_; }
 
@@ -111,6 +117,8 @@ private:
     bool gives = false;   ///< it has delivered a block, or said that it has one
     std::uint32_t failures = 0;
     time_ms asked = 0, heard = 0, idle_until = 0, punished_until = 0;
+    error refusal;                   ///< why it has last refused this node
+    std::uint64_t refused_below = 0; ///< it holds for wanted blocks with a lower `order`; 0: it has ended
     // pushes to this member
     std::map<std::uint64_t, push_under_way> pushes;
     std::uint64_t pushed_bytes = 0; ///< bytes of all pushes
@@ -136,6 +144,8 @@ private:
     std::optional<identity> from; ///< the member that it was requested from
     std::set<identity> has;       ///< members that said that they have it
     std::set<identity> lacks;     ///< members that lack it or did not answer; cleared in each round
+    std::set<identity> denied;    ///< the `sources_` that have said that they lack it, in any round
+    time_ms gives_up_at = 0;      ///< set while all sources deny it
     bool timed_out = false;       ///< a request timed out, so an answer may belong to an earlier request
     std::uint32_t round = 0;
     time_ms round_ends = 0;
@@ -156,10 +166,12 @@ private:
   std::vector<identity> some_members(std::size_t count, const std::set<identity>& except);
   std::vector<identity> along(const identity& topic, const std::set<identity>& except);
   void misbehaved(const identity& node, error why, time_ms now, block_effects& out);
-  void end_pushes(const identity& node, member& m, block_effects& out);
+  void end_pushes(const identity& node, member& m, const error& why, block_effects& out);
   void fail(const error& why, block_effects& out);
   void send(const identity& to, const block_message& m, block_effects& out);
   expected<unit> hold(const identity& from, byte_view body, time_ms now);
+  error refuse_distrusted(const identity& from, byte_view body, block_effects& out);
+  error distrust_of(const identity& node) const;
   void hear_early(time_ms now, block_effects& out);
 
   // block_fetch.cpp
@@ -176,6 +188,11 @@ private:
   void pump(time_ms now, block_effects& out);
   bool fill(const identity& who, member& m, time_ms now, block_effects& out);
   bool somebody_may_give(const wanted_block& w, time_ms now) const;
+  void note_denial(wanted_block& w, const identity& who) const;
+  bool denies(const identity& who, const wanted_block& w) const;
+  bool do_all_sources_deny(const wanted_block& w) const;
+  error why_missing(const wanted_block& w) const;
+  std::vector<identity> members_to_ask(const std::vector<digest>& names, bool far);
   void look_around(time_ms now, block_effects& out);
   void ask_fresh(time_ms now, block_effects& out);
   void search(const std::vector<digest>& names, bool far, time_ms now, block_effects& out);
@@ -199,6 +216,7 @@ private:
   random_source* random_;
   block_exchange_config config_;
   members members_;
+  std::optional<std::set<identity>> sources_;       ///< see set_block_sources; also nothing in a large domain
   std::map<identity, std::vector<identity>> trees_; ///< neighbours, by topic
   std::map<digest, wanted_block> wants_;
   std::map<std::uint64_t, digest> open_; ///< wanted and not requested from anybody, in the order of need

@@ -16,6 +16,8 @@ constexpr std::size_t scan_max = 512;        // open wants that are examined for
 constexpr std::uint32_t failures_max = 3;    // in a row; then the member is not asked for a while
 constexpr std::size_t has_max = 16;          // members that are remembered to have a wanted block
 constexpr std::size_t lacks_told_max = 64;   // members that are remembered to lack it without having been asked
+constexpr std::size_t sources_max = 64;      // in a larger domain, asking all members would open too many links
+constexpr std::size_t sources_in_round = 16; // that have not answered and are asked in each round after the first
 
 } // namespace
 
@@ -47,6 +49,10 @@ expected<unit> block_exchange::want(std::span<const digest> names, std::span<con
   pump(now, out);
   look_around(now, out);
   return ok();
+}
+
+void block_exchange::set_block_sources(const std::optional<std::set<identity>>& sources) {
+  sources_ = sources && sources->size() <= sources_max ? sources : std::nullopt;
 }
 
 void block_exchange::unwant(const digest& name) {
@@ -144,6 +150,7 @@ expected<unit> block_exchange::on(const identity& from, const blocks_answer& m, 
     if (w == wants_.end() || w->second.from != from) continue;
     w->second.lacks.insert(from);
     w->second.has.erase(from);
+    note_denial(w->second, from);
     land(w->second, name);
   }
   if (store_->commit_due(now)) HANSE_CHECK(store_->commit());
@@ -160,10 +167,13 @@ expected<unit> block_exchange::on(const identity& from, const blocks_presence& m
     if (const auto w = wants_.find(name); w != wants_.end()) {
       if (w->second.has.size() < has_max) w->second.has.insert(from);
       w->second.lacks.erase(from);
+      w->second.denied.erase(from);
     }
   for (const auto& name : m.missing)
-    if (const auto w = wants_.find(name); w != wants_.end() && w->second.lacks.size() < lacks_told_max)
-      w->second.lacks.insert(from);
+    if (const auto w = wants_.find(name); w != wants_.end()) {
+      if (w->second.lacks.size() < lacks_told_max) w->second.lacks.insert(from);
+      note_denial(w->second, from);
+    }
   pump(now, out);
   look_around(now, out);
   return ok();
@@ -252,21 +262,54 @@ bool block_exchange::somebody_may_give(const wanted_block& w, time_ms now) const
   });
 }
 
+void block_exchange::note_denial(wanted_block& w, const identity& who) const {
+  if (sources_ && sources_->contains(who)) w.denied.insert(who);
+}
+
+/// Whether it is certain that the block will not come from this member. A member that is silent may have it.
+bool block_exchange::denies(const identity& who, const wanted_block& w) const {
+  const auto m = members_.find(who);
+  return m != members_.end() &&
+         (w.denied.contains(who) || w.order < m->second.refused_below || m->second.trust < config_.serve_trust_min);
+}
+
+/// A provider counts even if it is not known as a member yet.
+bool block_exchange::do_all_sources_deny(const wanted_block& w) const {
+  const auto denies_it = [&](const identity& who) { return denies(who, w); };
+  return sources_ && std::ranges::all_of(*sources_, denies_it) && std::ranges::all_of(w.has, denies_it);
+}
+
+/// Returns what may have hidden the block from the search. Empty if nothing has.
+error block_exchange::why_missing(const wanted_block& w) const {
+  for (const auto& [who, m] : members_)
+    if (w.order < m.refused_below) return {m.refusal.code, "no member has sent it, and " + m.refusal.detail};
+  const auto left_out = why_members_are_left_out();
+  if (left_out == errc::none) return {};
+  return {errc::not_found, "no member has sent it, and " + left_out.detail};
+}
+
 /// Handles open wants that no known member can deliver: asks random members, then searches, then gives up.
 void block_exchange::look_around(time_ms now, block_effects& out) {
   // A round ends early only if all members lack the block. A silent member may have it: its link may still be coming
   // up, or it may not yet know that this node has joined.
-  const auto is_denied_by_all = [this](const wanted_block& w) {
-    const auto denies = [&w](const auto& m) { return m.second.is_present && w.lacks.contains(m.first); };
+  const auto is_lacked_by_all = [this](const wanted_block& w) {
+    const auto lacks = [&w](const auto& m) { return m.second.is_present && w.lacks.contains(m.first); };
     const auto gives = [](const auto& m) { return m.second.gives; };
-    return std::ranges::all_of(members_, denies) && std::ranges::any_of(members_, gives);
+    return std::ranges::all_of(members_, lacks) && std::ranges::any_of(members_, gives);
   };
   std::vector<digest> near, far, missing;
   std::size_t scanned = 0;
   for (const auto& [order, name] : open_) {
     if (++scanned > scan_max) break;
     auto& w = wants_.at(name);
-    if ((now < w.round_ends && !is_denied_by_all(w)) || somebody_may_give(w, now)) continue;
+    if (do_all_sources_deny(w)) {
+      // A member that has just joined may have the block. This node learns of it from those that have just answered.
+      if (w.gives_up_at == 0) w.gives_up_at = now + config_.search_wait_ms;
+      if (now >= w.gives_up_at) missing.push_back(name);
+      continue;
+    }
+    w.gives_up_at = 0;
+    if ((now < w.round_ends && !is_lacked_by_all(w)) || somebody_may_give(w, now)) continue;
     if (w.round >= config_.search_rounds_max) {
       missing.push_back(name);
       continue;
@@ -278,8 +321,8 @@ void block_exchange::look_around(time_ms now, block_effects& out) {
     if (near.size() == search_names_max || far.size() == search_names_max) break;
   }
   for (const auto& name : missing) {
+    out.push_back(block_missing{name, why_missing(wants_.at(name))});
     forget(name);
-    out.push_back(block_missing{name});
   }
   if (!near.empty()) search(near, false, now, out);
   if (!far.empty()) search(far, true, now, out);
@@ -301,9 +344,22 @@ void block_exchange::ask_fresh(time_ms now, block_effects& out) {
   }
 }
 
+/// Returns random members. A `far` search adds sources that have yet to answer, so that it can end early.
+std::vector<identity> block_exchange::members_to_ask(const std::vector<digest>& names, bool far) {
+  auto asked = some_members(config_.ask_width, {});
+  if (!far || !sources_) return asked;
+  std::set<identity> except{asked.begin(), asked.end()};
+  for (const auto& [who, m] : members_) {
+    const auto denies_it = [this, &id = who](const digest& name) { return denies(id, wants_.at(name)); };
+    if (!sources_->contains(who) || std::ranges::all_of(names, denies_it)) except.insert(who);
+  }
+  std::ranges::copy(some_members(sources_in_round, except), std::back_inserter(asked));
+  return asked;
+}
+
 void block_exchange::search(const std::vector<digest>& names, bool far, time_ms, block_effects& out) {
   ++stats_.searches;
-  for (const auto& to : some_members(config_.ask_width, {})) send(to, blocks_ask{names}, out);
+  for (const auto& to : members_to_ask(names, far)) send(to, blocks_ask{names}, out);
   if (!far) return;
   const auto nonce = [this] {
     const auto n = random_->next_u64();

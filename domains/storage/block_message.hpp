@@ -63,7 +63,8 @@ struct blocks_put {
   std::vector<byte_view> blocks; ///< their names are their hashes
 };
 
-/// The result of a put, sent after the commit. `receipt` is empty if nothing was kept.
+/// The result of a put, sent after the commit. `receipt` is empty if nothing was kept. No put has the id 0, with which
+/// a member refuses a get or an ask. Earlier releases ignore that, but would take a new kind of message for an offence.
 struct blocks_stored {
   std::uint64_t id = 0;
   errc code = errc::none; ///< why blocks were refused

@@ -132,7 +132,8 @@ expected<unit> block_exchange::on(const identity& from, const blocks_search& m, 
     return errc::queue_full;
   }
   const auto asker = members_.find(m.asker);
-  if (asker == members_.end() || asker->second.trust < config_.serve_trust_min) return errc::untrusted;
+  if (asker == members_.end()) return error{errc::untrusted, "the asker of a search is not known as a member"};
+  if (asker->second.trust < config_.serve_trust_min) return distrust_of(m.asker);
   if (!nonces_.insert(m.nonce).second) return errc::replayed;
   nonce_order_.push_back(m.nonce);
   while (nonce_order_.size() > config_.nonces_max) {
@@ -292,6 +293,12 @@ void block_exchange::time_out_pushes(const identity& who, member& m, time_ms now
 }
 
 expected<unit> block_exchange::on(const identity& from, const blocks_stored& m, time_ms now, block_effects& out) {
+  if (m.code == errc::untrusted) {
+    const auto why = "the member " + to_short_string(from) + " gives this node less trust than serve_trust_min (" +
+                     std::to_string(config_.serve_trust_min) + ")";
+    member_refuses(from, {m.code, why}, now, out);
+    return ok();
+  }
   auto& who = members_.at(from);
   const auto found = who.pushes.find(m.id);
   if (found == who.pushes.end()) return ok(); // the answer to a repeated push

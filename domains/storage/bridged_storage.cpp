@@ -41,6 +41,19 @@ void bridged_storage::peer_down(const identity& node, time_ms now, block_effects
   }
 }
 
+void bridged_storage::member_refuses(const identity& node, const error& why, time_ms now, block_effects& out) {
+  for (auto* protocol : {own_.get(), common_.get()}) {
+    block_effects effects;
+    protocol->member_refuses(node, why, now, effects);
+    take_effects(*protocol, std::move(effects), out);
+  }
+}
+
+void bridged_storage::set_block_sources(const std::optional<std::set<identity>>& sources) {
+  own_->set_block_sources(sources);
+  common_->set_block_sources(sources);
+}
+
 void bridged_storage::set_tree(const identity& topic, std::vector<identity> neighbours) {
   own_->set_tree(topic, neighbours);
   common_->set_tree(topic, std::move(neighbours));

@@ -32,6 +32,8 @@ public:
   void allow_store(const identity& node, bool allowed) override;
   void peer_up(const identity& node) override;
   void peer_down(const identity& node, time_ms now, block_effects& out) override;
+  void member_refuses(const identity& node, const error& why, time_ms now, block_effects& out) override;
+  void set_block_sources(const std::optional<std::set<identity>>& sources) override;
   void set_tree(const identity& topic, std::vector<identity> neighbours) override;
   expected<unit> want(std::span<const digest> names, std::span<const identity> providers, time_ms now,
                       block_effects& out) override;
@@ -44,6 +46,7 @@ public:
   void tick(time_ms now, block_effects& out) override;
   std::optional<time_ms> next_timer() const override;
   std::vector<identity> candidates(time_ms now) override;
+  error why_members_are_left_out() const override { return common_->why_members_are_left_out(); }
   const storage_stats& stats() const noexcept override;
 
 private:

@@ -12,6 +12,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <variant>
 
 namespace hanse {
@@ -25,7 +26,7 @@ struct block_arrived {
 /// No member was found that has the block, or the store has refused it. It is no longer wanted.
 struct block_missing {
   digest name;
-  error refusal = {}; ///< of the store
+  error refusal = {}; ///< of the store or a member; may also say why a member was not asked
 };
 
 /// A push has ended. `why` is none if `receipt` covers everything.
@@ -81,6 +82,13 @@ public:
   /// A hint that there is no link to the member any more. It may be back soon.
   virtual void peer_down(const identity&, time_ms, block_effects&) {}
 
+  /// A hint that the member refuses all requests of this node, for example because it has banned this node.
+  virtual void member_refuses(const identity&, const error&, time_ms, block_effects&) {}
+
+  /// A hint: only these members can have blocks, so a search may end when they have all said that they lack one.
+  /// Nothing means that this node may not know all members yet, which is also the state at the start.
+  virtual void set_block_sources(const std::optional<std::set<identity>>&) {}
+
   /// A hint for searches: the neighbours in the tree of a topic. None: forget the topic.
   virtual void set_tree(const identity&, std::vector<identity>) {}
 
@@ -115,6 +123,9 @@ public:
   /// Members that blocks can be pushed to: trusted and not punished. The most promising come first, and equal ones
   /// are in random order.
   virtual std::vector<identity> candidates(time_ms now) = 0;
+
+  /// Names a member that this node trusts too little to exchange blocks with it. Empty if there is none.
+  virtual error why_members_are_left_out() const { return {}; }
 
   virtual const storage_stats& stats() const noexcept = 0;
 

@@ -59,6 +59,7 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
       {"has a damaged row", "See docs/guide/backups.md."},
       {"database is locked", "Stop the other node first: hanse node stop."},
       {"Cannot assign requested address", "Listen on an address of this machine; ip address lists them."},
+      {"serve_trust_min", "The operator of the node that refuses can raise its trust with hanse trust."},
       {"cannot log in to", "Try that login by hand, or take the host off the list."},
       {"it needs a relay", "Is the node running? Compare hanse peers and its log. For a relay, see docs/guide/nat.md."},
       {"advertised by a remote node",

@@ -26,10 +26,41 @@ TEST_CASE("nodes that are not trusted members get nothing") {
   fixture f;
   const auto here = f.keep(1);
   CHECK(f.hear(4, blocks_put{1, lease_forever, {block_of(9)}}).code() == errc::untrusted); // not a member
+  CHECK(f.out.empty());
   f.exchange.set_member(key_of(1).identity(), 63);
   CHECK(f.hear(1, blocks_get{{here}}).code() == errc::untrusted);
   CHECK(f.hear(1, blocks_put{1, lease_forever, {block_of(9)}}).code() == errc::untrusted);
-  CHECK(f.out.empty());
+  CHECK(f.said<blocks_stored>().size() == f.out.size()); // only refusals
+  CHECK_FALSE(*f.store.has(blake2b_256(block_of(9))));
+}
+
+TEST_CASE("a member with too little trust learns that for each request, and gets no answer to an answer") {
+  fixture f;
+  const auto here = f.keep(1);
+  f.exchange.set_member(key_of(1).identity(), 63);
+  const auto answers_to = [&](const block_message& m) {
+    f.out.clear();
+    CHECK(f.hear(1, m).error().detail.ends_with("the trust 63, which is below serve_trust_min (64)"));
+    return f.said<blocks_stored>();
+  };
+  const auto refusal = [](std::uint64_t id) {
+    return std::vector{std::pair{key_of(1).identity(), encode(blocks_stored{id, errc::untrusted, {}})}};
+  };
+  CHECK((answers_to(blocks_put{7, lease_forever, {block_of(9)}}) == refusal(7)));
+  CHECK((answers_to(blocks_get{{here}}) == refusal(0)));
+  CHECK((answers_to(blocks_ask{{here}}) == refusal(0)));
+  CHECK(answers_to(blocks_stored{0, errc::untrusted, {}}).empty());
+}
+
+TEST_CASE("a push that a member refuses for trust ends at once, and names the member") {
+  fixture f;
+  const auto member = key_of(1).identity();
+  REQUIRE(f.exchange.push(member, 7, {f.keep(1)}, lease_forever, start, f.out));
+  REQUIRE(f.hear(1, blocks_stored{1, errc::untrusted, {}}));
+  const auto pushed = f.effects<block_pushed>();
+  REQUIRE(pushed.size() == 1);
+  CHECK(pushed[0].why == errc::untrusted);
+  CHECK(pushed[0].why.detail.find(to_short_string(member)) != std::string::npos);
 }
 
 TEST_CASE("members beyond the configured number get nothing") {

@@ -130,6 +130,115 @@ TEST_CASE("a search ends early only when each member, linked or not, has said th
   CHECK(f.effects<block_missing>().size() == 1);
 }
 
+namespace {
+
+/// A search for one block among members that answer every ask at once.
+struct search_fixture : fixture {
+  const std::vector<digest> names{blake2b_256(block_of(1))};
+  std::map<identity, block_message> answers; ///< a member without one is silent
+  std::set<identity> members;
+
+  explicit search_fixture(std::uint64_t count = 3) {
+    for (std::uint64_t i = 1; i <= count; ++i) add_member(i);
+    exchange.set_block_sources(members);
+  }
+
+  void add_member(std::uint64_t key) {
+    const auto member = key_of(key).identity();
+    exchange.set_member(member, 128);
+    members.insert(member);
+    answers[member] = blocks_presence{{}, names};
+  }
+
+  /// Returns after how many milliseconds the search has given up.
+  time_ms search(const std::vector<identity>& providers = {}) {
+    REQUIRE(exchange.want(names, providers, start, out));
+    for (auto now = start; now < start + 100'000; now += 100) {
+      auto requests = said<blocks_ask>();
+      std::ranges::copy(said<blocks_get>(), std::back_inserter(requests));
+      out.clear();
+      for (const auto& [to, body] : requests)
+        if (answers.contains(to)) (void)exchange.receive(to, encode(answers.at(to)), now, out);
+      exchange.tick(now, out);
+      if (!effects<block_missing>().empty()) return now - start;
+    }
+    FAIL("the search does not end");
+    return 0;
+  }
+
+  error reason() { return effects<block_missing>().at(0).refusal; }
+};
+
+} // namespace
+
+TEST_CASE("a search ends a second after the last member has said that it lacks the block") {
+  CHECK(search_fixture{3}.search() == 1000);
+  CHECK(search_fixture{20}.search() == 2100);
+  CHECK(search_fixture{64}.search() <= 16'100);
+}
+
+TEST_CASE("a search ends after a second if this node is the only member") {
+  search_fixture f{0};
+  CHECK(f.search() == 1000);
+}
+
+TEST_CASE("a search takes its full time if some member may still have the block") {
+  search_fixture f;
+  std::vector<identity> providers;
+  SUBCASE("a member is silent") {
+    f.answers.erase(key_of(2).identity());
+  }
+  SUBCASE("this node may not know all members") {
+    f.exchange.set_block_sources(std::nullopt);
+  }
+  SUBCASE("a provider is not known as a member yet") {
+    providers.push_back(key_of(9).identity());
+  }
+  CHECK(f.search(providers) >= 60'000);
+}
+
+TEST_CASE("a member that becomes known just after the others have answered is still asked") {
+  search_fixture f;
+  REQUIRE(f.exchange.want(f.names, {}, start, f.out));
+  for (const std::uint64_t member : {1, 2, 3}) REQUIRE(f.hear(member, blocks_presence{{}, f.names}));
+  f.add_member(4);
+  f.exchange.set_block_sources(f.members);
+  f.exchange.tick(start + 900, f.out);
+  f.exchange.tick(start + 1100, f.out);
+  REQUIRE(f.hear(4, blocks_presence{f.names, {}}, start + 1200));
+  CHECK(f.effects<block_missing>().empty());
+  CHECK(f.said<blocks_get>().size() == 1);
+}
+
+TEST_CASE("a search names a member that has refused it for trust, and the next search asks that member again") {
+  search_fixture f;
+  const auto member = key_of(2).identity();
+  f.answers[member] = blocks_stored{0, errc::untrusted, {}};
+  CHECK(f.search({member}) <= 1200);
+  CHECK(f.reason() == errc::untrusted);
+  CHECK(f.reason().detail.find(to_short_string(member)) != std::string::npos);
+  f.out.clear();
+  f.answers[member] = blocks_presence{{}, f.names};
+  CHECK(f.search() == 1000);
+  CHECK(f.reason() == errc::none);
+}
+
+TEST_CASE("a provider's refusal does not shorten the wait for a silent member") {
+  search_fixture f;
+  f.answers[key_of(1).identity()] = blocks_stored{0, errc::untrusted, {}};
+  f.answers.erase(key_of(2).identity());
+  CHECK(f.search({key_of(1).identity()}) >= 60'000);
+  CHECK(f.reason() == errc::untrusted);
+}
+
+TEST_CASE("a search does not wait for a member that this node trusts too little, and says so") {
+  search_fixture f;
+  f.exchange.set_member(key_of(2).identity(), 63);
+  CHECK(f.search() == 1000);
+  CHECK(f.reason() == errc::not_found);
+  CHECK(f.reason().detail.find("the trust 63") != std::string::npos);
+}
+
 TEST_CASE("a block that two readers want is fetched until both give it up") {
   fixture f;
   const std::vector names{blake2b_256(block_of(1))};

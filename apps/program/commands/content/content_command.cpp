@@ -118,16 +118,20 @@ struct transfer {
   content_client client;
 };
 
+std::string_view advice_for_refusal(const std::string& refusal) {
+  if (refusal.find("table_full") != std::string::npos)
+    return "A member's quota is full. Make room there, or take this content back with hanse remove.";
+  if (refusal.find("untrusted") != std::string::npos)
+    return "The operator of the node that refuses can raise its trust with hanse trust. Then put it again.";
+  return "See who is online: hanse domain members DOMAIN. Put it again when more members are online.";
+}
+
 /// Prints a warning if there are fewer replicas than requested.
 void check_replicas(command_context& c, std::uint32_t wished, std::uint64_t found, const std::string& refusal) {
   if (found >= wished) return;
   c.exit_code = exit_failed;
   c.err << "hanse: the content is stored here and at " << found << " of " << wished << " other members"
-        << (refusal.empty() ? "" : ": " + refusal)
-        << (refusal.find("table_full") != std::string::npos
-                ? "\n       A member's quota is full. Make room there, or take this content back with hanse remove.\n"
-                : "\n       See who is online: hanse domain members DOMAIN. Put it again when more members are "
-                  "online.\n");
+        << (refusal.empty() ? "" : ": " + refusal) << "\n       " << advice_for_refusal(refusal) << '\n';
 }
 
 void put_directory(command_context& c, const put_options& o, transfer& t) {
@@ -141,7 +145,7 @@ void put_directory(command_context& c, const put_options& o, transfer& t) {
               {"files", done.files},       {"directories", done.directories},
               {"left_out", done.left_out}, {"replicas_least", done.replicas}};
   c.print(with_old_keys("content_put", answer), [&] { c.out << *content << std::endl; });
-  check_replicas(c, o.replicas, done.replicas, "");
+  check_replicas(c, o.replicas, done.replicas, done.refusal);
 }
 
 void put(command_context& c, const put_options& o) {

@@ -2,6 +2,7 @@
 #include "hanse/program/commands/content/content_tree.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/json/json_field.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/program/commands/content/part_stream.hpp"
 
@@ -376,6 +377,7 @@ expected<std::string> put_tree(const content_client& client, const fs::path& dir
   done.directories = *directories;
   done.bytes = answer->at("bytes").get<std::uint64_t>();
   done.replicas = static_cast<std::uint32_t>(answer->at("replicas").size());
+  done.refusal = field(*answer, "refusal");
   return answer->at("content").get<std::string>();
 }
 

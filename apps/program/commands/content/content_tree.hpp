@@ -38,6 +38,7 @@ struct tree_summary {
   std::uint64_t files_in_all = 0, bytes_in_all = 0; ///< 0 until they are known
   std::vector<std::string> left_out;                ///< neither files nor directories
   std::uint32_t replicas = 0;                       ///< the lowest number of replicas that any part has
+  std::string refusal;                              ///< may say why replicas are missing
 };
 
 /// Stores everything below `directory` and returns the capability of its manifest. A manifest is stored after all that
