@@ -1,6 +1,7 @@
 // Waits are one-shot. A busy owner is not woken, and reads everything at once later.
 #include "hanse/actors/sockets/stream_socket.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <sys/epoll.h>
@@ -106,13 +107,18 @@ expected<byte_view> stream_socket::read(std::size_t size_max) {
 std::size_t stream_socket::write_some(byte_view data) {
   std::size_t total = 0;
   while (total < data.size() && !broken_) {
-    const auto count = ::send(fd_.get(), data.data() + total, data.size() - total, MSG_NOSIGNAL | MSG_DONTWAIT);
+    // TCP adds nothing to a packet that ends with MSG_EOR, but only a complete `send` sets that mark.
+    const bool is_limited = segment_max_ != 0;
+    const auto size = std::min(data.size() - total, is_limited ? segment_room_ : SIZE_MAX);
+    const auto count =
+        ::send(fd_.get(), data.data() + total, size, MSG_NOSIGNAL | MSG_DONTWAIT | (is_limited ? MSG_EOR : 0));
     if (count < 0 && errno == EINTR) continue;
     if (count < 0 && errno == EAGAIN) break;
-    if (count < 0)
-      broken_ = true;
-    else
-      total += static_cast<std::size_t>(count);
+    broken_ = count < 0;
+    if (broken_) break;
+    const auto sent = static_cast<std::size_t>(count);
+    total += sent;
+    if (is_limited) segment_room_ = sent == size ? segment_max_ : segment_room_ - sent;
   }
   return total;
 }

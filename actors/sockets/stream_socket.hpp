@@ -66,6 +66,10 @@ public:
   /// `data` empty. Returns how many bytes were written.
   std::size_t write(bytes& data);
 
+  /// Makes TCP put at most `size_max` bytes into one packet. Each packet then costs a system call. Call this before the
+  /// first `write`.
+  void limit_segments(std::size_t size_max) noexcept { segment_max_ = segment_room_ = size_max; }
+
   /// Bytes that wait until the peer reads.
   std::size_t pending() const noexcept { return output_.size() - written_; }
 
@@ -82,8 +86,10 @@ private:
   socket_fd fd_;
   std::uint64_t id_;
   bytes output_;
-  std::size_t written_ = 0; ///< bytes of `output_` that were written
-  bool broken_ = false;     ///< nothing can be written any more; `read` returns the reason
+  std::size_t written_ = 0;      ///< bytes of `output_` that were written
+  std::size_t segment_max_ = 0;  ///< 0: no limit
+  std::size_t segment_room_ = 0; ///< bytes that the packet which `send` has left unfinished may still take
+  bool broken_ = false;          ///< nothing can be written any more; `read` returns the reason
 };
 
 } // namespace hanse

@@ -87,11 +87,32 @@ void link_shell::watch_socket() {
       compat::anon_send(me, resume_atom_v);
   };
   try {
+    const int fd = socket.get();
     socket_.emplace(std::move(poller), std::move(socket), on_ready);
+    watch_packets(fd);
     services_->note_trouble("socket_not_watched", "", {});
   } catch (const std::system_error& e) { // the socket is closed, and the handshake times out
     services_->note_trouble("socket_not_watched", "", {errc::io_error, e.what()});
   }
+}
+
+void link_shell::watch_packets(int fd) {
+  const auto& host = gauge_->ends().remote.host;
+  if (host.empty()) return;
+  packets_.emplace(peers_.memory->black_holes, fd, host, services_->now_ms());
+  if (!packets_->needs_small_packets()) return;
+  socket_->limit_segments(internal::small_segment_bytes);
+  gauge_->sends_small_packets = true;
+}
+
+/// Ends the link if its path drops large packets, so that the next link can send small ones.
+void link_shell::end_if_stuck() {
+  if (ended_ || !packets_ || !packets_->is_stuck(services_->now_ms())) return;
+  const error why{errc::timed_out, "the path to " + gauge_->ends().remote.host +
+                                       " drops large packets (an MTU black hole); the next link sends small ones"};
+  services_->log(log_level::warning, "large_packets_lost", {{"peer", to_short_string(peer_)}, {"reason", why.detail}});
+  socket_.reset();
+  run([&](auto& fx) { link_.disconnected(why, fx); });
 }
 
 link_shell::~link_shell() {
@@ -562,7 +583,7 @@ void link_shell::on_socket() {
   if (!socket_ && !ended_) return send_waiting(); // a simulated wire has room
   if (!socket_) return;
   bytes nothing;
-  if (socket_->pending() > 0) link_.written(socket_->write(nothing), services_->now_ms());
+  if (socket_->pending() > 0) write_to_socket(nothing);
   if (ended_ && socket_->is_drained()) {
     socket_.reset();
     if (leaving_) self_->quit();
@@ -603,7 +624,7 @@ void link_shell::write(bytes& data) {
   services_->counters.bytes_sent.inc(size);
   if (socket_) {
     const bool waited = socket_->pending() > 0;
-    link_.written(socket_->write(data), services_->now_ms());
+    write_to_socket(data);
     if (!waited && socket_->pending() > 0) wait_for_socket();
     return;
   }
@@ -612,12 +633,20 @@ void link_shell::write(bytes& data) {
   link_.written(size, services_->now_ms());
 }
 
+void link_shell::write_to_socket(bytes& data) {
+  const auto count = socket_->write(data);
+  if (packets_) packets_->written(count);
+  link_.written(count, services_->now_ms());
+}
+
 void link_shell::schedule_tick(time_ms now) {
   if (ended_) return;
-  const auto due = up_ && has_news() ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
+  const bool is_busy = (up_ && has_news()) || (packets_ && packets_->is_watching());
+  const auto due = is_busy ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
   // A link ticks every few seconds. So it needs no waking when the clock jumps, but notices that for the other actors.
   timer_.set(self_, due, now, [this] {
     services_->jumps.look(services_->now_ms());
+    end_if_stuck();
     run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
     measure();
     if (!outbox_.empty()) send_later(); // a receipt may be overdue

@@ -7,6 +7,7 @@
 #include "hanse/actors/base/mem_network.hpp"
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
+#include "hanse/actors/sockets/internal/black_holes.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/sockets/stream_socket.hpp"
 #include "hanse/actors/transport/internal/frame_quota.hpp"
@@ -40,6 +41,7 @@ struct link_memory {
   std::atomic<std::size_t> unhandled{0}; ///< bytes that were received and are under way
   /// The quotas of a bounded node. A direct link carries the relayed frames, so those must not use up its quota.
   internal::frame_quota direct_frames, relayed_frames;
+  internal::black_hole_table black_holes;
 };
 
 /// The connection to the peer.
@@ -115,6 +117,9 @@ private:
   void on_socket();
   void read_from_wire(bool at_any_rate = false);
   void write(bytes& data);
+  void write_to_socket(bytes& data);
+  void watch_packets(int fd);
+  void end_if_stuck();
   void wait_for_socket();
   time_ms debt_pause_ms(time_ms now) const;
   internal::frame_quota& frames() const;
@@ -139,6 +144,7 @@ private:
   identity peer_;
   std::pair<std::shared_ptr<socket_poller>, socket_fd> unwatched_; ///< until the actor runs
   std::optional<stream_socket> socket_;
+  std::optional<internal::black_hole_watch> packets_; ///< only with TCP
   caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
   internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
   std::deque<caf::byte_buffer> unread_;               ///< from `far_`; it waits only while reading pauses

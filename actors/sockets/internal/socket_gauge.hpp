@@ -4,6 +4,7 @@
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/protocols/wire/path.hpp"
 
+#include <atomic>
 #include <mutex>
 
 namespace hanse::internal {
@@ -24,6 +25,8 @@ public:
   }
 
   const tcp_ends& ends() const noexcept { return ends_; }
+
+  std::atomic<bool> sends_small_packets{false}; ///< the path drops large ones; see black_holes.hpp
 
 private:
   const tcp_ends ends_;

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/log_losses.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine_copies.hpp"
+#include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
@@ -421,6 +422,20 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
                                      "Upgrade them; they work together with this node, but don't tell it the time.")));
 }
 
+/// Reports the links that send small packets, because their paths drop large ones.
+void examine_paths(const node_parts& n, const std::vector<peer_info>& peers, json& findings) {
+  for (const auto& p : peers) {
+    const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(n.node->services().gauge_of(p.id));
+    if (!gauge || !gauge->sends_small_packets) continue;
+    const auto name = shown_name(p);
+    findings.push_back(
+        as_note(finding("mtu", false,
+                        "the path to " + name + " (" + gauge->ends().remote.host +
+                            ") drops large packets, so this node sends small ones",
+                        "Let ICMP pass on that path, or lower the MTU of the route to that address.", name)));
+  }
+}
+
 /// A program may have ended on purpose. That is a fault only if its engine has left messages for which others may wait.
 json finding_of_absent_program(engine_host& h, const engine_record& e) {
   const bool has_messages = has_undelivered(h.node(), e.id);
@@ -613,6 +628,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
   examine_log(findings);
   examine_peers(peers, findings);
+  examine_paths(n, peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
   HANSE_CHECK(examine_domains(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
