@@ -645,6 +645,12 @@ void router_shell::dropped(const envelope* message, const error& why) {
                           {{"peer", to_short_string(message->destination)},
                            {"reason", "it has only private or loopback addresses, so its events do not arrive here, "
                                       "and ours not there; set allow_private, or add its ticket to the peers"}});
+  // The node's own protocols keep trying to reach a banned member, and would fill the log.
+  if (message && is_refusal_by_sender(why.code) && (is_call(*message) || !message->protocol.name.starts_with("hanse.")))
+    return services_->log(log_level::warning, "route_refused",
+                          {{"source", to_short_string(message->source)},
+                           {"destination", to_short_string(message->destination)},
+                           {"reason", to_string(why)}});
   if (why.code == errc::table_full && !why.detail.empty())
     return services_->log(log_level::warning, "table_full", {{"reason", why.detail}});
   if (!services_->logs(log_level::debug)) return;

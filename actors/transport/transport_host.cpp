@@ -26,8 +26,8 @@ void sign_parcel(parcel& p, random_source& random) {
   std::vector<const envelope*> messages;
   for (const auto& m : p.messages) messages.push_back(&m.message);
   p.payload = seal(*p.messages.front().signer, messages, random);
-  for (auto& m : p.messages)
-    if (!m.message.transport.datagrams) m.message.body = {};
+  for (auto& m : p.messages) // only those keep their bodies that the router may have to send another way
+    if (!m.message.transport.datagrams && !m.needs_session) m.message.body = {};
 }
 
 } // namespace

@@ -22,7 +22,8 @@ namespace hanse {
 inline constexpr std::size_t trust_entries_max = 65'536; ///< identities whose trust was set
 inline constexpr std::uint8_t trust_banned = 0;
 inline constexpr std::uint8_t trust_default = 128;
-inline constexpr std::int32_t reputation_max = 1000;                  ///< and -1000
+inline constexpr std::int32_t reputation_max = 1000; ///< and -1000
+inline constexpr std::int32_t reputation_step = 100; ///< routing sets a node back for each such step below 0
 inline constexpr std::uint64_t reputation_half_life_ms = 3600 * 1000; ///< an hour forgives half
 inline constexpr std::string_view advert_table = "advert";            ///< where `advert_persist` writes go
 

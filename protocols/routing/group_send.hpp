@@ -66,6 +66,7 @@ public:
   std::optional<time_ms> next_timer() const;
 
   bool done() const noexcept { return done_; }
+  bool is_late(std::size_t member) const { return leaves_.at(member).now == state::late; }
   std::size_t members() const noexcept { return leaves_.size(); }
 
 private:

@@ -1,12 +1,13 @@
 // The routing decision. `decider` walks the tree of groups. At each level it asks the protocol of that kind for
-// candidates, drops those that trust or preferences exclude, ranks the rest, and lets the policy reorder them.
+// candidates, drops those that trust or preferences exclude, ranks the rest (ranking.hpp), and lets the policy reorder
+// them.
 
 #include "hanse/protocols/routing/routing.hpp"
 
 #include "hanse/protocols/routing/internal/builtin_routing.hpp"
+#include "hanse/protocols/routing/internal/ranking.hpp"
 
 #include <algorithm>
-#include <tuple>
 
 namespace hanse {
 
@@ -42,32 +43,23 @@ std::uint8_t routing_view::trust_in_member(const identity& node, const protocol_
   return adverts().trust(node);
 }
 
-namespace {
-
-/// What a usable candidate is ranked by; smaller is better.
-struct rank_key {
-  bool unadvertised = false; ///< no advert says where it is; tried last
-  bool remote = false;
-  bool unconnected = false;
-  int distrust = 0;
-  std::int32_t disrepute = 0;
-  std::uint32_t rtt_us = 0;
-  std::uint32_t loss_ppm = 0;
-  std::uint64_t tie = 0;
-  friend auto operator<=>(const rank_key&, const rank_key&) = default;
-};
-
-/// Spreads requests with different `tie` over equal candidates. A multiplicative mix is enough for that.
-std::uint64_t mix(std::uint64_t tie, const identity& id) noexcept {
-  auto x = (static_cast<std::uint64_t>(std::hash<identity>{}(id)) ^ tie) * 0x9e3779b97f4a7c15u;
-  return x ^ (x >> 32);
+member_status routing_view::status_of(const route_candidate&, const route_request&) const {
+  return {};
 }
 
-struct usable {
-  route r;
-  rank_key rank;
-  std::size_t report = 0; ///< its index in the decider's reports
+namespace {
+
+/// The candidates of one group or domain that may get the message.
+struct usable_list {
+  std::vector<route> routes;
+  std::vector<candidate_report> facts; ///< for each route
+  std::vector<std::size_t> reports;    ///< for each route, its index in the explanation
+  std::vector<route> unadvertised;     ///< engines whose node is unknown; they are tried last
+  error first_exclusion;
+  error refusal; ///< names the first candidate that trust or a constraint has excluded
 };
+
+using candidate_order = std::vector<std::size_t>; ///< indexes in a usable_list, best first
 
 error excluded(errc code, const char* text) {
   return {code, text};
@@ -99,11 +91,9 @@ public:
     if (why_) why_->kind = kind;
     is_to_domain_ = kind == destination_kind::domain;
     // The two common cases need no candidate list: the hot path allocates nothing.
-    if (!why_ && table_.direct_[static_cast<std::size_t>(kind)] && !table_.policy_of(kind)) {
-      route_candidate only{to, internal::host_of(to, kind, view_), 1};
-      rank_key unused;
-      return judge(only, unused, nullptr);
-    }
+    if (!why_ && table_.direct_[static_cast<std::size_t>(kind)] && !table_.policy_of(kind))
+      return judge({to, internal::host_of(to, kind, view_), 1}, nullptr);
+    has_members_ = is_to_domain_ || kind == destination_kind::group;
     return expand(to, kind, 0);
   }
 
@@ -111,22 +101,24 @@ private:
   expected<route> expand(const identity& to, destination_kind kind, std::size_t depth);
   expected<route> spread();
   void show_in_order(const std::vector<route>& members);
-  expected<route> route_to(const identity& to, const candidate_set& set, std::size_t depth,
+  expected<route> route_to(const identity& to, destination_kind kind, const candidate_set& set, std::size_t depth,
                            const routing_policy* policy);
-  expected<route> judge(const route_candidate& c, rank_key& rank, candidate_report* report);
+  expected<route> judge(const route_candidate& c, candidate_report* report);
+  expected<route> judge_group(const identity& group, std::size_t depth, candidate_report& report);
   expected<way> check(const route_candidate& c, std::uint8_t trust, bool local, candidate_report* report);
   expected<unit> check_group(const identity& to);
-  expected<std::vector<usable>> usable_candidates(const candidate_set& set, std::size_t depth, bool reports);
-  expected<unit> apply(const routing_policy& policy, std::vector<usable>& list);
-  expected<route> choose(const identity& to, const candidate_set& set, std::vector<usable> list);
+  usable_list usable_candidates(const candidate_set& set, std::size_t depth);
+  candidate_order rank(usable_list& list, destination_kind kind);
+  expected<unit> apply(const routing_policy& policy, usable_list& list, candidate_order& order);
+  expected<route> choose(const identity& to, const candidate_set& set, usable_list list, const candidate_order& order);
+  void explain(const usable_list& list, std::size_t index, const error& why);
 
   const routing& table_;
   const route_request& request_;
   const routing_view& view_;
   route_explanation* why_;
-  bool is_to_domain_ = false;
-  std::vector<candidate_report> unexplained_; ///< the reports for policies if there is no explanation
-  std::vector<candidate_report>& reports_ = why_ ? why_->candidates : unexplained_;
+  bool is_to_domain_ = false, has_members_ = false;
+  candidate_report last_chosen_; ///< the lowest-ranked member that `choose` has needed for its threshold
 };
 
 /// Returns the way to a candidate if trust and preferences allow it. Fills in `report`, which may be null.
@@ -146,9 +138,7 @@ expected<way> routing::decider::check(const route_candidate& c, std::uint8_t tru
   if (wanted.scope == scope_kind::local) return excluded(errc::constraint, "scope is local, the engine is not");
   if (c.node.is_none()) return excluded(errc::no_route, "no advert says which node hosts it");
   if (trust < wanted.trust_min)
-    return why_ ? error{errc::untrusted,
-                        "trust " + std::to_string(trust) + " is below " + std::to_string(wanted.trust_min)}
-                : excluded(errc::untrusted, "trust is below trust_min");
+    return error{errc::untrusted, "trust " + std::to_string(trust) + " is below " + std::to_string(wanted.trust_min)};
   if (wanted.scope == scope_kind::domain) HANSE_CHECK(check_domain(wanted.domain, c.node, view_));
   const auto rtt = store.measured(c.node).rtt_us;
   if (wanted.rtt_max_ms != 0 && rtt && *rtt > std::uint64_t{wanted.rtt_max_ms} * 1000)
@@ -156,14 +146,16 @@ expected<way> routing::decider::check(const route_candidate& c, std::uint8_t tru
   return view_.way_to(c.node, request_);
 }
 
-/// Returns the route to an individual candidate and sets its rank, or returns why it is excluded.
-expected<route> routing::decider::judge(const route_candidate& c, rank_key& rank, candidate_report* report) {
+/// Returns the route to an individual candidate, or why it is excluded. Fills in `report`, which may be null.
+expected<route> routing::decider::judge(const route_candidate& c, candidate_report* report) {
   const bool local = c.node == view_.self();
   const auto& store = view_.adverts();
   const auto trust = is_to_domain_ && c.destination == c.node ? view_.trust_in_member(c.node, request_.protocol)
                                                               : store.trust_in_engine(c.destination, c.node);
   HANSE_TRY(auto by, check(c, trust, local, report));
   if (report && !local) report->by = to_string(by);
+  if (report && has_members_) report->status = view_.status_of(c, request_);
+  if (report && !by.carrier.empty()) report->status.is_unreachable = false; // it needs no link
   route r;
   r.what = local ? route::kind::local : route::kind::remote;
   r.destination = c.destination;
@@ -173,14 +165,18 @@ expected<route> routing::decider::judge(const route_candidate& c, rank_key& rank
     r.connected = view_.connected(c.node);
     r.by = std::move(by);
   }
-  const auto& m = store.measured(c.node);
-  rank.remote = !local;
-  rank.unconnected = !local && !r.connected;
-  rank.distrust = 255 - trust;
-  rank.disrepute = -(store.reputation(c.node, request_.now) / 100);
-  rank.rtt_us = m.rtt_us.value_or(UINT32_MAX); // nodes that were measured come first
-  rank.loss_ppm = m.loss_ppm.value_or(0);
-  rank.tie = mix(request_.tie, c.destination);
+  return r;
+}
+
+/// A nested group ranks like the last member that it needs. It has no measurements, so it comes after individuals
+/// that are otherwise equal.
+expected<route> routing::decider::judge_group(const identity& group, std::size_t depth, candidate_report& report) {
+  report.trust = view_.adverts().trust(group);
+  HANSE_TRY(auto r, expand(group, destination_kind::group, depth));
+  if (report.trust == trust_banned) return excluded(errc::untrusted, "banned");
+  report.status = last_chosen_.status;
+  report.local = last_chosen_.local;
+  report.connected = last_chosen_.connected;
   return r;
 }
 
@@ -212,14 +208,14 @@ expected<route> routing::decider::expand(const identity& to, destination_kind ki
     why_->pattern = set.pattern;
     why_->threshold = set.threshold;
   }
-  return route_to(to, set, depth, table_.policy_of(kind));
+  return route_to(to, kind, set, depth, table_.policy_of(kind));
 }
 
 expected<route> routing::decider::spread() {
   candidate_set set{delivery::multicast, 1, {}};
   for (const auto& node : request_.topic_nodes) set.candidates.push_back({node, node});
   const auto& policy = table_.policies_.topic;
-  auto found = route_to(request_.destination, set, 0, policy.order ? &policy : nullptr);
+  auto found = route_to(request_.destination, destination_kind::topic, set, 0, policy.order ? &policy : nullptr);
   if (why_) {
     why_->kind = destination_kind::topic;
     why_->protocol = table_.protocols_[static_cast<std::size_t>(why_->kind)].name;
@@ -231,124 +227,144 @@ expected<route> routing::decider::spread() {
 
 /// Puts the nodes that get a topic's messages first in the explanation, in the order in which they get them.
 void routing::decider::show_in_order(const std::vector<route>& members) {
-  auto rest = reports_.begin();
+  auto& reports = why_->candidates;
+  auto rest = reports.begin();
   for (const auto& member : members) {
-    const auto report = std::ranges::find(rest, reports_.end(), member.destination, &candidate_report::destination);
+    const auto report = std::ranges::find(rest, reports.end(), member.destination, &candidate_report::destination);
     report->chosen = true;
     std::iter_swap(rest++, report);
   }
 }
 
 /// `policy` may be null.
-expected<route> routing::decider::route_to(const identity& to, const candidate_set& set, std::size_t depth,
-                                           const routing_policy* policy) {
-  HANSE_TRY(auto list, usable_candidates(set, depth, why_ || policy));
-  std::sort(list.begin(), list.end(), [](const usable& a, const usable& b) {
-    return std::tie(a.rank, a.r.destination) < std::tie(b.rank, b.r.destination);
-  });
-  if (policy && why_ && depth == 0) why_->policy = policy->name;
-  if (policy) HANSE_CHECK(apply(*policy, list));
-  return choose(to, set, std::move(list));
+expected<route> routing::decider::route_to(const identity& to, destination_kind kind, const candidate_set& set,
+                                           std::size_t depth, const routing_policy* policy) {
+  auto list = usable_candidates(set, depth);
+  if (list.routes.empty())
+    return list.first_exclusion.code == errc::none ? error{errc::no_route, "no candidate"} : list.first_exclusion;
+  auto order = rank(list, kind);
+  // The router hands such a message over without a decision, so only `why` comes here, and must say the same.
+  const bool stays_here = list.facts[order.front()].status.is_served_here && request_.routing.key == 0;
+  if (policy && !stays_here) {
+    if (why_ && depth == 0) why_->policy = policy->name;
+    HANSE_CHECK(apply(*policy, list, order));
+  }
+  return choose(to, set, std::move(list), order);
 }
 
-/// Lets a policy reorder and shorten the list. Engines without an advert stay at its end: the policy has nothing to
-/// judge them by.
-expected<unit> routing::decider::apply(const routing_policy& policy, std::vector<usable>& list) {
-  const auto unadvertised = std::ranges::find_if(list, [](const usable& u) { return u.rank.unadvertised; });
-  std::vector<candidate_report> wanted;
-  for (auto u = list.begin(); u != unadvertised; ++u) wanted.push_back(reports_[u->report]);
-  try {
-    policy.order(wanted, request_, view_);
-  } catch (...) { // the text of the exception is for the node's log, and not for the sender
-    return error{errc::constraint, "the routing policy " + policy.name + " threw an exception"};
-  }
-  auto rest = list.begin(); // the candidates that the policy has not named yet
-  for (const auto& c : wanted) {
-    const auto named =
-        std::find_if(rest, unadvertised, [&c](const usable& u) { return u.r.destination == c.destination; });
-    if (named != unadvertised) std::iter_swap(rest++, named);
-  }
-  const error why{errc::constraint, "excluded by the routing policy " + policy.name};
-  for (auto u = rest; u != unadvertised; ++u) {
-    reports_[u->report].verdict = why.code;
-    reports_[u->report].reason = why.detail;
-  }
-  if (rest == list.begin()) return why;
-  list.erase(rest, unadvertised);
-  return ok();
-}
-
-expected<std::vector<usable>> routing::decider::usable_candidates(const candidate_set& set, std::size_t depth,
-                                                                  bool reports) {
-  std::vector<usable> list;
-  std::size_t known = 0;
-  error first;
+usable_list routing::decider::usable_candidates(const candidate_set& set, std::size_t depth) {
+  usable_list list;
+  list.routes.reserve(set.candidates.size());
+  list.facts.reserve(set.candidates.size());
   for (const auto& c : set.candidates) {
-    const auto index = reports_.size();
+    const auto index = why_ ? why_->candidates.size() : 0;
+    if (why_) why_->candidates.emplace_back(); // a group stands before its members
     candidate_report report;
     report.destination = c.destination;
     report.node = c.node;
     report.depth = depth;
     report.weight = c.weight;
-    if (reports) reports_.push_back(report);
-    usable u;
-    u.report = index;
     const bool nested = c.node.is_none() && table_.kind_of(c.destination, view_) == destination_kind::group;
-    auto r = nested ? expand(c.destination, destination_kind::group, depth + 1)
-                    : judge(c, u.rank, reports ? &report : nullptr);
-    if (nested) {
-      report.trust = view_.adverts().trust(c.destination);
-      if (r && report.trust == trust_banned) r = excluded(errc::untrusted, "banned");
-      // A group has the rank of its best member, but comes after individuals with the same rank.
-      if (r)
-        u.rank = {.remote = r->members[0].what == route::kind::remote,
-                  .distrust = 255 - report.trust,
-                  .rtt_us = UINT32_MAX,
-                  .tie = mix(request_.tie, c.destination)};
-    }
-    if (r) {
-      u.r = std::move(*r);
-      u.r.weight = c.weight;
-      list.push_back(std::move(u));
-      ++known;
-    } else {
-      if (r.code() == errc::no_route && !nested) {
-        u.r.what = route::kind::remote;
-        u.r.destination = c.destination;
-        u.r.weight = c.weight;
-        u.rank = {.unadvertised = true, .tie = mix(request_.tie, c.destination)};
-        list.push_back(std::move(u));
-      }
+    auto r = nested ? judge_group(c.destination, depth + 1, report) : judge(c, &report);
+    if (!r) {
       report.verdict = r.error().code;
       report.reason = r.error().detail;
-      if (first.code == errc::none) first = r.error();
+      if (list.first_exclusion.code == errc::none) list.first_exclusion = r.error();
+      if (list.refusal.code == errc::none && is_refusal_by_sender(report.verdict))
+        list.refusal = {report.verdict, to_short_string(c.destination) + " is excluded: " + report.reason};
     }
-    if (reports) reports_[index] = std::move(report);
+    if (why_) {
+      why_->candidates[index] = report;
+      if (r) list.reports.push_back(index);
+    }
+    if (r) {
+      r->weight = c.weight;
+      list.routes.push_back(std::move(*r));
+      list.facts.push_back(std::move(report));
+    } else if (r.code() == errc::no_route && !nested) {
+      auto& later = list.unadvertised.emplace_back();
+      later.what = route::kind::remote;
+      later.destination = c.destination;
+      later.weight = c.weight;
+    }
   }
-  if (known == 0) return first.code == errc::none ? error{errc::no_route, "no candidate"} : first;
   return list;
 }
 
-expected<route> routing::decider::choose(const identity& to, const candidate_set& set, std::vector<usable> list) {
+/// Notes in the explanation why a usable candidate is set back, or excluded after all.
+void routing::decider::explain(const usable_list& list, std::size_t index, const error& why) {
+  if (!why_) return;
+  auto& report = why_->candidates[list.reports[index]];
+  report.verdict = why.code;
+  report.reason = why.detail;
+}
+
+/// The result is never empty, because the best candidate is not hopeless.
+candidate_order routing::decider::rank(usable_list& list, destination_kind kind) {
+  candidate_order order;
+  order.reserve(list.facts.size());
+  for (const auto& [index, setback, hopeless] : internal::rank_candidates(list.facts, request_, kind)) {
+    if (why_) explain(list, index, {hopeless, std::string{setback}});
+    if (hopeless == errc::none) order.push_back(index);
+  }
+  return order;
+}
+
+/// Lets a policy reorder and shorten the list. It does not get engines without an advert, because it has nothing to
+/// judge them by.
+expected<unit> routing::decider::apply(const routing_policy& policy, usable_list& list, candidate_order& order) {
+  std::vector<candidate_report> wanted;
+  for (const auto index : order) {
+    wanted.push_back(list.facts[index]);
+    wanted.back().rank = wanted.size();
+  }
+  try {
+    policy.order(wanted, request_, view_);
+  } catch (...) { // the text of the exception is for the node's log, and not for the sender
+    return error{errc::constraint, "the routing policy " + policy.name + " threw an exception"};
+  }
+  auto rest = order.begin(); // the candidates that the policy has not named yet
+  for (const auto& c : wanted) {
+    const auto is_named = [&](std::size_t index) { return list.routes[index].destination == c.destination; };
+    if (const auto named = std::find_if(rest, order.end(), is_named); named != order.end())
+      std::iter_swap(rest++, named);
+  }
+  const error why{errc::constraint, "excluded by the routing policy " + policy.name};
+  for (auto index = rest; index != order.end(); ++index) explain(list, *index, why);
+  if (rest == order.begin()) return why;
+  if (rest != order.end() && list.refusal.code == errc::none)
+    list.refusal = {why.code, to_short_string(list.routes[*rest].destination) + " is " + why.detail};
+  order.erase(rest, order.end());
+  return ok();
+}
+
+expected<route> routing::decider::choose(const identity& to, const candidate_set& set, usable_list list,
+                                         const candidate_order& order) {
   const bool alone = set.candidates.size() == 1 && set.candidates[0].destination == to;
   std::uint64_t weight = 0;
   std::size_t initial = 0;
-  while (initial < list.size() && !list[initial].rank.unadvertised && weight < set.threshold)
-    weight += list[initial++].r.weight;
+  while (initial < order.size() && weight < set.threshold) weight += list.routes[order[initial++]].weight;
   if (weight < set.threshold)
-    return error{errc::threshold_not_met,
-                 "usable members weigh " + std::to_string(weight) + " of " + std::to_string(set.threshold)};
+    return error{errc::threshold_not_met, "usable members weigh " + std::to_string(weight) + " of " +
+                                              std::to_string(set.threshold) +
+                                              (list.refusal.detail.empty() ? "" : "; " + list.refusal.detail)};
+  if (initial > 0) last_chosen_ = std::move(list.facts[order[initial - 1]]);
   if (why_)
-    for (std::size_t i = 0; i < initial; ++i) why_->candidates[list[i].report].chosen = true;
-  if (alone) return std::move(list[0].r);
+    for (std::size_t place = 0; place < order.size(); ++place) {
+      auto& report = why_->candidates[list.reports[order[place]]];
+      report.rank = place + 1;
+      report.chosen = place < initial;
+    }
+  if (alone) return std::move(list.routes.front());
   route r;
   r.what = route::kind::group;
   r.destination = to;
   r.pattern = set.pattern;
   r.threshold = set.threshold;
   r.initial = initial;
-  r.members.reserve(list.size());
-  for (auto& u : list) r.members.push_back(std::move(u.r));
+  r.members.reserve(order.size() + list.unadvertised.size());
+  for (const auto index : order) r.members.push_back(std::move(list.routes[index]));
+  std::ranges::move(list.unadvertised, std::back_inserter(r.members));
   return r;
 }
 

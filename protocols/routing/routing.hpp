@@ -44,7 +44,22 @@ struct way {
 /// For people: "link", "relay through hk1…, hk1…", or the carrier.
 std::string to_string(const way& w);
 
+/// What a node has observed of one member of a group or a domain. The defaults describe a member that has had no call.
+struct member_status {
+  bool has_engine = true;      ///< for the message's protocol, as far as the node knows
+  bool is_served_here = false; ///< the member of a domain is this node, and one of its engines serves the domain
+  bool is_unreachable = false; ///< the last dials of its node have failed, and there is no other way
+  bool has_refused = false;    ///< a message, a moment ago
+  bool is_paused = false;      ///< by the circuit breaker, because it has missed a call or failed several
+  bool is_stalled = false;     ///< it has several open calls, and has been silent for much longer than usual
+  std::uint64_t open_calls = 0;
+  std::uint64_t last_turn = 0;                 ///< larger if it has had a message more recently; 0: never
+  std::optional<std::uint64_t> answer_us = {}; ///< the shortest time of its latest answers
+  std::uint64_t silence_us = 0;                ///< how long its next answer has been awaited
+};
+
 struct route_request;
+struct route_candidate;
 
 /// What `decide` asks the node. The answers must not change during one call.
 class routing_view {
@@ -70,19 +85,22 @@ public:
 
   /// The trust in a member of a domain, for a message of this protocol. The default is the trust in the node.
   virtual std::uint8_t trust_in_member(const identity& node, const protocol_id& protocol) const;
+
+  /// The status of a member of the request's group or domain. The default has observed nothing.
+  virtual member_status status_of(const route_candidate& member, const route_request& request) const;
 };
 
 struct route_request {
   identity destination;
   routing_preferences routing;
   transport_preferences transport;
-  std::uint64_t tie = 0;                 ///< spreads requests over equal candidates; the message id, for example
+  std::uint64_t tie = 0;                 ///< spreads requests over equal candidates; a count of them, for example
   time_ms now = 0;                       ///< for reputation
   std::uint32_t ttl_ms = ttl_default_ms; ///< of the message; slow carriers need a long one
   std::size_t size_bytes = 0;            ///< of its body
   /// For a topic: the nodes to which its protocols are about to send. The route's members are those that may get it.
   std::span<const identity> topic_nodes = {};
-  protocol_id protocol = {}; ///< of a message to a domain; without a name if it is unknown
+  protocol_id protocol = {}; ///< of a message to a group or a domain; without a name if it is unknown
 };
 
 /// Where one message, or a copy of it, goes.
@@ -121,8 +139,15 @@ struct candidate_report {
   bool chosen = false;       ///< one of the `initial` ones
   std::string by;            ///< the way to the node of a usable remote candidate
   errc verdict = errc::none; ///< why it is excluded; none: usable
-  std::string reason;        ///< the same for people: "trust 40 is below 128"
+  std::string reason;        ///< the same for people: "trust 40 is below 128". Or why a usable one has lost its place.
+  member_status status = {};
+  std::size_t rank = 0; ///< its place among the usable candidates of its group or domain, from 1; 0: it is excluded
 };
+
+/// Whether a candidate's verdict comes from trust, a constraint or a policy, so that waiting would not change it.
+constexpr bool is_refusal_by_sender(errc verdict) noexcept {
+  return verdict == errc::untrusted || verdict == errc::constraint;
+}
 
 /// Everything that led to a decision, in the order in which candidates were considered.
 struct route_explanation {
@@ -161,8 +186,8 @@ inline constexpr std::size_t destination_types_max = 65'536; ///< registered des
 /// Chooses routes. Protocols for engines, nodes, groups, domains (anycast to a member or, from outside, to an
 /// introducer) and topics (claimed by a service of this node) are built in. Not thread-safe while it is being changed.
 ///
-/// Without a policy, candidates are ranked by: local, connected, higher trust, higher reputation (in steps of 100),
-/// lower RTT, lower loss, then `tie`. These are excluded before any policy sees them:
+/// Candidates of all kinds are ranked by one function; docs/reference/routing.md lists its criteria. A policy then gets
+/// them in that order. These are excluded before any policy sees them:
 ///   - banned ones and those below trust_min (`untrusted`)
 ///   - remote ones under scope_kind::local (`constraint`)
 ///   - non-members under scope_kind::domain (`constraint`; `permission_denied` for all if this node is not a member)

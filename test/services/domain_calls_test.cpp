@@ -40,8 +40,9 @@ struct timed_worker {
 
 /// Three workers for members only, a member that only calls, and one that does nothing.
 struct job_service {
-  job_service() {
-    for (const auto* name : {"front", "idle"}) w.start(name);
+  explicit job_service(node_options front = {}) {
+    w.start("front", {}, std::move(front));
+    w.start("idle");
     for (const auto& name : workers) {
       work_ms[name] = 10;
       w.start(name, [this, name](node& n) { spawn(n, name); });
@@ -221,32 +222,103 @@ TEST_CASE("a call that trust keeps from all servers of a domain fails at once, a
   CHECK(s.foretell({.trust_min = 150}) == "untrusted");
 }
 
-TEST_CASE("under any trust, a call to a domain goes where `why` says, and to a most trusted server") {
+TEST_CASE("a trusted member that hangs under load keeps two calls waiting, and gets its place back") {
   job_service s;
-  // Among equal members that have had no call yet, the id of the message decides, and `why` has no message.
-  while (std::ranges::any_of(s.workers, [&s](const auto& name) { return s.done[name].empty(); })) s.ask();
-  for (int round = 0; round < 60; ++round) {
-    const auto draw = [&s] { return std::array<std::uint8_t, 4>{100, 128, 128, 200}.at(s.w.random().below(4)); };
-    const routing_preferences wanted{.trust_min = draw(), .key = s.w.random().below(2) * s.w.random().next_u64()};
-    std::map<std::string, std::uint8_t> trust;
-    std::uint8_t most = 0;
-    for (const auto& name : s.workers) {
-      const auto of_node = draw(), of_engine = s.w.random().below(4) == 0 ? trust_banned : draw();
-      // Below the default, a node would no longer count its fellow member as established.
-      REQUIRE(s.w["front"].set_trust(s.w[name].id(), std::max(of_node, trust_default)));
-      REQUIRE(s.w["front"].set_trust(s.w.key(name).identity(), of_engine));
-      trust[name] = of_engine != trust_default ? of_engine : std::max(of_node, trust_default);
-      most = std::max(most, trust[name]);
-    }
-    const auto foretold = s.foretell(wanted);
-    if (most < wanted.trust_min) {
-      CHECK(foretold == "untrusted");
-      CHECK(s.refusal({.routing = wanted}).code == errc::untrusted);
-    } else {
-      CHECK(trust[foretold] == most);
-      CHECK(s.ask({.routing = wanted}) == foretold);
-    }
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  for (int i = 0; i < 200; ++i) s.ask();
+  const auto reputation = [&s] {
+    const auto peers = s.w["front"].peers().value();
+    return std::ranges::find(peers, s.w["a"].id(), &peer_info::id)->reputation;
+  };
+  const auto before = reputation();
+  s.work_ms["a"] = 600'000;
+  s.done["a"].clear();
+  for (int i = 0; i < 40; ++i) {
+    s.call({.ttl_ms = 10'000});
+    s.w.run_for(500);
   }
+  CHECK(s.done["a"].size() == 2);
+  CHECK(reputation() < before);
+  s.work_ms["a"] = 10;
+  s.w.run_for(60'000);
+  CHECK(s.ask() == "a");
+}
+
+TEST_CASE("a member that has missed many calls at once gets its place back") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  s.work_ms["a"] = 600'000;
+  for (int i = 0; i < 100; ++i) s.call({.ttl_ms = 10'000});
+  s.w.run_for(10'000);
+  s.work_ms["a"] = 10;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), trust_default));
+  s.w.run_for(60'000);
+  s.done["a"].clear();
+  for (int i = 0; i < 30; ++i) s.ask();
+  CHECK(s.done["a"].size() == 10);
+}
+
+TEST_CASE("calls that a member never answers do not cost it its place for ever") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  s.ask();
+  s.work_ms["a"] = 86'400'000;
+  for (int i = 0; i < 2; ++i) s.call({.reliable = true});
+  s.w.run_for(1000);
+  s.work_ms["a"] = 10;
+  CHECK(s.ask() != "a");
+  s.w.run_for(60'000);
+  for (int i = 0; i < 3; ++i) {
+    CHECK(s.ask() == "a");
+    s.w.run_for(2000);
+  }
+}
+
+TEST_CASE("a trusted member keeps its place during one long job") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  for (int i = 0; i < 5; ++i) s.ask();
+  s.work_ms["a"] = 4000;
+  s.call();
+  s.w.run_for(1000);
+  s.work_ms["a"] = 10;
+  for (int i = 0; i < 20; ++i) {
+    CHECK(s.ask() == "a");
+    s.w.run_for(100);
+  }
+}
+
+TEST_CASE("the members that a policy puts first share the load") {
+  identity a;
+  node_options options;
+  options.routing.domain = {"not-a", [&a](auto& candidates, const auto&, const auto&) {
+                              std::erase_if(candidates, [&a](const candidate_report& c) { return c.node == a; });
+                            }};
+  job_service s{options};
+  a = s.w["a"].id();
+  for (int i = 0; i < 20; ++i) {
+    const auto foretold = s.foretell();
+    CHECK(s.ask() == foretold);
+  }
+  CHECK(s.done["b"].size() == 10);
+  CHECK(s.done["c"].size() == 10);
+}
+
+TEST_CASE("a node logs a call that trust keeps from all servers") {
+  std::vector<std::string> reasons;
+  test::world w{test::seed()};
+  node_options options;
+  options.sink = [&reasons](log_level, std::string_view event, const log_fields& fields) {
+    if (event == "route_refused") reasons.push_back(fields.back().second);
+  };
+  w.start("front", {}, options);
+  journal done;
+  w.start("a",
+          [&](node& n) { REQUIRE(n.spawn_engine<first::worker_actor, first::worker>({.key = w.key("a")}, &done)); });
+  w.run_for(5000);
+  const auto picky = w["front"].remote<first::worker_actor>(w.key("a").identity(), {.routing = {.trust_min = 150}});
+  CHECK_FALSE(w.ask<first::receipt>(picky, first::job{}));
+  CHECK(reasons == std::vector<std::string>{"untrusted: trust 128 is below 150"});
 }
 
 TEST_CASE("calls with one key reach one member from all callers, and only the keys of a dead member move") {

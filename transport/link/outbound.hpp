@@ -18,6 +18,7 @@ struct outbound {
   identity node = {};             ///< the next hop of a message that does not dial
   time_ms posted_ms = 0;          ///< when the router passed it on
   bool is_patient = false;        ///< taken out of `message.transport`, which holds only what travels
+  bool needs_session = false;     ///< its carrier makes a session first, as that of datagrams does
 };
 
 /// The bytes that a queue counts for a message: at least as many as it has on the wire.

@@ -134,21 +134,25 @@ expected<way> choose_way(const identity& node, const transport_preferences& want
   if (connected && !wanted.datagrams) return way{};
   const auto found = addresses(node, wanted, view, policy);
   const auto carriers = select_carriers(node, found, wanted, ttl_ms, size_bytes, view, policy);
-  for (const auto* t : carriers.usable) {
-    const bool has_failed = t->reach == transport_reach::session && view.datagrams_failed(node);
-    if (wanted.datagrams && t->delay_ms == 0 && t->reach != transport_reach::relay && !has_failed)
+  const auto has_failed = [&](const transport_traits* t) {
+    return t->reach == transport_reach::session && view.datagrams_failed(node);
+  };
+  for (const auto* t : carriers.usable)
+    if (wanted.datagrams && t->delay_ms == 0 && t->reach != transport_reach::relay && !has_failed(t))
       return way{std::string{t->scheme}, {}};
-  }
   const bool dialable = has_link_address(found, policy);
   if (connected || (dialable && !view.undialable(node))) return way{};
   std::optional<error> no_relays;
   for (const auto* t : carriers.usable) {
-    if (dialable && t->delay_ms > 0) break;
+    if (has_failed(t)) continue;
+    if (dialable && t->delay_ms > 0 && !view.is_away(node)) return way{};
     if (t->reach != transport_reach::relay) return way{std::string{t->scheme}, {}};
     auto relays = find_relays(node, view, policy, may_relay);
     if (relays) return way{std::string{t->scheme}, std::move(*relays)};
     no_relays = relays.error();
   }
+  if (const auto failed = std::ranges::find_if(carriers.usable, has_failed); failed != carriers.usable.end())
+    return way{std::string{(*failed)->scheme}, {}};
   if (dialable) return way{};
   return no_relays ? *no_relays : why_no_way(found, carriers);
 }

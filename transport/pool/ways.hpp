@@ -21,6 +21,8 @@ public:
   virtual std::vector<weighted_address> addresses_of(const identity& node) const = 0;
   virtual address_origin origin_of(const identity& node) const = 0;
   virtual bool undialable(const identity& node) const = 0; ///< the last dials of all its addresses failed
+  /// The dials have failed for longer than a restart takes, so a slow way is better than waiting for a link.
+  virtual bool is_away(const identity& node) const { return undialable(node); }
   /// Connected nodes whose adverts name `relay` as their relay. They keep a link to it.
   virtual std::vector<identity> neighbours_through(const identity& relay) const = 0;
   virtual bool has_datagram_link(const identity& node) const = 0;
@@ -34,9 +36,10 @@ using relay_predicate = std::function<bool(const identity& relay)>;
 /// Returns the first of these ways that is possible:
 ///   1. a direct carrier without delay, if the message prefers datagrams and that carrier did not just fail
 ///   2. the link that is up, or a link that can be dialled, unless the last dials failed
-///   3. a direct carrier without delay, then the fewest relays
-///   4. a link although the last dials failed
-///   5. the carrier with the shortest delay that the message outlives
+///   3. a direct carrier without delay that did not just fail, then the fewest relays
+///   4. the carrier with the shortest delay that the message outlives; if the node could be dialled, the message waits
+///      for a link until the node is away
+///   5. a direct carrier although it has just failed, or a link although the last dials failed
 /// A carrier must be in `policy.schemes`, offer what the message demands, and take a body of `size_bytes`. Errors:
 /// `no_address` (none known, or no way to its relays), `constraint` (the message's demands exclude all ways),
 /// `too_long`, those of select_addresses.

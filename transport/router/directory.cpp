@@ -30,6 +30,13 @@ bool has_ended(const advert_store& adverts, const identity& engine) {
   return known && known->value.protocols.empty();
 }
 
+/// Whether the engine has a protocol with this name and major version, or any if `wanted` has no name.
+bool speaks(const engine_advert& advert, const protocol_id& wanted) {
+  return std::ranges::any_of(advert.protocols, [&wanted](const protocol_id& p) {
+    return wanted.name.empty() || (p.name == wanted.name && p.major == wanted.major);
+  });
+}
+
 /// Whether the message answers or acknowledges something.
 bool is_answer(const envelope& e) {
   return e.kind == message_kind::reply || e.kind == message_kind::fault || e.protocol.name == unicast_protocol().name;
@@ -98,10 +105,25 @@ void directory::restored() {
 
 // --- routes ---
 
-expected<route> directory::decide(route_request request) {
+expected<route> directory::decide_and_explain(route_request request, route_explanation* why) const {
   request.now = scope_.now();
+  const bool is_domain = domains_.contains(request.destination);
+  if (is_domain || request.destination.kind() == identity_kind::composite)
+    request.tie = load_.next_tie(service_of(request.destination, request.protocol));
+  auto decided = routing_.decide(request, *this, why);
+  const auto may_serve = [&](const route& member) {
+    return has_engine({member.destination, member.destination}, request);
+  };
+  if (!decided || !is_domain || std::ranges::any_of(decided->members, may_serve)) return decided;
+  // A member without a known engine is worth a try, because its advert may be late. But if there is a server that the
+  // sender has ruled out, the sender needs to hear that.
+  if (auto excluded = exclusion_of_server(request); excluded != errc::none) return excluded;
+  return decided;
+}
+
+expected<route> directory::decide(route_request request) {
   consult(request.destination);
-  auto decided = routing_.decide(request, *this);
+  auto decided = decide_and_explain(std::move(request), nullptr);
   if (!decided) return decided;
   store_.note_use(decided->destination);
   for (const auto& member : decided->members) flood_->note_use(member.destination);
@@ -114,8 +136,11 @@ expected<route> directory::route_of(const envelope& message) {
   const transport_preferences no_preferences{.patient = message.transport.patient}; // patience changes no route
   const bool usual = wanted.scope != scope_kind::local && wanted.trust_min == 0 && wanted.rtt_max_ms == 0 &&
                      message.transport == no_preferences && !routing_.policy_of(destination_kind::engine);
+  const auto is_too_slow = [&](const route& r) { // for a stream, whose retransmissions would pile up
+    return message.stream && !r.by.carrier.empty() && traits_of(r.by.carrier)->delay_ms > 0;
+  };
   const auto fits = [&](const route& r) {
-    return r.by.carrier.empty() || message.body.size() <= traits_of(r.by.carrier)->payload_max;
+    return r.by.carrier.empty() || (message.body.size() <= traits_of(r.by.carrier)->payload_max && !is_too_slow(r));
   };
   consult(to);
   flood_->note_use(to);
@@ -129,17 +154,47 @@ expected<route> directory::route_of(const envelope& message) {
       routes_.emplace(key, *decided);
     if (!decided || fits(*decided)) return decided;
   }
-  return decide({to, wanted, message.transport, message.id, 0, message.ttl_ms, message.body.size()});
+  route_request request{to, wanted, message.transport, message.id, 0, message.ttl_ms, message.body.size()};
+  auto decided = decide(request);
+  if (!decided || !is_too_slow(*decided)) return decided;
+  request.ttl_ms = 0; // rules out the slow ways, so that the message waits for a link if there can be one
+  auto quick = decide(request);
+  return quick ? quick : decided;
+}
+
+/// A group's engine that hangs does so for all protocols. A domain's member may have an engine for each.
+member_load::service directory::service_of(const identity& destination, const protocol_id& protocol) const {
+  return {destination, domains_.contains(destination) ? protocol.name : std::string{}};
+}
+
+/// This node knows whether it serves a domain. Of other nodes, it knows only the protocols of their engines.
+bool directory::has_engine(const route_candidate& member, const route_request& request) const {
+  if (!domains_.contains(request.destination)) {
+    const auto* advert = shown_advert(member.destination);
+    return !advert || speaks(*advert, request.protocol); // a node, or an engine that is not advertised
+  }
+  if (member.node == scope_.self && is_served_here_) return is_served_here_(request.destination, request.protocol);
+  return !servers_at(member.node, request.protocol).empty();
+}
+
+member_status directory::status_of(const route_candidate& member, const route_request& request) const {
+  const bool has_server = has_engine(member, request);
+  const bool is_served_here = has_server && member.node == scope_.self && domains_.contains(request.destination);
+  // Only messages with a key pass the group table on their way to this node's own server.
+  auto status = is_served_here && request.routing.key == 0
+                    ? member_status{}
+                    : load_.status_of(service_of(request.destination, request.protocol), member.destination);
+  status.has_engine = has_server;
+  status.is_served_here = is_served_here;
+  status.is_unreachable = undialable(member.node);
+  return status;
 }
 
 std::vector<identity> directory::servers_at(const identity& node, const protocol_id& protocol) const {
-  const auto fits = [&](const protocol_id& p) {
-    return protocol.name.empty() || (p.name == protocol.name && p.major == protocol.major);
-  };
   auto engines = store_.engines_of(node);
   std::erase_if(engines, [&](const identity& engine) {
     const auto* advert = shown_advert(engine);
-    return !advert || std::ranges::none_of(advert->protocols, fits);
+    return !advert || !speaks(*advert, protocol);
   });
   return engines;
 }
@@ -156,15 +211,12 @@ error directory::exclusion_of_server(const route_request& request) const {
   route_explanation why;
   static_cast<void>(routing_.decide(request, *this, &why)); // the candidates are there in any case
   for (const auto& c : why.candidates)
-    if ((c.verdict == errc::untrusted || c.verdict == errc::constraint) &&
-        !servers_at(c.node, request.protocol).empty())
+    if (is_refusal_by_sender(c.verdict) && !servers_at(c.node, request.protocol).empty())
       return {c.verdict, "the server at the node " + to_short_string(c.node) + " is excluded: " + c.reason};
   return {};
 }
 
-route_explanation directory::explain(route_request request,
-                                     const std::function<void(route_explanation&)>& choose) const {
-  request.now = scope_.now();
+route_explanation directory::explain(route_request request) const {
   std::vector<identity> neighbours; // the router does not know which of them take part in the topic
   if (options_.policies.topic.order && routing_.kind_of(request.destination, *this) == destination_kind::topic) {
     for (const auto& [node, load] : connected_)
@@ -173,24 +225,44 @@ route_explanation directory::explain(route_request request,
     request.topic_nodes = neighbours;
   }
   route_explanation why;
-  if (auto decided = routing_.decide(request, *this, &why); !decided) why.outcome = decided.error();
+  if (auto decided = decide_and_explain(request, &why); !decided) {
+    why.outcome = decided.error();
+    for (auto& c : why.candidates) c.chosen = false;
+  }
   if (why.kind == destination_kind::unknown && why.outcome == errc::no_route && flood_->publishes())
     why.outcome.detail += "; a message looks it up, because the network is large";
-  if (choose && why.outcome == errc::none) choose(why);
   for (auto& c : why.candidates) {
-    if (c.verdict == errc::none && !c.by.empty())
-      c.reason = excluded_ways(c.node, request.transport, request.ttl_ms, *this, options_.addresses);
-    if (const auto link = connected_.find(c.node); c.chosen && link != connected_.end() && link->second.is_relayed)
-      c.reason = "the link goes through a relay, because a NAT or a firewall has allowed no direct one so far";
-    const auto* failed = !c.local && !c.connected ? failed_lately(undialable_, c.node) : nullptr;
-    const bool ended = has_ended(store_, c.destination);
-    if (!c.chosen || (!failed && !ended)) continue;
-    c.chosen = false;
-    c.verdict = ended ? errc::engine_down : errc::unreachable;
-    c.reason = ended ? "the engine is not running" : to_string(failed->why);
-    why.outcome = {c.verdict, ended ? c.reason : "a message waits until its node can be reached, or it expires"};
+    if (c.verdict != errc::none || c.by.empty()) continue;
+    const auto link = connected_.find(c.node);
+    const auto about_way =
+        c.chosen && link != connected_.end() && link->second.is_relayed
+            ? "the link goes through a relay, because a NAT or a firewall has allowed no direct one so far"
+            : excluded_ways(c.node, request.transport, request.ttl_ms, *this, options_.addresses);
+    c.reason += (c.reason.empty() || about_way.empty() ? "" : "; ") + about_way;
   }
+  mark_dead_ends(why);
   return why;
+}
+
+/// A candidate is chosen if there is no better one, even if the message cannot reach it now.
+void directory::mark_dead_ends(route_explanation& why) const {
+  for (auto& c : why.candidates) {
+    if (!c.chosen) continue;
+    const auto* failed =
+        !c.local && !c.connected && c.by == to_string(way{}) ? failed_lately(undialable_, c.node) : nullptr;
+    if (has_ended(store_, c.destination)) {
+      why.outcome = {errc::engine_down, "the engine is not running"};
+    } else if (why.kind == destination_kind::domain && c.local && !c.status.is_served_here) {
+      why.outcome = {errc::engine_down, "no engine of this node serves the domain"};
+    } else if (failed) {
+      why.outcome = {errc::unreachable, "a message waits until its node can be reached, or it expires"};
+    } else {
+      continue;
+    }
+    c.chosen = false;
+    c.verdict = why.outcome.code;
+    c.reason = c.verdict == errc::unreachable ? to_string(failed->why) : why.outcome.detail;
+  }
 }
 
 /// A relay must satisfy what the message demands of nodes: their trust, and the domain that it must stay in.
@@ -233,11 +305,19 @@ const directory::failure* directory::failed_lately(const failures& table, const 
 
 /// When the table is full, failures of new nodes are not recorded.
 void directory::note_failure(failures& table, const identity& node, const error& why) {
-  if (table.size() < undialable_max || table.contains(node)) table[node] = {scope_.now(), why};
+  if (table.size() >= undialable_max && !table.contains(node)) return;
+  auto& noted = table.try_emplace(node, failure{scope_.now(), 0, {}}).first->second;
+  noted.at_ms = scope_.now();
+  noted.why = why;
 }
 
 bool directory::undialable(const identity& node) const {
   return failed_lately(undialable_, node);
+}
+
+bool directory::is_away(const identity& node) const {
+  const auto* failed = failed_lately(undialable_, node);
+  return failed && failed->at_ms >= failed->since_ms + slow_way_after_ms;
 }
 
 bool directory::datagrams_failed(const identity& node) const {

@@ -6,7 +6,7 @@
 #include "hanse/protocols/wire/round_pace.hpp"
 #include "hanse/transport/link/link_metrics.hpp"
 #include "hanse/transport/pool/ways.hpp"
-#include "hanse/transport/router/router_scope.hpp"
+#include "hanse/transport/router/member_load.hpp"
 
 #include <deque>
 
@@ -47,7 +47,10 @@ struct directory_options {
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
 inline constexpr std::uint32_t dial_again_ms = 60'000; ///< how long other ways are used after failed dials
-inline constexpr std::size_t undialable_max = 4096;    ///< nodes whose failed dials are remembered
+/// How long all dials of a node must have failed before messages take a slow way, such as a spool. Smaller: a node
+/// that only restarts gets its messages with the next courier, instead of at once.
+inline constexpr time_ms slow_way_after_ms = 20'000;
+inline constexpr std::size_t undialable_max = 4096; ///< nodes whose failed dials are remembered
 /// How many adverts a new peer gets at once, and how many of a stranger's adverts a minute are verified and passed on
 /// immediately. A stranger is a node that is not established. Every node verifies what it gets, so a larger limit would
 /// let a flood keep the whole network busy.
@@ -117,12 +120,20 @@ public:
 
   // --- routes ---
 
-  /// Errors: those of routing::decide.
+  /// Errors: those of routing::decide, and why the only servers of a domain are excluded.
   expected<route> decide(route_request request);
   expected<route> route_of(const envelope& message); ///< cached until something changes, if possible
 
-  /// `choose` may move the mark `chosen` to another candidate, before the explanation says whether that is reachable.
-  route_explanation explain(route_request request, const std::function<void(route_explanation&)>& choose = {}) const;
+  /// Returns what `decide` would decide now, and why.
+  route_explanation explain(route_request request) const;
+
+  /// How the members of groups and domains have answered. The group table keeps it up to date.
+  member_load& load() noexcept { return load_; }
+  member_load::service service_of(const identity& destination, const protocol_id& protocol) const;
+
+  /// Tells the directory how to find out whether an engine or a service of this node takes a message to a domain.
+  using local_service_test = std::function<bool(const identity& domain, const protocol_id&)>;
+  void ask_for_local_service(local_service_test test) { is_served_here_ = std::move(test); }
 
   /// Returns the engines at a node that speak the protocol, or any protocol if that has no name. Adverts do not say
   /// which domains an engine serves, so each of these may be the one that gets a message to a domain.
@@ -134,7 +145,6 @@ public:
   /// Returns why trust or a constraint has excluded a member of a domain that has a server. None if it has not.
   error exclusion_of_server(const route_request& request) const;
 
-  bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   const directory_options& options() const noexcept { return options_; }
 
@@ -244,11 +254,17 @@ private:
   std::vector<identity> neighbours_through(const identity& relay) const override;
   bool has_datagram_link(const identity& node) const override { return datagram_links_.contains(node); }
   bool datagrams_failed(const identity& node) const override;
+  bool is_away(const identity& node) const override;
+  member_status status_of(const route_candidate& member, const route_request& request) const override;
   bool takes_bundles(const identity& node) const override;
   const composite_descriptor* group(const identity& id) const override;
 
+  expected<route> decide_and_explain(route_request request, route_explanation* why) const;
+  bool has_engine(const route_candidate& member, const route_request& request) const;
+  void mark_dead_ends(route_explanation& why) const;
+
   struct failure {
-    time_ms at_ms = 0;
+    time_ms since_ms = 0, at_ms = 0; ///< the first and the last one in a row
     error why;
   };
   using failures = std::map<identity, failure>;
@@ -307,6 +323,8 @@ private:
   directory_options options_;
   advert_store store_;
   routing routing_;
+  member_load load_{scope_};
+  local_service_test is_served_here_;
   std::unique_ptr<internal::advert_flood> flood_;
   std::unordered_map<route_key, route, route_key::hash> routes_; ///< decided since the last change
   std::map<identity, domain_members> domains_;

@@ -7,18 +7,9 @@ namespace hanse {
 
 namespace {
 
-/// How an answer changes the reputation of the member's node. An engine's refusal does not change it.
-std::optional<reputation_event> reputation_of(const answer& a) {
-  if (!a.fault) return reputation_event::delivered;
-  switch (a.fault->code) {
-  case errc::expired:
-  case errc::timed_out:
-  case errc::unreachable:
-  case errc::link_closed:
-    return reputation_event::failed;
-  default:
-    return std::nullopt;
-  }
+/// Whether a copy has failed on its way, or for lack of an answer. An engine's refusal is no such failure.
+bool is_lost(errc code) {
+  return code == errc::expired || code == errc::timed_out || code == errc::unreachable || code == errc::link_closed;
 }
 
 /// The outcome of a reliable message whose copy may have been handled, and has failed.
@@ -57,6 +48,7 @@ route_request request_of(const envelope& e) {
 
 } // namespace
 
+/// Returns the members that get the copies of a message, best first.
 expected<route> group_table::choose(const envelope& e) {
   HANSE_TRY(auto decided, directory_.decide(request_of(e)));
   if (decided.what != route::kind::group) { // a routing protocol may return a single destination
@@ -66,12 +58,16 @@ expected<route> group_table::choose(const envelope& e) {
     only.members.push_back(std::move(decided));
     decided = std::move(only);
   }
-  if (!directory_.domain(e.destination) || directory_.has_domain_policy() || load_.order(e, decided.members))
-    return decided;
-  // A member without a known engine is worth a try, because its advert may be late. But if there is a server that the
-  // sender has ruled out, the sender needs to hear that.
-  if (auto excluded = directory_.exclusion_of_server(request_of(e)); excluded != errc::none) return excluded;
   return decided;
+}
+
+/// Whether adverts that are on their way could give the message a route. They change no refusal.
+bool group_table::may_get_members(const envelope& e, const error& why) const {
+  if (why.code != errc::threshold_not_met) return why.code == errc::no_route;
+  const auto is_unknown = [](const candidate_report& c) {
+    return c.verdict == errc::no_route || c.verdict == errc::no_address;
+  };
+  return std::ranges::any_of(directory_.explain(request_of(e)).candidates, is_unknown);
 }
 
 expected<unit> group_table::start(const post& p) {
@@ -97,14 +93,16 @@ void group_table::find_members(message_id id) {
   const auto now = scope_.now();
   auto decided = choose(e);
   if (!decided) {
-    const bool soon = decided.code() == errc::no_route || decided.code() == errc::threshold_not_met;
+    const bool soon = may_get_members(e, decided.error());
     const bool is_sought = soon && scope_.lookup && scope_.lookup->seek_members(e, g.since_ms);
     if ((is_sought || (soon && now < g.since_ms + route_patience_ms)) && now + resolve_again_ms < e.expires_ms())
       return set_timer(id, g, now + resolve_again_ms);
-    scope_.drop(decided.error());
+    scope_.observer.dropped(&e, decided.error());
     return end(id, failed(0, fault_of(decided.error())));
   }
   g.is_to_domain = directory_.domain(e.destination) != nullptr;
+  g.service = directory_.service_of(e.destination, e.protocol);
+  load_.count_message(g.service);
   if (g.is_to_domain) consider_trial(g, id, decided->members.front());
   g.machine.emplace(*decided, e.expires_ms());
   group_effects effects;
@@ -118,7 +116,8 @@ void group_table::consider_trial(entry& g, message_id id, const route& first) {
   g.is_trial = p.message.kind == message_kind::tell && !p.reliable && !p.message.transport.datagrams &&
                first.what == route::kind::remote && first.connected &&
                entries_.size() <= scope_.limits.group_messages.size() / 2 &&
-               load_.is_untried(p.message, first.next_hop);
+               !load_.has_served(g.service, first.destination) &&
+               !directory_.servers_at(first.next_hop, p.message.protocol).empty();
   if (!g.is_trial) return;
   answer sent;
   sent.token = p.token;
@@ -131,8 +130,8 @@ void group_table::perform(message_id id, group_effects effects) {
   auto& g = entries_.at(id);
   for (auto& effect : effects) {
     if (const auto* copy = std::get_if<group_copy>(&effect)) {
-      g.last[copy->member] = {copy->node, scope_.now_us};
-      if (g.is_to_domain) load_.sent(g.original.message, copy->node);
+      g.last[copy->member] = {copy->destination, copy->node, scope_.now_us};
+      load_.sent(g.service, copy->destination);
       copies_.push_back(copy_of(g, id, *copy));
       continue;
     }
@@ -197,9 +196,8 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   auto& g = i->second;
   g.copies.erase(member);
   auto& copy = g.last[member];
-  if (const auto event = reputation_of(a); event && copy.node) directory_.note(copy.node, *event);
   const bool is_from_node = a.from == (copy.node ? copy.node : scope_.self);
-  if (g.is_to_domain && std::exchange(copy.is_open, false)) note_load(g, copy, a);
+  if (std::exchange(copy.is_open, false)) note_outcome(g, copy, a);
   g.may_be_handled |= !a.fault || a.fault->code == errc::in_doubt;
   const bool is_refused = a.fault && outcome_of(*a.fault) == request_outcome::unhandled;
   g.is_unhandled &= is_refused;
@@ -216,30 +214,45 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   perform(group, std::move(effects));
 }
 
-void group_table::note_load(const entry& g, const sent_copy& copy, const answer& a) {
-  const auto& e = g.original.message;
-  if (!a.from && !a.fault) return load_.abandoned(e, copy.node); // a one-way message has left
-  if (!a.from && a.fault->code == errc::timed_out) return load_.missed(e, copy.node, copy.at_us);
-  if (a.fault && (!a.from || a.from == (copy.node ? copy.node : scope_.self))) return load_.refused(e, copy.node);
-  if (a.fault || is_failure_reply(a)) return load_.failed(e, copy.node);
-  load_.answered(e, copy.node, copy.at_us);
+void group_table::note_outcome(const entry& g, const sent_copy& copy, const answer& a) {
+  if (!a.fault) {
+    if (copy.node) directory_.note(copy.node, reputation_event::delivered);
+    if (!a.from && !a.acknowledged) return load_.abandoned(g.service, copy.member); // a one-way message has left
+    return is_failure_reply(a) ? load_.failed(g.service, copy.member)
+                               : load_.answered(g.service, copy.member, copy.at_us);
+  }
+  if (!a.from && (a.fault->code == errc::timed_out || a.fault->code == errc::in_doubt)) return note_missed(g, copy);
+  if (is_lost(a.fault->code)) blame(copy.node);
+  const bool is_from_engine = a.from && a.from != (copy.node ? copy.node : scope_.self);
+  is_from_engine ? load_.failed(g.service, copy.member) : load_.refused(g.service, copy.member);
 }
 
-/// Of the members that still have a copy, the first has missed the message if another was asked after it, or if the
-/// time is up.
+void group_table::note_missed(const entry& g, const sent_copy& copy) {
+  load_.missed(g.service, copy.member, copy.at_us);
+  blame(copy.node);
+}
+
+/// Failures alone never give a node the bad reputation that would cost it its place. It could not earn that back,
+/// because it would get no calls. The circuit breaker deals with failures, and gives a member trial calls.
+void group_table::blame(const identity& node) {
+  constexpr auto cost = static_cast<std::int32_t>(reputation_event::failed);
+  if (node && directory_.adverts().reputation(node, scope_.now()) + cost > -reputation_step)
+    directory_.note(node, reputation_event::failed);
+}
+
+/// Of the members that still have a copy, the first has missed the message if it is late, or if the time is up. Those
+/// after it have had less time.
 void group_table::note_unanswered(const entry& g) {
-  const auto& e = g.original.message;
-  time_us first_open_us = UINT64_MAX, last_us = 0;
-  for (const auto& [member, copy] : g.last) {
+  time_us first_open_us = UINT64_MAX;
+  for (const auto& [member, copy] : g.last)
     if (copy.is_open) first_open_us = std::min(first_open_us, copy.at_us);
-    last_us = std::max(last_us, copy.at_us);
-  }
+  const bool is_over = scope_.now() >= g.original.message.expires_ms();
   for (const auto& [member, copy] : g.last) {
     if (!copy.is_open) continue;
-    if (copy.at_us == first_open_us && (copy.at_us < last_us || scope_.now() >= e.expires_ms()))
-      load_.missed(e, copy.node, copy.at_us);
+    if (copy.at_us == first_open_us && (is_over || g.machine->is_late(member)))
+      note_missed(g, copy);
     else
-      load_.abandoned(e, copy.node);
+      load_.abandoned(g.service, copy.member);
   }
 }
 
@@ -273,7 +286,7 @@ void group_table::end(message_id id, answer a) {
     g.may_be_handled |= goes_on || (r && r->may_be_handled); // its stream still repeats it
     g.is_unhandled = false;
   }
-  if (g.is_to_domain) note_unanswered(g);
+  note_unanswered(g);
   // The members that were asked have no server. Their engines may speak the protocol for another domain.
   if (g.is_to_domain && g.is_unhandled && a.fault &&
       (a.fault->code == errc::engine_down || a.fault->code == errc::unsupported_protocol))

@@ -9,7 +9,6 @@
 
 #include "hanse/protocols/routing/group_send.hpp"
 #include "hanse/transport/router/directory.hpp"
-#include "hanse/transport/router/member_load.hpp"
 #include "hanse/transport/router/request_table.hpp"
 
 namespace hanse {
@@ -20,14 +19,10 @@ class group_table {
 public:
   /// All three must outlive the table.
   group_table(router_scope& scope, directory& known, request_table& requests)
-      : scope_(scope), directory_(known), requests_(requests), load_(scope, known) {}
+      : scope_(scope), directory_(known), requests_(requests), load_(known.load()) {}
 
   /// Starts a message that has its id. Errors: `bad_value`, `constraint`, `queue_full`.
   expected<unit> start(const post& p);
-
-  /// Returns the members that would get the copies of a message, best first. Errors: those of directory::decide, and
-  /// why the only servers of a domain are excluded.
-  expected<route> choose(const envelope& message);
 
   /// Returns the next copy to post. Call it after every other function.
   std::optional<post> next_copy();
@@ -52,12 +47,14 @@ public:
 
 private:
   struct sent_copy {
+    identity member;
     identity node; ///< none: this node, or unknown
     time_us at_us = 0;
     bool is_open = true;
   };
   struct entry {
     post original;
+    member_load::service service;
     std::optional<group_send> machine;        ///< none until the members are known
     std::map<std::size_t, message_id> copies; ///< under way, by member
     std::map<std::size_t, sent_copy> last;    ///< of each member that was sent a copy
@@ -70,11 +67,15 @@ private:
     bool is_for_one_member() const { return is_to_domain && (original.reliable || is_trial); }
   };
 
+  expected<route> choose(const envelope& message);
+  bool may_get_members(const envelope& message, const error& why) const;
   void find_members(message_id id);
   void perform(message_id id, group_effects effects);
   post copy_of(const entry& e, message_id id, const group_copy& copy) const;
   void consider_trial(entry& g, message_id id, const route& first);
-  void note_load(const entry& g, const sent_copy& copy, const answer& a);
+  void note_outcome(const entry& g, const sent_copy& copy, const answer& a);
+  void note_missed(const entry& g, const sent_copy& copy);
+  void blame(const identity& node);
   void note_unanswered(const entry& g);
   void end(message_id id, answer a);
   void set_timer(message_id id, entry& e, std::optional<time_ms> due);
@@ -82,7 +83,7 @@ private:
   router_scope& scope_;
   directory& directory_;
   request_table& requests_;
-  member_load load_;
+  member_load& load_;
   std::unordered_map<message_id, entry> entries_;
   std::set<std::pair<time_ms, message_id>> timers_;
   std::deque<post> copies_;

@@ -1,21 +1,14 @@
-// Shares the messages to a domain among its members, by how each of them has answered this node. Part of
-// group_table.hpp.
+// Records how each member of a group or a domain has answered this node: its open calls, its speed, and a circuit
+// breaker. The group table reports the events, and protocols/routing/internal/ranking.hpp orders the members by the
+// result. Part of directory.hpp.
 #pragma once
 
-#include "hanse/transport/router/directory.hpp"
+#include "hanse/protocols/routing/routing.hpp"
+#include "hanse/transport/router/router_scope.hpp"
 
 namespace hanse {
 
-inline constexpr std::size_t member_loads_max = 16'384; ///< members, for each protocol; a full table is cleared
-
-/// A member counts as slow if it takes this many times as long as the quickest, and `slow_margin_us` more. Smaller:
-/// noise takes members out of their turn. Larger: slow members add to the callers' waits.
-inline constexpr std::uint64_t slow_factor = 3;
-inline constexpr time_us slow_margin_us = 500;
-
-/// One call in so many goes to a slow member, to find out whether it has recovered. Below 100, these calls would show
-/// in the 99th percentile.
-inline constexpr std::uint64_t slow_probe_calls = 128;
+inline constexpr std::size_t member_loads_max = 16'384; ///< members, for each service; a full table is cleared
 
 inline constexpr time_ms refusal_memory_ms = 1000; ///< how long a member that has refused a message is asked last
 
@@ -28,50 +21,70 @@ inline constexpr time_ms member_pause_min_ms = 1000, member_pause_max_ms = 8000;
 inline constexpr time_ms member_pause_per_wait = 10, silent_member_pause_max_ms = 60'000;
 inline constexpr time_ms served_memory_ms = 5000; ///< how long an answer proves that a member serves the domain
 
+/// A member is stalled if it has got two calls since its last answer, and the first has waited three times as long as
+/// its slowest recent answer took, plus this margin. Smaller: a long job costs a member its place. Larger: more calls
+/// wait for one that hangs.
+inline constexpr time_ms stall_margin_ms = 500;
+
 class member_load {
 public:
-  /// Both must outlive it.
-  member_load(const router_scope& scope, const directory& known) : scope_(scope), directory_(known) {}
+  /// A group, or the engines of a domain that speak one protocol.
+  struct service {
+    identity destination;
+    std::string protocol; ///< its name; empty for a group
+    friend auto operator<=>(const service&, const service&) = default;
+  };
 
-  /// Sorts the members for `message`, best first. Removes those that are gone and could not do the work anyway.
-  /// Returns whether any of them advertises an engine with the message's protocol.
-  bool order(const envelope& message, std::vector<route>& members);
+  /// `scope` must outlive it.
+  explicit member_load(const router_scope& scope) : scope_(scope) {}
 
-  // For each copy, call `sent`, and then one of the others. `node` is none for this node.
-  void sent(const envelope& message, const identity& node);
-  void answered(const envelope& message, const identity& node, time_us sent_us);
-  void refused(const envelope& message, const identity& node); ///< or it was not reached
-  void failed(const envelope& message, const identity& node);  ///< its engine has answered with an error
-  void missed(const envelope& message, const identity& node, time_us sent_us); ///< it has not answered in time
-  void abandoned(const envelope& message, const identity& node);
+  /// Returns what the member's answers say. The fields about its engines and its node keep their defaults.
+  member_status status_of(const service& s, const identity& member) const;
 
-  /// Whether the member has an engine for the protocol, but has not shown lately that this one serves the domain.
-  bool is_untried(const envelope& message, const identity& node);
+  /// Returns route_request::tie for the next message. It counts the messages, so that `why` can foretell the choice,
+  /// and begins at a number of this node's own, so that callers do not all begin with one member.
+  std::uint64_t next_tie(const service& s) const;
+  void count_message(const service& s);
+
+  // For each copy, call `sent`, and then one of the others. A member is an engine of a group, or a node of a domain.
+  void sent(const service& s, const identity& member);
+  void answered(const service& s, const identity& member, time_us sent_us);
+  void refused(const service& s, const identity& member);                 ///< or it was not reached
+  void failed(const service& s, const identity& member);                  ///< its engine has answered with an error
+  void missed(const service& s, const identity& member, time_us sent_us); ///< it has not answered in time
+  void abandoned(const service& s, const identity& member);
+
+  /// Whether the member has shown lately that one of its engines serves the domain.
+  bool has_served(const service& s, const identity& member) const;
 
 private:
   struct load {
     std::array<time_us, 4> latest{}; ///< times of its last answers
     std::uint64_t answers = 0;
-    std::uint64_t open = 0;      ///< copies without an outcome
-    std::uint64_t last_copy = 0; ///< the number of the last copy that it got
-    time_us awaited_us = 0;      ///< since when its next answer is awaited, if it has open copies
+    std::uint64_t open = 0;       ///< copies without an outcome
+    std::uint64_t last_copy = 0;  ///< the number of the last copy that it got
+    time_us awaited_us = 0;       ///< since when its next answer is awaited, if it has open copies
+    std::uint64_t unanswered = 0; ///< open copies that it has got since its last answer
+    time_us first_unanswered_us = 0, last_sent_us = 0;
     time_ms refuses_until = 0, serves_until = 0;
     std::uint32_t failures = 0; ///< in a row, up to member_failures_max
     time_ms pause_ms = 0, paused_until = 0;
 
-    bool is_failing(time_ms now) const { return failures == member_failures_max && (now < paused_until || open > 0); }
-    time_us silence(time_us now) const { return open > 0 ? now - awaited_us : 0; }
+    void note_answer(time_us now);
     void pause(time_ms now, time_ms at_least_ms);
-
-    /// The shortest of the latest times, so that one long job does not count. None before the first answer.
-    std::optional<time_us> answer_time() const;
+  };
+  struct service_load {
+    std::uint64_t messages = 0;
+    std::map<identity, load> members;
   };
 
-  load& load_of(const envelope& message, const identity& node);
+  const load* find(const service& s, const identity& member) const;
+  load& load_of(const service& s, const identity& member);
+  load& close_copy(const service& s, const identity& member);
 
   const router_scope& scope_;
-  const directory& directory_;
-  std::map<std::tuple<identity, identity, std::string>, load> loads_; ///< by domain, member and protocol name
+  std::map<service, service_load> services_;
+  std::size_t members_ = 0; ///< of all services
   std::uint64_t copies_ = 0;
 };
 

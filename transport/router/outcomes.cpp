@@ -71,8 +71,15 @@ void refuse(router_parts& r, const envelope& e, const error& why) {
   if (request && request->copies == 0 && !request->may_be_handled && !is_temporary) give_up(r, e.id, why);
 }
 
-/// Messages that a closing link did not send go another way, or wait for the next link. So does, once, a message that
-/// preferred datagrams. Messages that were dropped by a policy fail.
+/// Whether a message for which no datagram session could be made has another way now, such as a relay or a spool.
+static bool has_way_without_session(router_parts& r, const outbound& out) {
+  if (!out.needs_session || out.message.stream) return false;
+  const auto decided = r.known.route_of(out.message);
+  return decided && !needs_session(r, decided->by);
+}
+
+/// Messages that a closing link did not send go another way, or wait for the next link. So does a message whose
+/// datagrams cannot leave. Messages that were dropped by a policy fail.
 void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
   const auto now = r.now();
   for (auto& out : messages) {
@@ -95,7 +102,7 @@ void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
       sending::hand_to_link(r, identity{request->handed_to}, std::move(e));
     else if (request && request->group && !e.stream) // the group chooses another one
       settle(r, e.id, failed(0, fault_of(why)));
-    else if ((wished || why.code == errc::link_closed) && now < e.expires_ms())
+    else if ((wished || why.code == errc::link_closed || has_way_without_session(r, out)) && now < e.expires_ms())
       sending::resolve(r, std::move(e), now);
     else if (!e.stream) // streams retransmit by themselves
       refuse(r, e, why);

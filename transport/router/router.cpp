@@ -267,8 +267,7 @@ void router::handle_sent(const identity& engine) {
 route_explanation router::explain(const route_request& request) {
   auto& r = *parts_;
   r.known.consult(request.destination);
-  if (!r.known.domain(request.destination)) return r.known.explain(request);
-  return r.known.explain(request, [&](route_explanation& why) { internal::sending::explain_member(r, request, why); });
+  return r.known.explain(request);
 }
 
 // --- causal order ---

@@ -44,6 +44,14 @@ router_parts::router_parts(const key_pair& node_key, directory_options options, 
       idempotent(limits) {
   limits.assert_relations();
   scope.lookup = &lookup;
+  known.ask_for_local_service([this](const identity& domain, const protocol_id& protocol) {
+    if (protocol.name.empty()) return engines.serves(domain);
+    envelope message;
+    message.source = self();
+    message.destination = domain;
+    message.protocol = protocol;
+    return is_here(*this, message);
+  });
 }
 
 const key_pair* key_of(const router_parts& r, const identity& source) {
@@ -90,6 +98,10 @@ path_state path_to(const router_parts& r, const identity& destination) {
   const auto host = r.known.host_of(destination);
   const auto gauge = r.links.gauge_of(host ? host : destination);
   return gauge ? gauge->get() : path_state{};
+}
+
+bool needs_session(const router_parts& r, const way& by) {
+  return !by.carrier.empty() && r.known.traits_of(by.carrier)->reach == transport_reach::session;
 }
 
 void save(router_parts& r, std::vector<record> records, std::function<void()> then) {

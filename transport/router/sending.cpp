@@ -374,39 +374,6 @@ static void start_group(router_parts& r, post p) {
   outcomes::fail_post(r, p, started.error());
 }
 
-/// Follows `admit`, `start_group` and `send_copies` up to the first member that would be asked.
-void explain_member(router_parts& r, const route_request& request, route_explanation& why) {
-  envelope e;
-  e.source = r.self();
-  e.destination = request.destination;
-  e.protocol = request.protocol;
-  e.routing = request.routing;
-  e.transport = request.transport;
-  e.ttl_ms = request.ttl_ms;
-  const bool is_served_here = is_here(r, e) || (e.protocol.name.empty() && r.engines.serves(e.destination));
-  const error unserved{errc::engine_down, "no engine of this node serves the domain"};
-  expected<identity> first = r.self();
-  if (!is_served_here || e.routing.key != 0) {
-    const auto decided = r.groups.choose(e);
-    const auto members = decided ? std::span{decided->members} : std::span<const route>{};
-    const auto asked =
-        std::ranges::find_if(members, [&](const route& m) { return is_served_here || m.what != route::kind::local; });
-    if (asked != members.end())
-      first = asked->destination;
-    else if (const auto excluded = r.known.exclusion_of_server(request); excluded != errc::none)
-      first = excluded;
-    else
-      first = decided ? unserved : decided.error();
-  }
-  if (!first) why.outcome = first.error();
-  for (auto& c : why.candidates) {
-    c.chosen = first && c.destination == *first;
-    if (!c.local || c.verdict != errc::none || is_served_here) continue;
-    c.verdict = unserved.code;
-    c.reason = unserved.detail;
-  }
-}
-
 /// Each copy begins the way again, with an id of its own.
 void send_copies(router_parts& r) {
   while (auto copy = r.groups.next_copy()) {
@@ -557,7 +524,7 @@ static void hand_over(router_parts& r, envelope&& e, const route& way) {
   auto& batches = r.scope.out.to_carriers;
   auto batch = std::ranges::find_if(batches, [&](const auto& b) { return b.node == way.next_hop && b.by == way.by; });
   if (batch == batches.end()) batch = batches.insert(batch, carrier_batch{*carrier, way.next_hop, way.by, {}});
-  add_outbound(batch->messages, std::move(e), *key, r.now());
+  add_outbound(batch->messages, std::move(e), *key, r.now()).needs_session = needs_session(r, way.by);
 }
 
 void hand_to_link(router_parts& r, const identity& node, envelope&& e, bool dials, std::size_t count) {

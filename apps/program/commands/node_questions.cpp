@@ -26,7 +26,8 @@ std::string short_id(const json& object, const char* key) {
 /// A duration in microseconds.
 std::string micros(const json& object, const char* key) {
   const auto value = object.value(key, json{});
-  return value.is_number_unsigned() ? duration_text(value.get<std::uint64_t>()) : "";
+  if (!value.is_number_unsigned()) return "";
+  return value == 0 ? "<1 ms" : duration_text(value.get<std::uint64_t>()); // links measure whole milliseconds
 }
 
 /// How far the clock of a peer is ahead of the node's.
@@ -124,11 +125,16 @@ void print_why(command_context& c, const json& answer) {
         << "chosen       " << field(answer, "chosen", "none") << "\nreason       " << field(answer, "reason") << '\n';
   if (const auto asked = answer.value("constraints", json{}); !asked.empty())
     c.out << "asked for    " << printable(asked.dump()) << '\n';
-  text_table table{{"node", "name", "link", ">trust", ">reputation", ">RTT", ">weight", "verdict", "way", "reason"}};
+  text_table table{{"node", "name", "link", ">trust", ">reputation", ">RTT", ">answer", ">open", ">weight", ">rank",
+                    "verdict", "way", "reason"}};
+  const auto unless_0 = [](const json& n, const char* key) { // a column without values is left out
+    const auto value = n.value(key, json{});
+    return value.is_number() && value != 0 ? value.dump() : std::string{};
+  };
   for (const auto& n : answer.at("candidates"))
     table.add({short_id(n, "node"), field(n, "name"), n.value("connected", false) ? "up" : "-", field(n, "trust"),
-               field(n, "reputation"), micros(n, "rtt_us"), field(n, "weight"), field(n, "verdict"), field(n, "way"),
-               field(n, "reason")});
+               field(n, "reputation"), micros(n, "rtt_us"), micros(n, "answer_us"), unless_0(n, "open_calls"),
+               field(n, "weight"), unless_0(n, "rank"), field(n, "verdict"), field(n, "way"), field(n, "reason")});
   if (!table.empty()) table.print(c.out);
 }
 

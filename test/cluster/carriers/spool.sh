@@ -35,6 +35,16 @@ new_node b calculator
 meets a b
 any='--any-security --timeout 3600000'
 
+# A ship advertises addresses that answer only in its own network. This call must give them up, and take the spool.
+for name in base ship; do
+  "$hanse" node init $name --no-passphrase --name $name >/dev/null
+  printf '{"name": "%s", "key_file": "node.key", "listen": ["spool://%s/stick"], "spool": {"scan_ms": 100}, "allow_private": true,
+    "schemes": ["tls", "dtls", "spool"], "advertise": ["tls://127.0.0.1:1", "dtls://127.0.0.1:1"]}' $name "$PWD" >$name/config.json
+  started $name
+done
+meets base ship
+on base send ship --protocol hanse.node/1.0 --body '["ping"]' --expect-reply $any >from-ship & nodes+=($!)
+
 # Bundles are chosen for what can wait and needs no forward secrecy, and `why` says so.
 refused 'spool: the message lives less than the 600 s' on a send b --protocol hanse.node/1.0 --body '["ping"]' --any-security --timeout 5000
 refused 'spool: no encrypted channel with forward secrecy' on a send b --protocol hanse.node/1.0 --body '["ping"]' --timeout 3600000
@@ -98,4 +108,8 @@ on a node stop >/dev/null
 ls spool-a/*.bundle >/dev/null || fail "what was sent before the end is gone"
 carry a b
 until_counts b delivered 2
+
+for _ in $(seq 1200); do grep -q pong from-ship && break; sleep 0.1; done
+says pong cat from-ship
+says '"verdict": "chosen"' on base --json why ship $any
 echo "spool: requests and replies by files, replays, a crash, tampering, expiry: right"

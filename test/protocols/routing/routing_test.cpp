@@ -186,7 +186,8 @@ TEST_CASE("routing: a message with domain scope reaches members of the domain") 
   CHECK(refusal(v, r) == errc::permission_denied); // this node is not a member
 }
 
-TEST_CASE("routing: anycast prefers local, connected, trusted, reputable, near and lossless members, in this order") {
+TEST_CASE(
+    "routing: anycast prefers local, connected, trusted, well-behaved, near and lossless members, in this order") {
   sample_view v;
   routing table;
   advert_effects out;
@@ -207,7 +208,10 @@ TEST_CASE("routing: anycast prefers local, connected, trusted, reputable, near a
   for (int i = 0; i < 300; ++i) v.store.note(node(4), reputation_event::delivered, start, out);
   CHECK(best(three(3, 4)) == engine(3));
   v.rtt(node(5), 10);
-  CHECK(best(three(4, 5)) == engine(4));
+  CHECK(best(three(4, 5)) == engine(5)); // a good reputation earns nothing
+  for (int i = 0; i < 2; ++i) v.store.note(node(8), reputation_event::misbehaved, start, out);
+  v.rtt(node(8), 1);
+  CHECK(best(three(4, 8)) == engine(4));
   v.rtt(node(6), 9);
   v.store.measure(node(6), {{}, 500'000, {}}, start, out);
   CHECK(best(three(5, 6)) == engine(6));

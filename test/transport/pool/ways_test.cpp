@@ -34,6 +34,7 @@ struct sample_view final : way_view {
   }
   address_origin origin_of(const identity&) const override { return address_origin::advertised; }
   bool undialable(const identity& n) const override { return dead.contains(n); }
+  bool is_away(const identity& n) const override { return away.contains(n); }
   bool has_datagram_link(const identity& n) const override { return datagrams.contains(n); }
   bool datagrams_failed(const identity& n) const override { return silent.contains(n); }
   bool takes_bundles(const identity& n) const override { return couriers.contains(n); }
@@ -69,7 +70,7 @@ struct sample_view final : way_view {
   }
 
   identity self_ = node(0);
-  std::set<identity> links, dead, couriers, refused, datagrams, silent;
+  std::set<identity> links, dead, away, couriers, refused, datagrams, silent;
   std::map<identity, std::vector<weighted_address>> addresses;
   address_policy policy{{"tls", "relay", "spool"}};
 };
@@ -249,6 +250,23 @@ TEST_CASE("a message that can wait travels in a bundle if the node accepts them 
   v.policy.schemes.erase("spool");
   v.links.clear();
   CHECK(v.to(1, any_security, hour).code() == errc::no_address);
+}
+
+TEST_CASE("a message that can wait takes the spool when the node has been away for longer than a restart") {
+  sample_view v;
+  v.policy.schemes.insert("dtls");
+  v.couriers.insert(node(1));
+  v.listens(1);
+  CHECK(v.by(1, any_security, hour) == "link");
+  v.dead.insert(node(1));
+  CHECK(v.by(1, any_security, hour) == "link");
+  v.addresses[node(1)].push_back({"dtls://192.0.43.7:1", 1});
+  CHECK(v.by(1, any_security, hour) == "dtls");
+  v.silent.insert(node(1));
+  CHECK(v.by(1, any_security, hour) == "link");
+  v.away.insert(node(1));
+  CHECK(v.by(1, any_security, hour) == "spool");
+  CHECK(v.by(1, any_security) == "dtls"); // it cannot wait, so it tries again
 }
 
 TEST_CASE("carriers of any name are chosen by their delay, their size and what they offer") {

@@ -83,6 +83,7 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
 gate gate_of(const router_parts& r, const engine_entry& engine);
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node);
 path_state path_to(const router_parts& r, const identity& destination); ///< a node, or the node of an engine
+bool needs_session(const router_parts& r, const way& by);               ///< as datagrams do
 
 /// Writes records, and calls `then` when they are durable.
 void save(router_parts& r, std::vector<record> records, std::function<void()> then);

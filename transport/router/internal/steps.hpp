@@ -13,8 +13,7 @@ void send_or_hold(router_parts& r, post&& p);             ///< enters at the flo
 void send_held(router_parts& r, std::vector<post> posts); ///< that the flow control has released
 void follow_barriers(router_parts& r);                    ///< sends what their answers release
 void tend_windows(router_parts& r);
-void send(router_parts& r, post&& p); ///< enters behind the flow control
-void explain_member(router_parts& r, const route_request& request, route_explanation& why); ///< of a domain
+void send(router_parts& r, post&& p);                          ///< enters behind the flow control
 void send_copies(router_parts& r);                             ///< that the group table has ready
 void resolve(router_parts& r, envelope&& e, time_ms since_ms); ///< enters with an id, behind the stream
 void resolve_waiting(router_parts& r);                         ///< all messages without a route

@@ -277,6 +277,9 @@ json json_of(const candidate_report& c, const std::string& name) {
             {"rtt_us", or_null(c.measured.rtt_us)},
             {"loss_ppm", or_null(c.measured.loss_ppm)},
             {"way", c.by},
+            {"rank", c.rank == 0 ? json(nullptr) : json(c.rank)},
+            {"open_calls", c.status.open_calls},
+            {"answer_us", or_null(c.status.answer_us)},
             {"verdict", c.chosen                  ? "chosen"
                         : c.verdict == errc::none ? "possible"
                                                   : std::string{to_string(c.verdict)}}});
