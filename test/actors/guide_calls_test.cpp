@@ -52,6 +52,16 @@ hanse::expected<hanse::unit> call_a_group(node_fixture& f) {
   CHECK(decision.candidates.size() == 2);
   for (const auto& candidate : decision.candidates) CHECK(candidate.chosen == (candidate.node == west->id()));
 
+  // [fallback]
+  const auto patient = client->remote<calculator_actor>(
+      sums, {.ttl_ms = 3'600'000, .transport = {.security = hanse::security_kind::any}});
+  caf::scoped_actor self{system};
+  auto request = hanse::request_within(self.ptr(), anyone, 30s, calc::add_atom_v, 3, 4);
+  // [fallback]
+  std::move(request).receive([](std::int32_t sum) { CHECK(sum == 7); },
+                             [](const caf::error& why) { FAIL(to_string(why)); });
+  CHECK(three_plus_four(system, patient) == 7);
+
   HANSE_TRY(const auto created, east->create_domain("lab"));
   HANSE_CHECK((east->spawn_engine<calculator_actor, calculator_engine>({.serves = {created.id()}})));
   HANSE_TRY(const auto lab, client->join(created.ticket()));
