@@ -122,10 +122,11 @@ private:
   void change_condition() {
     auto& s = servers_[below(servers_.size())];
     const bool has_hanging = std::ranges::count(servers_, condition::hanging, &server::state) > 0;
-    const auto next = s.state != condition::healthy
-                          ? condition::healthy
-                          : one_of({condition::slow, condition::dead, has_hanging ? condition::slow : condition::hanging,
-                                    has_hanging ? condition::dead : condition::hanging});
+    const auto next =
+        s.state != condition::healthy
+            ? condition::healthy
+            : one_of({condition::slow, condition::dead, has_hanging ? condition::slow : condition::hanging,
+                      has_hanging ? condition::dead : condition::hanging});
     w_.note(s.name + " is " + std::array{"healthy", "slow", "hanging", "dead"}.at(static_cast<std::size_t>(next)));
     if (std::exchange(s.state, next) == condition::dead) w_.restart(s.name);
     if (next == condition::dead) w_.crash(s.name);
@@ -198,7 +199,7 @@ private:
     const bool is_prompt = w_.run_until(has_ended, prompt_ms);
     const names asked{asked_.begin(), asked_.end()};
     w_.expect(w_.run_until(has_ended, 120'000), "a call ends");
-    if (!is_prompt) w_.run_for(1000); // the router looks for overdue calls once a second
+    if (!is_prompt) w_.run_for(5); // the router's timer may be a moment behind the caller's
     note(c, asked, **answer ? "" : to_string(to_hanse((*answer)->error())));
 
     for (const auto& name : asked_)
@@ -219,7 +220,8 @@ private:
   }
 
   void note(const call& c, const names& asked, const std::string& failure) {
-    std::string line = std::array{"engine", "any of group", "two of group", "domain"}.at(static_cast<std::size_t>(c.to));
+    std::string line =
+        std::array{"engine", "any of group", "two of group", "domain"}.at(static_cast<std::size_t>(c.to));
     line += ", trust " + std::to_string(c.routing.trust_min) + ", rtt " + std::to_string(c.routing.rtt_max_ms) +
             ", key " + std::to_string(c.routing.key) + (c.is_reliable ? ", reliable:" : ":");
     for (const auto& name : asked) line += " " + name;

@@ -267,7 +267,7 @@ TEST_CASE("calls that a member never answers do not cost it its place for ever")
   s.w.run_for(1000);
   s.work_ms["a"] = 10;
   CHECK(s.ask() != "a");
-  s.w.run_for(60'000);
+  s.w.run_for(ttl_default_ms + 60'000);
   for (int i = 0; i < 3; ++i) {
     CHECK(s.ask() == "a");
     s.w.run_for(2000);

@@ -147,9 +147,7 @@ void group_table::perform(message_id id, group_effects effects) {
     a.trace = g.original.message.trace;
     return end(id, std::move(a));
   }
-  const auto is_open = [](const auto& member) { return member.second.is_open; };
-  const bool waits_for_copy = g.is_for_one_member() && std::ranges::any_of(g.last, is_open); // which has its own timer
-  set_timer(id, g, waits_for_copy ? std::nullopt : g.machine->next_timer());
+  set_timer(id, g, g.waits_for_only_copy() ? g.original.message.expires_ms() : g.machine->next_timer());
 }
 
 post group_table::copy_of(const entry& e, message_id id, const group_copy& copy) const {
@@ -324,6 +322,11 @@ void group_table::tick() {
     set_timer(id, g, std::nullopt);
     if (!g.machine) {
       find_members(id);
+      continue;
+    }
+    if (g.waits_for_only_copy()) { // its request may wait much longer, but the next message must not go there
+      for (const auto& [member, copy] : g.last)
+        if (copy.is_open) load_.overdue(g.service, copy.member, copy.at_us);
       continue;
     }
     group_effects effects;

@@ -65,6 +65,9 @@ private:
     time_ms timer_ms = 0; ///< 0: not set
 
     bool is_for_one_member() const { return is_to_domain && (original.reliable || is_trial); }
+    bool waits_for_only_copy() const {
+      return is_for_one_member() && std::ranges::any_of(last, [](const auto& copy) { return copy.second.is_open; });
+    }
   };
 
   expected<route> choose(const envelope& message);

@@ -97,8 +97,13 @@ void member_load::failed(const service& s, const identity& member) {
 }
 
 void member_load::missed(const service& s, const identity& member, time_us sent_us) {
+  close_copy(s, member);
+  overdue(s, member, sent_us);
+}
+
+void member_load::overdue(const service& s, const identity& member, time_us sent_us) {
   const auto waited_ms = (scope_.now_us - sent_us) / 1000;
-  close_copy(s, member).pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
+  load_of(s, member).pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
 }
 
 void member_load::refused(const service& s, const identity& member) {

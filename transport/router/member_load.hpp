@@ -54,6 +54,9 @@ public:
   void missed(const service& s, const identity& member, time_us sent_us); ///< it has not answered in time
   void abandoned(const service& s, const identity& member);
 
+  /// Begins the member's pause as `missed` does, while the copy stays open.
+  void overdue(const service& s, const identity& member, time_us sent_us);
+
   /// Whether the member has shown lately that one of its engines serves the domain.
   bool has_served(const service& s, const identity& member) const;
 
