@@ -21,11 +21,16 @@ namespace hanse {
 struct trace_event {
   std::uint64_t time_us = 0;
   trace_id trace;
-  std::string event; ///< post, send, receive, deliver, reply, drop
+  std::string event; ///< post, copy, send, receive, deliver, reply, fault, drop
   identity source;
   identity destination;
   message_id id = 0;
   std::string detail;
+  std::string_view kind = {}; ///< of the message: one_way, request, reply, fault, working
+  protocol_id protocol = {};
+  /// The spans of the message at its two ends, as in OpenTelemetry. An answer has those of its request.
+  std::uint64_t sender_span = 0, receiver_span = 0;
+  std::uint64_t parent_span = 0; ///< of a post or a copy: the span that has caused it; 0: none, or unknown
 };
 
 /// An item of a subscription that is no event.

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
@@ -13,6 +14,16 @@
 #include <set>
 
 namespace hanse {
+namespace {
+
+constexpr std::size_t followed_traces_max = 1024; ///< then the node forgets how many messages each of them has had
+
+std::string_view traced_kind_of(const envelope& e) {
+  if (e.kind == message_kind::fault) return is_working_notice(e) ? "working" : "fault";
+  return e.kind == message_kind::tell ? "one_way" : e.kind == message_kind::ask ? "request" : "reply";
+}
+
+} // namespace
 
 node_counters::node_counters(caf::actor_system& system, const identity& node)
     : metrics_(std::make_shared<internal::node_metrics>(system.metrics(), node ? to_short_string(node) : "all")) {
@@ -202,9 +213,16 @@ void node_services::refuse(std::string_view event, const identity& who, const er
   log(log_level::debug, event, {{"who", who ? to_short_string(who) : ""}, {"reason", to_string(why)}});
 }
 
-void node_services::trace(const envelope& e, std::string_view event, std::string detail) {
+void node_services::trace(const envelope& e, std::string_view event, std::string detail, std::uint64_t parent_span) {
   if (!e.trace) return;
+  if (e.kind == message_kind::fault && detail.empty())
+    if (const auto fault = decode_fault(e.body.view())) detail = to_string(error{fault->code, fault->detail});
   trace_event step{now_us(), e.trace, std::string{event}, e.source, e.destination, e.id, std::move(detail)};
+  step.kind = traced_kind_of(e);
+  step.protocol = e.protocol;
+  step.sender_span = internal::sender_span(e);
+  step.receiver_span = internal::receiver_span(e);
+  step.parent_span = parent_span;
   std::lock_guard guard{trace_mutex_};
   if (traces_.size() >= trace_events_max) traces_.pop_front();
   traces_.push_back(std::move(step));
@@ -227,6 +245,20 @@ std::vector<trace_event> node_services::newest_traces(std::size_t count) const {
   if (firsts.size() > count) firsts.erase(firsts.begin(), firsts.end() - static_cast<std::ptrdiff_t>(count));
   std::reverse(firsts.begin(), firsts.end());
   return firsts;
+}
+
+internal::trace_context node_services::follow(const internal::trace_place& place) {
+  std::lock_guard guard{trace_mutex_};
+  if (followed_.size() >= followed_traces_max && !followed_.contains(place.trace)) followed_.clear();
+  auto& messages = followed_[place.trace];
+  if (!messages) messages = std::make_shared<std::atomic<std::uint32_t>>(0);
+  return {place, messages};
+}
+
+bool node_services::has_cut_off(const trace_id& id) const {
+  std::lock_guard guard{trace_mutex_};
+  const auto found = followed_.find(id);
+  return found != followed_.end() && *found->second > internal::followed_messages_max;
 }
 
 } // namespace hanse

@@ -34,12 +34,14 @@ namespace internal {
 class node_metrics;
 class own_threads;
 class supervisor;
+struct trace_context;
+struct trace_place;
 } // namespace internal
 
 /// Makes the session of a new link. Called from any thread.
 using session_maker = std::function<std::unique_ptr<secure_session>(link_role, const link_config&)>;
 
-inline constexpr std::size_t trace_events_max = 16384; ///< remembered per node; about 4 MiB
+inline constexpr std::size_t trace_events_max = 16384; ///< remembered per node; about 5 MiB
 inline constexpr std::uint32_t log_window_ms = 10'000;
 inline constexpr std::uint64_t log_lines_max = 50; ///< per event and window, because other nodes can cause most events
 
@@ -179,7 +181,7 @@ public:
   void refuse(std::string_view event, const identity& who, const error& why);
 
   /// Remembers a step of a traced message; a no-op for messages without a trace id.
-  void trace(const envelope& e, std::string_view event, std::string detail = {});
+  void trace(const envelope& e, std::string_view event, std::string detail = {}, std::uint64_t parent_span = 0);
   void trace(const envelope& e, std::string_view event, const identity& node) {
     if (e.trace) trace(e, event, to_short_string(node)); // making the text is slow, and few messages are traced
   }
@@ -187,6 +189,12 @@ public:
 
   /// The first remembered step of each of the `count` newest traces, newest first.
   std::vector<trace_event> newest_traces(std::size_t count) const;
+
+  /// Returns the context for the handler of a traced message; see protocols/routing/internal/trace_context.hpp.
+  internal::trace_context follow(const internal::trace_place& place);
+
+  /// Whether the node has left messages out of a trace, because that has had too many.
+  bool has_cut_off(const trace_id& id) const;
 
   node_counters counters;
   /// A peer of release 0.2 has linked. It refuses an event that names its handler, so only ambiguous ones do that.
@@ -218,6 +226,7 @@ private:
   mutable std::map<std::string, log_window, std::less<>> log_windows_; ///< by event
   mutable std::mutex trace_mutex_;
   std::deque<trace_event> traces_;
+  std::map<trace_id, std::shared_ptr<std::atomic<std::uint32_t>>> followed_; ///< their numbers of messages
   mutable std::mutex gauge_mutex_;
   std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_;
   mutable std::mutex state_mutex_; ///< guards the members below

@@ -1,10 +1,12 @@
 // The base of an engine's actor. CAF limits how many messages an actor handles before it gives up its worker, but not
 // for how long. This base does, so that the node's own actors get their turn beside engines that are always busy.
+// It also knows which of the actor's messages are traced.
 #pragma once
 
 #include "hanse/actors/caf_private/actor_access.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 
 namespace hanse::internal {
@@ -12,13 +14,80 @@ namespace hanse::internal {
 inline constexpr std::chrono::microseconds worker_slice{500}; ///< longer: each step of a call may wait longer
 inline constexpr std::size_t messages_between_looks_max = 16; ///< at the clock; fewer: short handlers get slower
 
+struct trace_context;
+struct trace_place;
+
+/// Whether this process has ever followed a trace. Until then, a message costs only this test.
+extern std::atomic<bool> has_followed_traces;
+
+/// The traces of the messages that one actor gets, and of the requests that it has sent.
+class actor_traces {
+public:
+  explicit actor_traces(caf::scheduled_actor& actor) noexcept : actor_(actor) {}
+  ~actor_traces();
+  actor_traces(const actor_traces&) = delete;
+  actor_traces& operator=(const actor_traces&) = delete;
+
+  /// Puts a message into the trace of this thread, if there is one, before it enters the mailbox. Thread-safe.
+  void note_arrival(caf::mailbox_element& message);
+
+  /// The actor ends, perhaps when its last message has been freed.
+  void note_exit() noexcept { has_exited_ = true; }
+
+private:
+  friend class trace_scope;
+  struct table;
+
+  table& make_table();
+  trace_context current_context() const; ///< precondition: it has a table, and the actor runs in this thread
+
+  caf::scheduled_actor& actor_;
+  std::atomic<table*> table_{nullptr}; ///< null until the first traced message
+  bool has_exited_ = false;
+};
+
+/// While it exists, what this thread sends belongs to the `given` trace, or else to that of the message which the
+/// `running` actor handles. If both are null, it belongs to no trace.
+class trace_scope {
+public:
+  trace_scope(actor_traces* running, const trace_context* given) noexcept;
+  ~trace_scope();
+  trace_scope(const trace_scope&) = delete;
+  trace_scope& operator=(const trace_scope&) = delete;
+
+  /// Puts a message for another node into the trace of this thread, if there is one.
+  static trace_place place_of(const caf::mailbox_element& message);
+
+private:
+  friend class actor_traces;
+
+  bool may_be_traced() const noexcept { return given_ || (running_ && running_->table_.load()); }
+  trace_context admit(const caf::mailbox_element& message) const;
+
+  actor_traces* running_;
+  const trace_context* given_;
+  const trace_scope* outer_;
+};
+
 template <class Base>
 class sliced_actor : public Base {
 public:
   using Base::Base;
 
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    if (has_followed_traces.load(std::memory_order_relaxed)) traces_.note_arrival(*what);
+    return Base::enqueue(std::move(what), host);
+  }
+  using Base::enqueue;
+
+  void on_exit() override {
+    traces_.note_exit();
+    Base::on_exit();
+  }
+
   /// A simulation lets an actor handle one message at a time, so the real clock has no effect there.
   caf::resumable::resume_result resume(compat::host_type* host, std::size_t messages_max) override {
+    const trace_scope running{&traces_, nullptr};
     const auto end = std::chrono::steady_clock::now() + worker_slice;
     for (std::size_t step = 1;; step = std::min({2 * step, messages_between_looks_max, messages_max})) {
       const auto result = Base::resume(host, step);
@@ -27,6 +96,9 @@ public:
       messages_max -= step;
     }
   }
+
+private:
+  actor_traces traces_{*this};
 };
 
 } // namespace hanse::internal

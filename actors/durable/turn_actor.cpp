@@ -1,5 +1,6 @@
 // See turn_actor.hpp.
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
@@ -21,6 +22,7 @@ public:
   }
 
   bool push(caf::mailbox_element_ptr& what, compat::host_type* host) override {
+    traces_.note_arrival(*what);
     if (durable_engine::current() == engine_.get() && is_taking_from_gateway_) {
       from_gateway_.push_back(std::move(what));
       return true;
@@ -133,6 +135,7 @@ private:
     auto* const outer = std::exchange(current(), this);
     try {
       const turn_scope scope{engine_.get()};
+      const trace_scope running{&traces_, nullptr};
       handle();
       driver_.run_planned_actions();
       if (!has_skipped_) unskip();
@@ -183,6 +186,13 @@ private:
 
   void take_from_object(const inbound& in) {
     set_no_sender();
+    trace_context context;
+    if (in.message.trace)
+      static_cast<void>(with_machine(*engine_, [&context](turn_machine& machine) { // it has begun this turn
+        context = machine.trace_of_turn();
+        return ok();
+      }));
+    const trace_scope continued{&traces_, context.place ? &context : nullptr};
     run_object_message(object_handlers, in.message.body.view());
   }
 
@@ -260,6 +270,7 @@ private:
 
   actor_driver driver_;
   caf::scheduled_actor& actor_;
+  actor_traces traces_{actor_};
   const std::shared_ptr<durable_engine> engine_;
   std::vector<caf::mailbox_element_ptr> from_gateway_, skipped_;
   caf::mailbox_element_ptr current_;

@@ -1,6 +1,7 @@
 // Delivers the messages of other nodes to one engine, or to the actors behind the references of a node. See
 // proxies.hpp. The engine's gate decides which of them are admitted (protocols/routing/gate.hpp).
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/engine/internal/engine_rules.hpp"
@@ -404,16 +405,27 @@ private:
     table_->streams.received(call->content, to.header->position.number, to.receiver->id());
     const auto mid = open_request_for(a, *call, question, host);
     auto element = compat::make_element(to.sender, mid, std::move(call->content));
-    // A refusal would become the answer to all repetitions of an idempotency key.
-    if (options_.refuses_late_requests && a.in.deadline_ms != 0 && !a.in.message.idempotency_key() && mid.is_request())
-      deliver_unless_late(to.receiver, std::move(element), host);
-    else
-      to.receiver->get()->enqueue(std::move(element), host);
+    if (const auto& m = a.in.message; m.trace) {
+      const auto context = table_->services().follow({m.trace, internal::receiver_span(m)});
+      const internal::trace_scope traced{nullptr, &context};
+      deliver_call(a, element, host);
+    } else {
+      deliver_call(a, element, host);
+    }
     if (const auto mark = requests.take_mark()) mark_long_polls(to.receiver, mark, host);
     if (large.room)
       internal::after_mailbox(
           to.receiver, [room = std::move(large.room)](bool) {}, host);
     return ok();
+  }
+
+  void deliver_call(const arrival& a, caf::mailbox_element_ptr& call, compat::host_type* host) {
+    // A refusal would become the answer to all repetitions of an idempotency key.
+    if (options_.refuses_late_requests && a.in.deadline_ms != 0 && !a.in.message.idempotency_key() &&
+        call->mid.is_request())
+      deliver_unless_late(a.to.receiver, std::move(call), host);
+    else
+      a.to.receiver->get()->enqueue(std::move(call), host);
   }
 
   /// CAF cannot take a message out of a mailbox. So an action goes ahead of the request, and turns it into an empty

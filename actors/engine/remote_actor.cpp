@@ -1,6 +1,7 @@
 // See internal/remote_actor.hpp.
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 
+#include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
@@ -91,6 +92,7 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const bool is_request = what->mid.is_request();
     outgoing message{.sender = is_request ? what->sender : std::exchange(what->sender, nullptr),
                      .content = std::exchange(what->payload, {})};
+    if (has_followed_traces.load(std::memory_order_relaxed)) message.trace = trace_scope::place_of(*what);
     if (is_request) message.request = std::move(what);
     if (!is_request) follow_stream(message, host);
     if (const auto timeout = timeout_scope::current(); is_request && timeout <= std::chrono::milliseconds{ttl_max_ms})
@@ -394,7 +396,7 @@ call_form remote_actor::form_of(const outgoing& message, std::size_t size) const
     return size <= burst_body_size_max && message.number_in_stream == 0 ? call_form::burst : call_form::one_way;
   if (!options_.reliable || message.kind != call_kind::call || message.request || message.done)
     return call_form::with_result;
-  if (course_->takes_bursts && !options_.reports_failures && !options_.traced && size <= burst_body_size_max &&
+  if (course_->takes_bursts && !options_.reports_failures && !is_traced(message) && size <= burst_body_size_max &&
       !has_ended_)
     return call_form::burst;
   return ends_at_loss ? call_form::one_way : call_form::with_result;
@@ -529,11 +531,13 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
         {how.by->burst_key, how.by->pattern, how.encoded_header, arguments, ctrl(), ends_at_loss}, *departures_, host);
   const bool is_reliable = message.is_reliable.value_or(options_.reliable);
   const bool has_outcome = !is_tell || is_reliable || options_.reports_failures || message.done;
-  if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
+  if (!has_outcome && !is_traced(message) && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
     return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host,
                                departures_.get());
   auto p = how.by->pattern;
   p.reliable = is_reliable;
+  p.message.trace = message.trace.trace;
+  p.parent_span = message.trace.parent_span;
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
   auto body = !is_tell                                    ? std::make_shared<bytes>()
               : options_.reports_failures && !is_reliable ? reporting_body(message)

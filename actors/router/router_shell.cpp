@@ -17,6 +17,7 @@
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/turn/internal/resharding_record.hpp"
 
 namespace hanse {
@@ -666,6 +667,11 @@ void router_shell::dropped(const envelope* message, const error& why) {
 
 void router_shell::traced(const envelope& message, std::string_view event, const std::string& detail) {
   services_->trace(message, event, detail);
+}
+
+void router_shell::traced_post(const post& p) {
+  const auto parent = p.group ? internal::sender_span(p.message.source, p.group) : p.parent_span;
+  services_->trace(p.message, p.group ? "copy" : "post", std::string{}, parent);
 }
 
 void router_shell::gave_up_order(internal::order_loss why, const identity& other) {

@@ -33,6 +33,7 @@ public:
 private:
   void dropped(const envelope* message, const error& why) override;
   void traced(const envelope& message, std::string_view event, const std::string& detail) override;
+  void traced_post(const post& p) override;
   void learned(const identity& subject, std::uint64_t version) override;
   void troubled(std::string_view event, const identity& subject, const error& why) override;
   void gave_up_order(internal::order_loss why, const identity& other) override;

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
@@ -224,6 +225,7 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                }};
   config.restore = {internal::count_restore(core, id_), services_->knows_older_node};
   config.publish = [this](const internal::resharding_record& record) { publish(record); };
+  config.follow = [this](const internal::trace_place& place) { return services_->follow(place); };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();
@@ -292,6 +294,7 @@ void turn_shell::plan_tick() {
 /// Wakes the router only after the last effect, so that the answers of a commit share a signature.
 void turn_shell::perform(std::vector<turn_effect> effects) {
   const auto core = core_.lock();
+  const internal::trace_scope untraced{nullptr, nullptr}; // these may be the effects of other turns
   held_host host{*sink_->home_system, nullptr};
   std::vector<handled> results;
   const overloaded perform_one{

@@ -94,6 +94,7 @@ struct post {
   bool follows_reliable = false; ///< to a node: it waits for the earlier reliable messages to that node and its engines
   bool withdraws = false;        ///< no message: the handles of its destination are down, so their calls are given up
   std::vector<internal::lasting_cause> causes = {}; ///< of a stored message of a durable engine
+  std::uint64_t parent_span = 0;                    ///< in its trace; see internal/trace_context.hpp
 };
 
 /// The outcome of a post, reported once: a reply, a fault, or the acknowledgement of a reliable tell.

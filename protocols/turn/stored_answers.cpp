@@ -1,6 +1,7 @@
 // See internal/stored_answers.hpp.
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 namespace hanse::internal {
 namespace {
 
@@ -98,6 +99,7 @@ post as_stored_answer(const post& reply, const question_id& question) {
                            : outcome_of_reply(e.body.view()).value_or(unusable_answer("cannot be read"));
   auto p = stored_answer(e.source, e.destination, question, outcome);
   p.message.trace = e.trace;
+  if (e.trace) p.parent_span = receiver_span(e);
   return p;
 }
 

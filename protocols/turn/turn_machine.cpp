@@ -557,6 +557,8 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
   in->message.body = timer.body;
   if (const auto of_object = parse_object_timer(name)) {
     HANSE_TRY(in, objects_.fire(*of_object, timer.body.view(), own_message_));
+    if (in && of_object->part == object_part::conversation)
+      traces_.resume(from_sortable(of_object->rest), *turn_, in->message);
   }
   if (!in) return false;
   input.take_stored(*std::move(in), config_.engine);
@@ -733,6 +735,7 @@ expected<bool> turn_machine::skip() {
 void turn_machine::send(post message) {
   if (!check_turn()) return sender_.discard({std::move(message)});
   if (const auto fine = sender_.prepare(message); !fine) turn_->spoiled = fine.error();
+  traces_.add_to_trace(message, *turn_);
   turn_->outputs.emplace_back(std::move(message));
 }
 
@@ -876,6 +879,7 @@ void turn_machine::end_turn() {
     if (ended.input->carrier) ended.result = errc::none; // this engine keeps a carried message that fails
     marks_.advance(*marked, ended.input->position, ended.result, now());
   }
+  traces_.note_waits(ended);
   sender_.send_outputs(ended, is_kept, caused_by);
   if (marked) sender_.after_commit(handled{*marked->delivery, ended.result});
   if (life_ != life::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();

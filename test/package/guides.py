@@ -55,6 +55,8 @@ class Reader:
         for start in PASTED:
             if found := re.search(rf"\b{start}\w{{40,}}", said):
                 self.printed[start] = found[0]
+        if trace := re.search(r", trace (\w{32})", said):
+            self.printed["5c1e"] = trace[1]
         if port := re.match(r"port (\d+)", said):
             self.printed["PORT"] = port[1]
         if person := re.search(r"id new .* ([A-Z]+)\.key", line):

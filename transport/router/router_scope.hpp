@@ -111,6 +111,9 @@ public:
   /// A step of a message that carries a trace id.
   virtual void traced(const envelope& message, std::string_view event, const std::string& detail) = 0;
 
+  /// The first step of such a message. A copy for a member of a group or a domain has its own.
+  virtual void traced_post(const post& p) { traced(p.message, "post", {}); }
+
   /// An advert was new here.
   virtual void learned(const identity& subject, std::uint64_t version) = 0;
 

@@ -230,7 +230,7 @@ static void admit(router_parts& r, post&& p) {
     r.scope.drop(errc::queue_full);
     return outcomes::fail_post(r, p, {errc::queue_full, "too many requests wait for answers"});
   }
-  if (!p.group) r.scope.trace(e, "post");
+  if (e.trace) r.scope.observer.traced_post(p);
   if (p.next_hop) return send_to_node(r, p.next_hop, std::move(e), p.dials);
   if (!p.reliable || is_handed_over(r, e)) return resolve(r, std::move(e), r.now());
   if (!p.causes.empty()) name_causes(r, p);
@@ -351,7 +351,7 @@ static void enter_stream(router_parts& r, envelope&& e, const account& asker, co
 }
 
 static void start_group(router_parts& r, post p) {
-  r.scope.trace(p.message, "post");
+  if (p.message.trace) r.scope.observer.traced_post(p);
   const bool is_to_domain = r.known.domain(p.message.destination) != nullptr;
   const auto* sender = r.engines.find(p.message.source);
   // The members of a group must give equal answers, whichever version they run. The one member of a domain gets the

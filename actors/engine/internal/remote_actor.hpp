@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine/internal/session_way.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 
 #include <list>
 
@@ -103,6 +104,7 @@ private:
     std::uint64_t number_in_stream = 0;        ///< see remote_streams
     bool is_in_stream = false;                 ///< it is one of CAF's messages for streams, from either end
     std::shared_ptr<identity> session_at = {}; ///< of `probe_for_session`; its answer sets the node
+    trace_place trace = {};                    ///< set if a traced handler has sent it
   };
   /// An interface of the actor, and a post without kind and body from which its messages are made.
   struct binding {
@@ -135,6 +137,7 @@ private:
   enum class reader_kind : std::uint8_t { unknown, with_headers, without_headers };
 
   bool is_gone() const noexcept { return has_ended_ && !may_return_; }
+  bool is_traced(const outgoing& message) const noexcept { return options_.traced || message.trace; }
   bool add_backlink(caf::abstract_actor* other) override;
   bool remove_backlink(caf::abstract_actor* other) override;
   void follow_stream(outgoing& message, compat::host_type* host);

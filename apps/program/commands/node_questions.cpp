@@ -5,9 +5,12 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/watch/observer.hpp"
+#include "hanse/program/watch/otlp.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 
 #include <cmath>
 #include <map>
+#include <set>
 #include <thread>
 
 namespace hanse::app {
@@ -142,27 +145,55 @@ std::string time_of_day(std::uint64_t microseconds) {
   return time_text(microseconds / 1000, "%H:%M:%S.") + std::to_string(1'000'000 + microseconds % 1'000'000).substr(1);
 }
 
+void print_trace(command_context& c, const json& events) {
+  text_table table{{"time", ">after", "node", "event", "message", "source", "destination", "detail"}};
+  const auto time_of = [](const json& e) { return e.value("time_us", std::uint64_t{0}); };
+  for (const auto& e : events) {
+    auto detail = field(e, "detail");
+    if (const auto peer = field(e, "peer_name"); !peer.empty()) detail.replace(0, detail.find(' '), peer);
+    table.add({time_of_day(time_of(e)), duration_text(time_of(e) - time_of(events.front())),
+               field(e, "node_name", short_id(e, "node")), field(e, "event"), field(e, "kind"),
+               field(e, "source_name", short_id(e, "source")), field(e, "destination_name", short_id(e, "destination")),
+               detail});
+  }
+  table.print_or(c.out, "no events of this trace");
+}
+
+void export_trace(command_context& c, const json& path) {
+  const auto& events = path.at("events");
+  if (events.empty())
+    return c.fail("export the trace",
+                  {errc::not_found, "these nodes remember no step of it; name the nodes that it has "
+                                    "passed, with --socket or --cluster"});
+  std::set<std::string> older;
+  for (const auto& e : events)
+    if (!e.contains("sender_span")) older.insert(field(e, "node_name", short_id(e, "node")));
+  for (const auto& node : older)
+    c.err << "hanse: the export lacks the steps of " << node << ", because that node is too old; upgrade it\n";
+  c.raw << to_line(otlp_of(path)) << '\n';
+}
+
+struct trace_options {
+  std::string id, cluster;
+  bool as_otlp = false;
+};
+
 /// Asks every node that was named. One that fails does not hide the others.
-void trace(command_context& c, const std::string& id) {
-  const auto places = c.places();
-  std::vector<fs::path> sockets{places.begin(), places.end()};
-  if (sockets.empty()) sockets.push_back(c.socket());
-  const auto path = path_of_trace(sockets, id, std::chrono::seconds{10});
-  for (const auto& n : path.at("nodes"))
+void trace(command_context& c, const trace_options& o) {
+  const auto sockets = sockets_to_watch(c.places(), o.cluster, SIZE_MAX);
+  if (!sockets) return c.fail("follow the trace", sockets.error());
+  const auto path = path_of_trace(*sockets, o.id, std::chrono::seconds{10});
+  for (const auto& n : path.at("nodes")) {
     if (!n.at("ok"))
       c.fail("follow the trace at " + field(n, "socket"),
              {errc_of(field(n.at("error"), "code")), field(n.at("error"), "detail")});
+    if (n.at("is_cut_off"))
+      c.err << "hanse: the node at " << field(n, "socket") << " has followed this trace for only its first "
+            << internal::followed_messages_max << " messages\n";
+  }
   if (c.json && c.exit_code != exit_ok) return; // fail() has printed a JSON document already
-  c.print(path, [&] {
-    text_table table{{"time", ">after", "node", "event", "source", "destination", "detail"}};
-    const auto& events = path.at("events");
-    const auto time_of = [](const json& e) { return e.value("time_us", std::uint64_t{0}); };
-    for (const auto& e : events)
-      table.add({time_of_day(time_of(e)), duration_text(time_of(e) - time_of(events.front())),
-                 field(e, "node_name", short_id(e, "node")), field(e, "event"), short_id(e, "source"),
-                 short_id(e, "destination"), field(e, "detail")});
-    table.print_or(c.out, "no events of this trace");
-  });
+  if (o.as_otlp) return export_trace(c, path);
+  c.print(path, [&] { print_trace(c, path.at("events")); });
 }
 
 void print_sent(command_context& c, const json& answer) {
@@ -300,10 +331,13 @@ void add_question_commands(CLI::App& program, command_context& context) {
       ->required()
       ->check(CLI::Range(0, 255));
 
-  auto [t, id] =
-      add_command(program, context, "trace", "Follow a message through one or several nodes", trace,
+  auto [t, traced] =
+      add_command(program, context, "trace", "Follow a message and the work that it causes through the nodes", trace,
                   "Example:\n  hanse trace 4f1c2a… --socket a/data/control.sock --socket b/data/control.sock");
-  t.add_option("ID", id, "The trace id that `hanse send` printed")->required();
+  t.add_option("ID", traced.id, "The trace id that `hanse send` printed")->required();
+  t.add_option("--cluster", traced.cluster, "Ask all nodes in this directory, as `cluster run --keep` leaves it")
+      ->type_name("DIR");
+  t.add_flag("--otlp", traced.as_otlp, "Print the trace as OpenTelemetry's JSON, for viewers such as Jaeger");
 
   request_command add(program, context, "add", "Introduce another node by its ticket", "hanse add hticket1…",
                       "add the node", {{"command", "add"}}, [](command_context& c, const json& answer) {

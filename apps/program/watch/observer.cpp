@@ -185,6 +185,19 @@ json observer::look(milliseconds wait, const stop_event* cancel) {
   return view;
 }
 
+/// Gives each step the names that only other nodes know.
+static void share_names(std::vector<json>& steps) {
+  constexpr std::pair<const char*, const char*> keys[] = {{"source", "source_name"},
+                                                          {"destination", "destination_name"}};
+  std::map<std::string, std::string> names;
+  for (const auto& step : steps)
+    for (const auto& [id, name] : keys)
+      if (const auto known = step.value(name, ""); !known.empty()) names.emplace(step.value(id, ""), known);
+  for (auto& step : steps)
+    for (const auto& [id, name] : keys)
+      if (const auto known = names.find(step.value(id, "")); known != names.end()) step[name] = known->second;
+}
+
 json path_of_trace(const std::vector<fs::path>& sockets, const std::string& trace, milliseconds wait,
                    const stop_event* cancel) {
   const auto answers = ask_all(sockets, [&](const fs::path& s) {
@@ -197,10 +210,12 @@ json path_of_trace(const std::vector<fs::path>& sockets, const std::string& trac
     nodes.push_back({{"socket", sockets[i].string()},
                      {"ok", answers[i].has_value()},
                      {"events", seen.size()},
+                     {"is_cut_off", answers[i] && answers[i]->value("is_cut_off", false)},
                      {"error", answers[i] ? json() : to_json(answers[i].error())}});
     events.insert(events.end(), seen.begin(), seen.end());
   }
   sort_by_time(events);
+  share_names(events);
   return {{"trace", trace}, {"events", events}, {"nodes", nodes}};
 }
 
@@ -220,7 +235,8 @@ json newest_traces(const std::vector<fs::path>& sockets, milliseconds wait, cons
   return {{"traces", all}};
 }
 
-expected<std::vector<fs::path>> sockets_to_watch(const std::vector<std::string>& given, const std::string& cluster) {
+expected<std::vector<fs::path>> sockets_to_watch(const std::vector<std::string>& given, const std::string& cluster,
+                                                 std::size_t most) {
   std::vector<fs::path> sockets{given.begin(), given.end()};
   if (!cluster.empty()) {
     std::error_code ec;
@@ -236,9 +252,9 @@ expected<std::vector<fs::path>> sockets_to_watch(const std::vector<std::string>&
     sockets.insert(sockets.end(), found.begin(), found.end());
   }
   if (sockets.empty()) sockets.push_back(choose_socket(""));
-  if (sockets.size() > watched_nodes_max)
+  if (sockets.size() > most)
     return error{errc::table_full, std::to_string(sockets.size()) + " nodes are too many to watch at once; at most " +
-                                       std::to_string(watched_nodes_max)};
+                                       std::to_string(most)};
   return sockets;
 }
 

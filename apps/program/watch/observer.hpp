@@ -48,9 +48,9 @@ private:
   std::optional<steady_time> looked_;
 };
 
-/// Collects the path of one message from all nodes. Returns {trace, events, nodes: [{socket, ok, events (count),
-/// error}]}, where `events` are those of the control command `trace`, ordered by time. Steps of different machines may
-/// be out of order, because clocks differ.
+/// Collects the steps of one trace from all nodes. Returns {trace, events, nodes: [{socket, ok, events (count),
+/// is_cut_off, error}]}, where `events` are those of the control command `trace`, ordered by time. Steps of different
+/// machines may be out of order, because clocks differ.
 nlohmann::json path_of_trace(const std::vector<std::filesystem::path>& sockets, const std::string& trace,
                              std::chrono::milliseconds wait, const stop_event* cancel = nullptr);
 
@@ -59,8 +59,9 @@ nlohmann::json newest_traces(const std::vector<std::filesystem::path>& sockets, 
                              const stop_event* cancel = nullptr);
 
 /// Returns the given sockets and those in a cluster's directory (DIR/NAME/data/control.sock), or else the usual one.
-/// Errors: `not_found` (no node in that directory), `table_full` (over `watched_nodes_max`).
+/// Errors: `not_found` (no node in that directory), `table_full` (over `most`).
 expected<std::vector<std::filesystem::path>> sockets_to_watch(const std::vector<std::string>& given,
-                                                              const std::string& cluster);
+                                                              const std::string& cluster,
+                                                              std::size_t most = watched_nodes_max);
 
 } // namespace hanse::app

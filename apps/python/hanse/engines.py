@@ -10,7 +10,7 @@ import time
 from collections.abc import Awaitable, Generator, Sequence
 from typing import Any, NoReturn
 
-from . import deadlines
+from . import deadlines, traces
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, Error
 from .event_fields import texts_of
@@ -203,6 +203,7 @@ class Engine:
 
     def _handle(self, session: Session, call: Line) -> None:
         deadlines.enter(call)
+        traces.enter(call)
         began = time.monotonic()
         try:
             if session.announced.done():

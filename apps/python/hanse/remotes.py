@@ -12,6 +12,7 @@ import weakref
 from collections.abc import Callable, Coroutine, Generator, Mapping
 from typing import Any, Protocol, TypeAlias
 
+from . import traces
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, BadValue, Error, WrongLoop, with_outcome
 from .session import Session
@@ -121,7 +122,8 @@ class Remote:
         try:
             async with asyncio.timeout(timeout):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
-                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key})
+                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key,
+                                                   **traces.member_for(route.session.announced.result())})
         except TimeoutError:
             route.is_doubtful = True
             if self._reliable:

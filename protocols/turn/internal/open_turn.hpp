@@ -1,6 +1,7 @@
 // The turn that a durable engine has open: its input, what it sends, and what its host has reported.
 #pragma once
 
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
@@ -16,6 +17,7 @@ struct turn_config {
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
   restore_news restore = {};
   std::function<void(const resharding_record&)> publish = [](const resharding_record&) {}; ///< signs and advertises it
+  std::function<trace_context(const trace_place&)> follow = {}; ///< none: a trace ends at this engine
 };
 
 struct open_turn {
@@ -25,6 +27,7 @@ struct open_turn {
   error spoiled;
   std::optional<fault_body> given_up;  ///< why its input becomes a dead letter
   std::optional<std::string> key = {}; ///< of the object whose wait it has ended
+  std::uint64_t resumed_span = 0;      ///< of the traced handler whose workflow it continues
   bool has_outcome = false;            ///< the host has set that of its input
   bool is_start = false;               ///< it constructs the engine
   bool holds_key = false;              ///< its idempotency key lets its request run

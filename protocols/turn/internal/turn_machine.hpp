@@ -18,6 +18,7 @@
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_gate.hpp"
 #include "hanse/protocols/turn/internal/turn_sender.hpp"
+#include "hanse/protocols/turn/internal/turn_traces.hpp"
 
 namespace hanse::internal {
 
@@ -88,6 +89,7 @@ public:
   expected<turn_objects*> objects();
   key_moves& moves() noexcept { return moves_; } ///< handlers open their objects through it
   const envelope* message() const noexcept { return turn_ && turn_->input ? &turn_->input->in.message : nullptr; }
+  trace_context trace_of_turn() const { return turn_ ? traces_.context_of(*turn_) : trace_context{}; }
   bool is_starting() const noexcept { return turn_ && turn_->is_start; }
 
   /// The handlers have left the turn's message for later. Returns whether the machine has stored it, which it does
@@ -233,6 +235,7 @@ private:
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); },
                     [this](resharding_record record) { defer(std::bind_front(config_.publish, std::move(record))); }}};
   turn_gate gate_{config_};
+  turn_traces traces_{config_};
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
 

@@ -7,6 +7,7 @@
 #include "hanse/common/control/control_backend.hpp"
 #include "hanse/program/runtime/commands/json_body.hpp"
 #include "hanse/program/runtime/commands/own_messages.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 #include <caf/sec.hpp>
@@ -92,6 +93,28 @@ void add_deadline(json& line, const inbound& call, const node_services& services
   if (call.deadline_ms == 0) return;
   line["deadline_ms"] = call.deadline_ms + (services.is_simulated() ? 0 : wall_clock_ms() - services.now_ms());
   if (!call.message.idempotency_key()) line["timeout_ms"] = call.message.ttl_ms;
+}
+
+void add_trace(json& line, const envelope& call) {
+  if (call.trace)
+    line["traceparent"] =
+        "00-" + to_string(call.trace) + '-' + internal::span_text(internal::receiver_span(call)) + "-01";
+}
+
+expected<unit> join_trace(post& p, const json& call, node_services& services) {
+  const auto given = call.find("traceparent");
+  if (given == call.end()) return ok();
+  const auto text = given->get<std::string>();
+  const bool has_form = text.size() == 55 && text.starts_with("00-") && text[35] == '-' && text.ends_with("-01");
+  const auto trace = parse_trace_id(has_form ? text.substr(3, 32) : "");
+  const auto span = from_hex(has_form ? text.substr(36, 16) : "");
+  const auto parent = trace && *trace && span ? internal::span_in(*span) : 0;
+  if (parent == 0)
+    return error{errc::bad_value, "a traceparent is like \"00-TRACE-SPAN-01\"; copy it from the call that is handled"};
+  const auto place = services.follow({*trace, parent}).admit();
+  p.message.trace = place.trace;
+  p.parent_span = place.parent_span;
+  return ok();
 }
 
 expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {

@@ -75,6 +75,12 @@ nlohmann::json fault_for_program(const fault_body& fault);
 /// Tells the program when the caller gives up, by the system's clock.
 void add_deadline(nlohmann::json& line, const inbound& call, const node_services& services);
 
+/// Tells the program the trace of a call, if it has one, in the form of W3C's `traceparent`.
+void add_trace(nlohmann::json& line, const envelope& call);
+
+/// Puts the program's call into the trace that it names. Error: `bad_value`.
+expected<unit> join_trace(post& p, const nlohmann::json& call, node_services& services);
+
 /// Returns the body of the answer to `call`: the program's results, which are signed if the caller has asked for that.
 expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results);
 

@@ -93,6 +93,7 @@ json program_calls::next_line() {
       continue;
     }
     add_deadline(item, in, *services_);
+    add_trace(item, m);
     if (id != 0) item["id"] = id;
     if (is_marked) item["mark"] = true;
     if (call) call->is_written = true;

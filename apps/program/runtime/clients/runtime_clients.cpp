@@ -70,6 +70,7 @@ public:
     add_handler_rules(line, entry.access.get());
     line["takes_begun"] = true;
     line["takes_idempotency_keys"] = true;
+    line["takes_traces"] = true;
     line["calls_max"] = client_own_calls_max;
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
     program_.progress(std::move(line));
@@ -175,8 +176,8 @@ private:
 
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
   expected<unit> take_call(const json& item) {
-    HANSE_CHECK(
-        check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "idempotency_key"}));
+    HANSE_CHECK(check_keys(
+        item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "idempotency_key", "traceparent"}));
     const auto id = item.value("id", std::uint64_t{0});
     std::unique_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
@@ -210,6 +211,7 @@ private:
   expected<post> make_post(const json& item, std::uint64_t id) {
     if (asked_.size() >= client_own_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
     HANSE_TRY(auto p, post_of_program(id_, item));
+    HANSE_CHECK(join_trace(p, item, *core_.services));
     if (id != 0) {
       p.message.kind = message_kind::ask;
       p.token = id;

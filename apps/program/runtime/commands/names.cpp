@@ -196,6 +196,19 @@ std::string name_of(const node_parts& n, const identity& id) {
   return {};
 }
 
+expected<std::map<identity, std::string>> names_by_identity(const node_parts& n) {
+  std::map<identity, std::string> names{{n.node->id(), n.node->advert().name}};
+  HANSE_TRY(const auto peers, n.node->peers());
+  for (const auto& p : peers) names.emplace(p.id, p.name);
+  HANSE_TRY(const auto engines, n.node->engines());
+  for (const auto& e : engines) names.emplace(e.id, e.name);
+  HANSE_TRY(const auto domains, n.domains->summaries());
+  for (const auto& d : domains) names.emplace(d.domain, d.name);
+  HANSE_TRY(const auto topics, n.topics->reports());
+  for (const auto& t : topics) names.emplace(t.info.advert.value.topic, t.info.advert.value.name);
+  return names;
+}
+
 bool is_identity_text(std::string_view text) {
   return text.starts_with("hk1") || text.starts_with("hg1") || identity::parse(text).has_value();
 }

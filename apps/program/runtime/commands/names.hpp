@@ -36,6 +36,9 @@ expected<engine_entry> local_engine(node& n, const std::string& text);
 /// Returns the name of this node or of a peer, or "".
 std::string name_of(const node_parts& n, const identity& id);
 
+/// Returns the names of all nodes, engines, domains and topics that this node knows.
+expected<std::map<identity, std::string>> names_by_identity(const node_parts& n);
+
 /// Whether `text` is an identity and not a name.
 bool is_identity_text(std::string_view text);
 

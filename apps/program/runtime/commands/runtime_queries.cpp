@@ -8,6 +8,7 @@
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
 #include "hanse/program/runtime/faults/disk_faults.hpp"
 #include "hanse/program/runtime/faults/message_faults.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
@@ -231,6 +232,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.domains->handle(), find_domain_atom_v, m.destination);
   json result = HANSE_MEMBERS(m, trace, destination);
+  if (n.node->services().is_simulated()) m.trace = {}; // no step of a scenario can read it, and it would slow the run
   const auto reliable = p.reliable;
   const auto began = steady_now();
   auto outcome = wait_for(*n.node, life, p, timeout);
@@ -322,12 +324,27 @@ control_result trace(const node_parts& n, control_request& r) {
   const auto id = parse_trace_id(text);
   if (!id) r.in.problem("id", "expected 32 hexadecimal digits, found \"" + text + "\"");
   HANSE_CHECK(r.check());
+  HANSE_TRY(auto names, names_by_identity(n));
+  std::map<std::string, std::string> by_short_id; // a step names its peer in this form, at the start of its detail
+  for (const auto& [named, name] : names) by_short_id.emplace(to_short_string(named), name);
   auto events = json::array();
   for (const auto& e : n.node->services().trace_of(*id)) {
-    events.push_back(HANSE_MEMBERS(e, time_us, event, source, destination, detail));
-    events.back().update({{"node", n.node->id()}, {"node_name", n.node->advert().name}, {"id", std::to_string(e.id)}});
+    auto step = HANSE_MEMBERS(e, time_us, event, source, destination, detail);
+    step.update({{"node", n.node->id()},
+                 {"node_name", n.node->advert().name},
+                 {"id", std::to_string(e.id)},
+                 {"source_name", names[e.source]},
+                 {"destination_name", names[e.destination]},
+                 {"kind", std::string{e.kind}},
+                 {"protocol", e.protocol.name.empty() ? "" : to_string(e.protocol)},
+                 {"sender_span", internal::span_text(e.sender_span)},
+                 {"receiver_span", internal::span_text(e.receiver_span)}});
+    if (e.parent_span != 0) step["parent_span"] = internal::span_text(e.parent_span);
+    if (const auto peer = by_short_id.find(e.detail.substr(0, e.detail.find(' '))); peer != by_short_id.end())
+      step["peer_name"] = peer->second;
+    events.push_back(std::move(step));
   }
-  return json{{"trace", text}, {"events", events}};
+  return json{{"trace", text}, {"events", events}, {"is_cut_off", n.node->services().has_cut_off(*id)}};
 }
 
 /// Returns the latest traces, newest first, each with the first event that this node remembers.

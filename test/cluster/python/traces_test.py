@@ -1,0 +1,147 @@
+"""Traces through processes in C++ and Python, and `hanse trace`. Usage: run.sh HANSE traces_test.py"""
+
+import asyncio
+import json
+import re
+import subprocess
+import unittest
+import unittest.mock
+
+import hanse
+from kit import PROGRAM, NodeTest, wait_for
+
+
+def text_in(attributes, key):
+    [value] = [a["value"]["stringValue"] for a in attributes if a["key"] == key]
+    return value
+
+
+class TraceTest(NodeTest):
+    """The shell of the node a calls the engine front on b, which calls engines on c."""
+
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.nodes = {name: await self.start(name) for name in "abc"}
+        for name, other in "ab", "ac", "bc":
+            await self.shell("add", (await self.nodes[other].status())["ticket"], at=name)
+        self.sums = await self.spawn("sums", "calculator", "c")
+
+    async def spawn(self, name, kind, at, *options):
+        return json.loads(await self.shell("--json", "engine", "spawn", name, "--type", kind, *options, at=at))["identity"]
+
+    async def send(self, to, protocol, *body):
+        sent = await self.shell("--json", "send", to, "--protocol", protocol, "--body", json.dumps(body), "--expect-reply")
+        return json.loads(sent)["trace"]
+
+    async def trace(self, trace, *options):
+        words = [PROGRAM, "trace", trace, "--cluster", self.folder, *options]
+        return await asyncio.to_thread(subprocess.check_output, words, encoding="utf-8")
+
+    async def tree(self, trace):
+        """Returns each span as the path of services that leads to it. Checks the rules of OTLP's JSON on the way."""
+        self.spans = {}
+        for resource in json.loads(await self.trace(trace, "--otlp"))["resourceSpans"]:
+            [scope] = resource["scopeSpans"]
+            for span in scope["spans"]:
+                self.assertEqual(span["traceId"], trace)
+                self.assertRegex(span["spanId"], "^(?!0{16})[0-9a-f]{16}$")
+                self.assertNotIn(span["spanId"], self.spans)
+                times = [span["startTimeUnixNano"], *(event["timeUnixNano"] for event in span["events"]), span["endTimeUnixNano"]]
+                self.assertTrue(all(re.fullmatch(r"\d{19}", time) for time in times) and times == sorted(times), times)
+                self.spans[span["spanId"]] = span | {"service": text_in(resource["resource"]["attributes"], "service.name")}
+
+        def path(span):
+            own = span["service"] + {2: " serves", 3: " calls", 4: " sends", 5: " takes"}[span["kind"]] + " in vain" * ("status" in span)
+            return f"{path(self.spans[span['parentSpanId']])}, {own}" if "parentSpanId" in span else own
+
+        return sorted(map(path, self.spans.values()))
+
+    async def test_a_trace_follows_an_engine_in_cpp_and_shows_names(self):
+        trace = await self.send(await self.spawn("front", "caller", "b"), "caller/1.0", "call", self.sums, 3, 4)
+        self.assertEqual(await self.tree(trace), ["a calls", "a calls, front serves", "a calls, front serves, front calls",
+                                                  "a calls, front serves, front calls, sums serves"])
+        self.assertEqual({span["name"] for span in self.spans.values()}, {"caller/1.0", "calculator/1.0"})
+        table = await self.trace(trace)
+        self.assertRegex(table, r"\n[^\n]* b +send +request +front +sums +c\n")
+        self.assertNotIn("hk1", table)
+
+    async def test_the_calls_of_a_traced_handler_in_python_are_in_its_trace_and_those_of_others_are_not(self):
+        node, sums, has_begun, may_go_on = self.nodes["b"], self.sums, [], asyncio.Event()
+
+        class Front:
+            async def add_twice(self, caller):
+                has_begun.append(caller)
+                await may_go_on.wait()
+                first = await front.remote(sums, "calculator/1.0").add(1, 2)
+                return await asyncio.create_task(front.remote(sums, "calculator/1.0").add(first, 4))
+
+        front = await node.engine("front/1.0", name="front")(Front)
+        traced = asyncio.create_task(self.send(front.identity, "front/1.0", "add_twice"))
+        await wait_for(lambda: len(has_begun) == 1)
+        other = asyncio.create_task(self.nodes["a"].remote(front.identity, "front/1.0").add_twice())
+        await wait_for(lambda: len(has_begun) == 2)
+        may_go_on.set()
+        self.assertEqual(await other, 7)
+        self.assertEqual(await self.tree(await traced), ["a calls", "a calls, front serves", *2 * ["a calls, front serves, front calls"],
+                                                         *2 * ["a calls, front serves, front calls, sums serves"]])
+
+    async def test_a_trace_follows_a_durable_engine_in_python(self):
+        taken = []
+
+        class Log:
+            def note(self, caller):
+                taken.append(caller)
+
+        log = await self.nodes["c"].engine("log/1.0", name="log")(Log)
+
+        class Front:
+            def __init__(self, context):
+                self.context = context
+
+            def report(self, caller):
+                self.context.send(log.identity, "log/1.0", "note")
+
+        front = await self.nodes["b"].durable_engine("front/1.0", name="front")(Front)
+        trace = await self.send(front.identity, "front/1.0", "report")
+        await self.nodes["a"].remote(front.identity, "front/1.0").report()
+        await wait_for(lambda: len(taken) == 2)
+        self.assertEqual(await self.tree(trace), ["a calls", "a calls, front serves", "a calls, front serves, front sends",
+                                                  "a calls, front serves, front sends, log takes"])
+
+    async def test_a_failed_call_has_the_status_error(self):
+        node, sums = self.nodes["b"], self.sums
+
+        class Front:
+            async def attempt(self, caller):
+                try:
+                    await front.remote(sums, "calculator/1.0").divide(1, 2)
+                except hanse.Error as e:
+                    return e.code
+
+        front = await node.engine("front/1.0", name="front")(Front)
+        tree = await self.tree(await self.send(front.identity, "front/1.0", "attempt"))
+        self.assertEqual(tree[-1], "a calls, front serves, front calls in vain, sums serves in vain")
+        for span in self.spans.values():
+            if "status" in span:
+                self.assertEqual(span["status"]["code"], 2)
+                self.assertIn("schema_mismatch", span["status"]["message"])
+
+    async def test_a_call_to_a_domain_has_a_span_for_its_member(self):
+        await self.nodes["a"].join((await self.nodes["c"].create_domain("lab")).ticket)
+        await self.spawn("member", "calculator", "c", "--serves", "lab")
+        self.assertEqual(await self.tree(await self.send("lab", "calculator/1.0", "add", 3, 4)),
+                         ["a calls", "a calls, a calls", "a calls, a calls, lab serves"])
+
+    async def test_a_wrong_traceparent_fails_only_its_call(self):
+        sums = self.nodes["b"].remote(self.sums, "calculator/1.0")
+        for wrong in "", "00-" + 32 * "0" + "-" + 16 * "1" + "-01", "00-" + 32 * "1" + "-" + 16 * "x" + "-01":
+            with unittest.mock.patch.object(hanse.traces, "member_for", return_value={"traceparent": wrong}):
+                self.assertEqual((await self.error_of(sums.add(1, 2))).code, "bad_value")
+        self.assertEqual(await sums.add(1, 2), 3)
+
+    async def test_the_export_of_an_unknown_trace_fails(self):
+        self.assertIn("remember no step", await self.shell("trace", 32 * "a", "--otlp", fails=True))
+
+
+if __name__ == "__main__":
+    unittest.main()
