@@ -95,13 +95,17 @@ std::optional<topic_retention> kept_topic::longest_retention_of(const identity& 
   return theirs && log_->custody().is_longest(*theirs) ? theirs : std::nullopt;
 }
 
-/// Asks one keeper for each of the longest retentions, a neighbour if possible.
+/// Asks one keeper for each of the longest retentions, a neighbour if possible. The retention of this log is among them
+/// while own events wait for a receipt, because a keeper with a shorter one may have dropped those events.
 void kept_topic::ask_longest_keepers(time_ms now) {
   const auto& company = context_.company;
   std::map<std::pair<time_ms, std::uint64_t>, std::vector<identity>> by_retention;
-  for (const auto& [node, has_disk] : company.keepers)
-    if (const auto theirs = longest_retention_of(node))
+  const bool awaits_receipt = !log_->unsafe_chains(1).empty();
+  for (const auto& [node, has_disk] : company.keepers) {
+    const auto theirs = company.retention_of(node);
+    if (theirs && (log_->custody().is_longest(*theirs) || (awaits_receipt && theirs == company.retention)))
       by_retention[{theirs->age_ms, theirs->size_bytes}].push_back(node);
+  }
   for (const auto& [retention, nodes] : by_retention) {
     const auto near = std::ranges::find_first_of(nodes, company.near);
     fetch_.add(near != nodes.end() ? *near : nodes[context_.host.random.below(nodes.size())], now);
@@ -133,7 +137,8 @@ void kept_topic::reconcile(time_ms now) {
   const auto& company = context_.company;
   if (now >= poll_ms_) {
     for (const auto& node : context_.partners(1)) fetch_.add(node, now);
-    const bool is_crowded = log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
+    const bool is_crowded =
+        !company.retention && log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
     const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
     const auto keeper = company.has_joined && needs_keeper ? context_.any_keeper() : identity{};
     fetch_.add(keeper, now);

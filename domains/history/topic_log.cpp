@@ -379,10 +379,12 @@ std::uint64_t topic_log::safe_top(const chain_key& key) const {
 
 std::vector<chain_key> topic_log::unsafe_chains(std::size_t count_max) const {
   std::vector<chain_key> keys;
-  if (label_.kind == log_kind::whole) return keys;
   for (const bool is_own : {true, false})
-    for (const auto& key : unsafe_)
-      if (keys.size() < count_max && chains_.at(key).is_own == is_own) keys.push_back(key);
+    for (const auto& key : unsafe_) {
+      const auto& c = chains_.at(key);
+      if (keys.size() < count_max && c.is_own == is_own && (label_.kind != log_kind::whole || awaits_second_copy(c)))
+        keys.push_back(key);
+    }
   return keys;
 }
 
@@ -483,6 +485,12 @@ expected<bool> topic_log::erase_an_entry() {
   return false;
 }
 
+/// An own event that no other keeper has had does not expire, because a retention may have grown while this node was
+/// away. The reserve is 0 if all other keepers keep less.
+bool topic_log::awaits_second_copy(const chain& c) const {
+  return reserve_bytes_ != 0 && c.is_own && c.totals.events != 0 && c.safe < c.top.last;
+}
+
 expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
   if (c.floor >= c.stored) return false;
   HANSE_TRY(const auto first, first_of(key, c));
@@ -556,9 +564,7 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;
     }
-    // An own event that no other keeper has had does not expire, because a retention may have grown while this node was
-    // away. The reserve is 0 if all other keepers keep less.
-    const bool is_only_copy = reserve_bytes_ != 0 && c->second.is_own && first.size != 0 && first.last > c->second.safe;
+    const bool is_only_copy = awaits_second_copy(c->second) && first.size != 0 && first.last > c->second.safe;
     if (!is_full && (is_only_copy || is_expiry_suspended_)) {
       is_overdue_ = true;
       continue;

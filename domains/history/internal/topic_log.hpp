@@ -118,7 +118,11 @@ public:
   void note_safe(const chain_range& range);
   std::uint64_t safe_top(const chain_key& chain) const;
 
-  /// Chains with events that no keeper is known to have, those of this node first.
+  /// Whether a chain has events that no other keeper is known to have.
+  bool is_unsafe(const chain_key& chain) const { return unsafe_.contains(chain); }
+
+  /// Returns such chains, those of this node first. A keeper's log returns only the chains that wait for a receipt
+  /// before they expire.
   std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
   std::uint64_t unsafe_own_events() const;
 
@@ -258,6 +262,7 @@ private:
 
   void trim_soon() noexcept { trim_ms_ = 0; }
   expected<bool> erase_an_entry();
+  bool awaits_second_copy(const chain& c) const;
   expected<bool> may_drop(const chain_key& key, const chain& c) const;
   time_ms owed_until(const chain_key& key, const entry_key& entry) const;
   void drop_first(const chain_key& key, chain& c);

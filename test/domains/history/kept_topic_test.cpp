@@ -530,6 +530,25 @@ TEST_CASE_FIXTURE(log_fixture, "a keeper drops an event that no retention covers
   CHECK(laptop.log->log().totals().events == 0);
 }
 
+TEST_CASE_FIXTURE(log_fixture, "a keeper's own event expires once a keeper with the same retention has had it") {
+  auto &server = add(topic_retention{.age_ms = 10'000}), &laptop = add(topic_retention{.age_ms = 10'000});
+  SUBCASE("although that keeper is away by then") {
+    say(server, "old");
+    run_for(5000);
+    set_away(laptop, true);
+    restart(server);
+  }
+  SUBCASE("although that keeper has dropped it before it could say so") {
+    say(server, "old");
+    laptop.lies = [](log_answer& a) { a.receipts.clear(); };
+    run_for(15'000);
+    REQUIRE(server.log->log().totals().events == 1);
+    laptop.lies = {};
+  }
+  run_for(60'000);
+  CHECK(server.log->log().totals().events == 0);
+}
+
 TEST_CASE_FIXTURE(log_fixture, "a keeper that has ended takes no receipt for the events that its giver has dropped") {
   limits.kept_event_bytes = 1000;
   auto &old = add(), &laptop = add(topic_retention{.age_ms = 5000}), &next = add();
