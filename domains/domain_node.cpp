@@ -77,12 +77,12 @@ expected<domain_node::entry*> domain_node::find_writable(const identity& domain)
   return error{errc::not_found, "this node is not in that domain"};
 }
 
-expected<domain_node::entry*> domain_node::make_entry(const identity& domain) {
-  if (auto* known = find_entry(domain)) return known;
-  if (entries_.size() >= config_.domains_max) return errc::table_full;
+/// A domain that this node has left takes no place. Its entry stays, because a node that returns continues its blocks.
+domain_node::entry& domain_node::make_entry(const identity& domain) {
+  if (auto* known = find_entry(domain)) return *known;
   auto e = std::make_unique<entry>();
   e->domain = domain;
-  return entries_.emplace(domain, std::move(e)).first->second.get();
+  return *entries_.emplace(domain, std::move(e)).first->second;
 }
 
 /// `is_new`: this node has not written any block in the domain yet.
@@ -108,7 +108,7 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
   if (key.size() < identity::size_bytes) return error{errc::bad_value, "key"};
   HANSE_TRY(const auto domain, identity::decode(key.first(identity::size_bytes)));
   if (table != domain_role_table && table != lace_table) return error{errc::not_found, "table"};
-  HANSE_TRY(auto* e, make_entry(domain));
+  auto* e = &make_entry(domain);
   if (table == lace_table) {
     HANSE_CHECK(open_membership(*e, false));
     return e->membership->restore(key, value);
@@ -248,7 +248,13 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
     return error{errc::bad_proof, "the domain asks for a pre-shared key: name its file with --psk-file"};
   if (!wanted.instance.empty() && !find_instance(config, wanted.instance))
     return error{errc::not_found, "the domain names no instance " + wanted.instance};
-  HANSE_TRY(auto* e, make_entry(domain));
+  const auto takes_other_place = [&domain](const auto& other) {
+    const auto role = other.second->role;
+    return other.first != domain && role != domain_role::outside && role != domain_role::expelled;
+  };
+  if (std::cmp_greater_equal(std::ranges::count_if(entries_, takes_other_place), config_.domains_max))
+    return error{errc::table_full, "this node is in " + std::to_string(config_.domains_max) + " domains; leave one"};
+  auto* e = &make_entry(domain);
   if ((e->role == domain_role::joining && !is_newer) || e->role == domain_role::leaving)
     return error{errc::already_exists, "this node is " + std::string{to_string(e->role)} + " already"};
   const auto put =

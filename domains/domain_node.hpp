@@ -188,7 +188,7 @@ private:
   entry* find_active(const identity& domain) const;
   expected<entry*> find_writable(const identity& domain) const;
   expected<domain_lattice*> find_lattice(const identity& domain) const;
-  expected<entry*> make_entry(const identity& domain);
+  entry& make_entry(const identity& domain);
   expected<std::unique_ptr<membership_protocol>> make_membership(const identity& domain, const protocol_stack& stack,
                                                                  bool is_new);
   expected<unit> open_membership(entry& e, bool is_new);
