@@ -124,6 +124,10 @@ std::vector<bytes> advert_flood::greet(const identity& peer) {
   return wires;
 }
 
+void advert_flood::ask_again(const identity& peer) {
+  if (is_greeted(peer)) directory_.scope_.out.adverts.push_back({greet(peer), {}, peer});
+}
+
 void advert_flood::link_down(const identity& peer) {
   greeted_.erase(peer);
   dependants_.erase(peer);

@@ -799,7 +799,9 @@ void directory::measured(const identity& node, const link_metrics& metrics, cons
   const auto had_right_clock = check_clock(node).has_value();
   i->second.is_relayed = std::exchange(i->second, load).is_relayed;
   i->second.clock_ahead_ms = metrics.clock_ahead_ms;
-  if (check_clock(node).has_value() != had_right_clock) change();
+  if (check_clock(node).has_value() == had_right_clock) return;
+  change();
+  if (!had_right_clock) flood_->ask_again(node); // the node that was behind may have refused adverts
 }
 
 void directory::note(const identity& node, reputation_event event) {

@@ -49,6 +49,9 @@ public:
   bool has_greeted_all() const noexcept { return greeted_.size() == directory_.connected_.size(); }
   void link_down(const identity& peer);
 
+  /// Repeats the greeting of a greeted peer, which answers with the adverts that this node lacks.
+  void ask_again(const identity& peer);
+
   /// A connected peer has sent adverts. `has_own`: the first is its own. `is_brief`: that is the only one.
   void heard(const identity& peer, bool has_own, bool is_brief);
 
