@@ -49,21 +49,22 @@ std::uint64_t epoch_after(byte_view stored, std::uint64_t now_us) {
 }
 
 /// Returns the first epoch after this start. It is higher than all that the store has seen, whatever the clock says.
-expected<std::uint64_t> begin_life(const node_core& core) {
+expected<std::uint64_t> begin_life(const node_core& core, std::uint64_t now_us) {
   HANSE_TRY(const auto before, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_life_table}));
-  const auto now_us = core.services->now_us();
   auto life = before.empty() ? now_us : std::max(now_us, epoch_after(before.front().value, now_us));
   if (const auto own = core.services->incarnation(); own.is_new && life > now_us)
     life = internal::rising_number::after_restore(life, now_us, core.services->random().next_u64());
-  auto value = bytes_of(life);
-  append(value, bytes_of(now_us));
-  std::vector<record> now;
-  now.push_back({std::string{topic_life_table}, to_bytes("life"), std::move(value)});
-  HANSE_CHECK(ask<unit>(core, core.store, write_atom_v, std::move(now)));
+  HANSE_CHECK(ask<unit>(core, core.store, write_atom_v, std::vector<record>{life_record(life, now_us)}));
   return life;
 }
 
 } // namespace
+
+record life_record(std::uint64_t first_epoch, std::uint64_t began_us) {
+  auto value = bytes_of(first_epoch);
+  append(value, bytes_of(began_us));
+  return {std::string{topic_life_table}, to_bytes("life"), std::move(value)};
+}
 
 std::vector<protocol_id> topic_node_protocols() {
   return {{std::string{topics_protocol_name}, 1, 0}};
@@ -74,7 +75,8 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   topic_memory memory;
   const auto owner = core->parts.lock();
   memory.outlives_node = core->durable->has_disk() && !(owner && owner->is_temporary());
-  HANSE_TRY(memory.life, begin_life(*core));
+  memory.began_us = core->services->now_us();
+  HANSE_TRY(memory.life, begin_life(*core, memory.began_us));
   HANSE_TRY(auto adverts, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_advert_table}));
   for (auto& r : adverts) memory.adverts.push_back(std::move(r.value));
   HANSE_TRY(memory.rulings, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_ruling_table}));
@@ -87,6 +89,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
   HANSE_TRY(memory.unlogged,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
+  HANSE_TRY(memory.parcels, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_parcel_table}));
   fit_into(options.machine.multicast, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);

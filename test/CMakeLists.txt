@@ -33,7 +33,7 @@ function(hanse_vectors_test name program case label)
     FAIL_REGULAR_EXPRESSION "test cases: +0 ")
 endfunction()
 
-foreach(dir IN ITEMS crypto protocols transport domains formats fuzz sim scale actors durable swarm lives years restores order routes outsiders handles services apps cluster plugins search consensus contract compile package released tidy users)
+foreach(dir IN ITEMS crypto protocols transport domains formats fuzz sim scale actors durable swarm lives years restores order routes outsiders handles services long_use apps cluster plugins search consensus contract compile package released tidy users)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
     add_subdirectory(${dir})
   endif()

@@ -307,6 +307,7 @@ using topic_actor = caf::typed_actor<
     caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
+    caf::result<void>(claim_atom, std::vector<bytes>),                         // the same, which a handle still uses
     caf::result<void>(remove_atom, identity),                                  // that topic, at all members
     caf::result<void>(publish_atom, topic_publication),                        //
     caf::result<uint64_t>(add_subscriber_atom, subscribe_request), caf::result<void>(remove_subscriber_atom, uint64_t),

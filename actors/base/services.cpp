@@ -11,6 +11,7 @@
 #include <caf/event_based_actor.hpp>
 
 #include <algorithm>
+#include <ctime>
 #include <set>
 
 namespace hanse {
@@ -80,6 +81,16 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
 
 std::uint64_t node_services::now_us() const {
   return environment_.now_us ? environment_.now_us() : clock_.now_us();
+}
+
+std::int64_t node_services::boot_time_ms() const {
+  if (environment_.now_us) return environment_.boot_time_ms ? environment_.boot_time_ms() : 0;
+  const auto read_ms = [](clockid_t clock) {
+    timespec time{};
+    clock_gettime(clock, &time);
+    return std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000;
+  };
+  return read_ms(CLOCK_REALTIME) - read_ms(CLOCK_BOOTTIME);
 }
 
 caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const {

@@ -68,6 +68,7 @@ struct node_environment {
   machine_traits machine = {};
   internal::capacity capacity = {};
   std::shared_ptr<internal::own_threads> threads = {}; ///< for the node's actors; null: they share CAF's workers
+  std::function<std::int64_t()> boot_time_ms = {};     ///< for a node with its own `now_us`; see node_services
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -109,6 +110,10 @@ public:
   /// Microseconds since the Unix epoch. Never goes back; see node_clock.
   std::uint64_t now_us() const;
   time_ms now_ms() const { return now_us() / 1000; }
+
+  /// Returns when the machine has booted, by its present clock. So the result moves when that clock is set, but not
+  /// when the machine sleeps.
+  std::int64_t boot_time_ms() const;
 
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }

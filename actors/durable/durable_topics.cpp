@@ -18,7 +18,7 @@ struct queued_gap {
 
 constexpr auto queued_gap_fields = [](auto& q, const auto& f) {
   auto& lost = q.gap.lost;
-  f(lost.chain.publisher, lost.chain.epoch, lost.first, lost.last, field(q.gap.reason, gap_reason::forgotten),
+  f(lost.chain.publisher, lost.chain.epoch, lost.first, lost.last, field(q.gap.reason, gap_reason::misdated),
     q.is_missed, q.is_kept);
 };
 

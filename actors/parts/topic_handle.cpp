@@ -12,20 +12,33 @@ struct topic_state {
   std::shared_ptr<part_owner> parts;
   identity id, domain;
   error refusal;                           ///< why there is no such topic
-  std::atomic<bool> has_published = false; ///< since then the node takes part, as long as it is in the domain
+  std::atomic<bool> has_published = false; ///< only the first event waits until the node takes part
+  bytes advert;                            ///< of a name-only topic
+  std::atomic<time_ms> renewed_ms = 0;
 };
 
 namespace {
 
-/// Continues when this node takes part in the topic: it gets the events of other nodes, and they get its own.
-void await_joined(const operation& op, const identity& topic, const std::function<void()>& then) {
+/// Keeps the node from forgetting a name-only topic that the caller is about to use, or brings the topic back.
+void renew(topic_state& topic) {
+  const auto now = topic.parts->core().services->now_ms();
+  if (topic.advert.empty() || now < topic.renewed_ms + topic_advert_lease_ms / 2) return;
+  compat::anon_send(topic.parts->actors().topics, claim_atom_v, std::vector<bytes>{topic.advert});
+  topic.renewed_ms = now;
+}
+
+/// Continues when this node takes part in the topic: it gets the events of other nodes, and they get its own. With
+/// `may_have_left`, it also continues if the node has handed over its events and left the topic.
+void await_joined(const operation& op, const identity& topic, const std::function<void()>& then,
+                  bool may_have_left = false) {
   op.ask<std::vector<topic_report>>(op.actors().topics, std::tuple{list_atom_v, topic}, [=](const auto& found) {
     if (!found.empty() && found.front().why.code != errc::none) return op.fail(found.front().why);
     if (!found.empty() && found.front().info.joined) return then();
+    if (may_have_left && !found.empty() && found.front().in_domain && !found.front().info.here) return then();
     const auto* missing = found.empty()              ? "no member has told this node of the topic"
                           : !found.front().in_domain ? "this node is no member of the topic's domain"
                                                      : "no node of the topic has answered";
-    op.retry(operation_timeout_ms, {errc::timed_out, missing}, [=] { await_joined(op, topic, then); });
+    op.retry(operation_timeout_ms, {errc::timed_out, missing}, [=] { await_joined(op, topic, then, may_have_left); });
   });
 }
 
@@ -116,6 +129,7 @@ std::function<void(const topic_delivery&)> follower_of(const caf::strong_actor_p
 
 template <class T, class Mode>
 auto perform_on_topic(const Mode& mode, const std::shared_ptr<topic_state>& topic, first_step<T> step) {
+  renew(*topic);
   return perform<T>(mode, topic->parts, [topic, step = std::move(step)](const operation& op, const finish<T>& done) {
     if (topic->refusal.code != errc::none) return op.fail(topic->refusal);
     step(op, done);
@@ -135,10 +149,13 @@ std::shared_ptr<topic_state> open_topic(const domain_state& domain, const identi
 std::shared_ptr<topic_state> open_topic(const domain_state& domain, const std::string& name) {
   const auto advert = named_topic(domain.origin, name);
   auto topic = open_topic(domain, advert ? advert->value.topic : identity{});
-  if (advert)
-    compat::anon_send(domain.parts->actors().topics, learn_atom_v, std::vector<bytes>{advert->wire});
-  else
+  if (!advert) {
     topic->refusal = advert.error();
+    return topic;
+  }
+  topic->advert = advert->wire;
+  topic->renewed_ms = domain.parts->core().services->now_ms();
+  compat::anon_send(domain.parts->actors().topics, learn_atom_v, std::vector<bytes>{advert->wire});
   return topic;
 }
 
@@ -182,17 +199,20 @@ auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<uni
   if constexpr (std::is_same_v<Mode, non_blocking>) event.source = caller_of(mode_.self.lock(), mode_.self.lock()).id;
   const auto refusal = body ? state_->refusal : body.error();
   if constexpr (std::is_same_v<Mode, non_blocking>)
-    if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none)
+    if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none) {
+      renew(*state_);
       return order_in_turn(*turn, state_->parts->core(), mode_.self.lock(), id(), actors_protocol(), event.body);
+    }
   return perform_on_topic<unit>(
       mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
         if (refusal.code != errc::none) return op.fail(refusal);
         op.ask<void>(op.actors().topics, std::tuple{publish_atom_v, event}, [op, topic, done] {
           if (topic->has_published) return done({});
-          await_joined(op, topic->id, [topic, done] {
+          const auto published = [topic, done] {
             topic->has_published = true;
             done({});
-          });
+          };
+          await_joined(op, topic->id, published, true);
         });
       });
 }

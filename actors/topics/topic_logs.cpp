@@ -18,6 +18,10 @@ namespace {
 /// may still want the events that the others have dropped.
 constexpr time_ms offer_min_ms = 10'000;
 
+/// How long an unused log stays closed before it opens to drop old events. Shorter: it opens for fewer events at a
+/// time.
+constexpr time_ms closed_min_ms = 3'600'000;
+
 } // namespace
 
 // --- the disk ---
@@ -108,6 +112,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
     return ok();
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
+  if (after) shell_.publishing_.make_room_for(topic);
   const auto erased_ms = shell_.machine().erased_ms(topic);
   topics_effects out;
   HANSE_CHECK(
@@ -291,12 +296,30 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [&machine, domain](time_ms since_ms) { return machine.agreement_on_keepers(domain, since_ms); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
+  std::erase_if(expiries_, [&topic](const auto& expiry) { return expiry.second == topic; });
   open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now()), shell_.now()});
   open_.at(topic).machine->erase_until(erased_ms); // the multicast may still hold erased events
   shell_.archives_->import(topic);
-  for (const auto& d : earlier) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
+  for (const auto& events : {restore_unlogged(topic, *open_.at(topic).machine), earlier})
+    for (const auto& d : events) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
   shell_.perform(std::move(out));
   return ok();
+}
+
+/// Returns the events that this node has stored outside of a log. It has not stored the events of other nodes on which
+/// they depend, so those become gaps here. A keeper gets them from other logs.
+std::vector<multicast_deliver> topic_shell::logs::restore_unlogged(const identity& topic, kept_topic& log) {
+  auto events = shell_.unlogged_.events_of(topic);
+  std::map<chain_key, std::uint64_t> causes;
+  const auto note = [&causes](const auto& mark) { causes[mark.chain] = std::max(causes[mark.chain], mark.seq); };
+  for (const auto& d : events) {
+    std::ranges::for_each(d.event.deps, note);
+    std::ranges::for_each(d.event.seen, note);
+  }
+  for (const auto& d : events) causes.erase(d.event.chain);
+  for (const auto& [chain, seq] : causes)
+    log.append_gap(internal::gap_entry({chain, 1, seq}, gap_reason::lost, shell_.now()), shell_.now());
+  return events;
 }
 
 /// `was_live`: the multicast has served the subscribers so far, with their history.
@@ -333,9 +356,29 @@ void topic_shell::logs::close(const identity& topic) {
   timers_.erase({log.due_ms, topic});
   closed_[topic] = log.machine->labels();
   if (!log.is_kept) offered_to_.erase(topic);
+  if (const auto trim_ms = log.machine->log().next_trim_ms(); log.is_kept && trim_ms != UINT64_MAX)
+    expiries_.emplace(std::max(trim_ms, shell_.now() + closed_min_ms), topic);
   return_to_multicast(topic, log.machine->log());
   shell_.run([&](auto& out) { shell_.machine().unsubscribe(topic, topic_log_token, shell_.now(), out); });
   review_later(topic);
+}
+
+bool topic_shell::logs::is_settled(const identity& topic) const {
+  const auto& log = open_.at(topic);
+  const auto& rows = log.machine->log();
+  const bool awaits_keeper =
+      rows.unsafe_own_events() != 0 || log.machine->is_offering() || shell_.now() < log.offers_until_ms;
+  const bool has_work = awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
+  return (!log.is_kept || !has_work) && log.machine->is_idle() && !log.run;
+}
+
+void topic_shell::logs::close_if_unused(const identity& topic) {
+  if (open_.contains(topic) && review(topic) && !open_.at(topic).is_used && is_settled(topic)) close(topic);
+}
+
+bool topic_shell::logs::keeps(const identity& topic) const {
+  const auto* kept = find(topic);
+  return kept != nullptr && kept->log().label().kind == internal::log_kind::whole;
 }
 
 /// Subscribers that are behind get what the multicast still has. The rest is a gap.
@@ -482,9 +525,23 @@ void topic_shell::logs::receive(const topic_log_body& body) {
     shell_.refuse("topic_body_refused", body.from, done.error());
 }
 
+void topic_shell::logs::note_clock_step(time_ms step_ms) {
+  for (const auto& [topic, log] : open_) touch(topic)->note_clock_step(step_ms);
+}
+
 // --- effects ---
 
+time_ms topic_shell::logs::next_timer() const {
+  const auto first_of = [](const auto& timers) { return timers.empty() ? UINT64_MAX : timers.begin()->first; };
+  return std::min(first_of(timers_), first_of(expiries_));
+}
+
 void topic_shell::logs::flush() {
+  while (!expiries_.empty() && expiries_.begin()->first <= shell_.now()) {
+    const auto topic = expiries_.extract(expiries_.begin()).value().second;
+    offered_to_.erase(topic); // the log needs new receipts before it drops anything
+    unreviewed_.insert(topic);
+  }
   for (const auto& topic : std::exchange(unreviewed_, {}))
     if (const auto done = review(topic); !done)
       shell_.core_->services->log(log_level::error, "topic_log_failed",
@@ -497,12 +554,7 @@ void topic_shell::logs::flush() {
     perform(topic, log);
     record_holes(topic, log);
     if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
-    const auto& rows = log.machine->log();
-    const bool awaits_keeper =
-        rows.unsafe_own_events() != 0 || log.machine->is_offering() || shell_.now() < log.offers_until_ms;
-    const bool is_needed =
-        log.is_used || awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
-    if ((!log.is_kept || !is_needed) && log.machine->is_idle() && !log.run) close(topic);
+    if ((!log.is_kept || !log.is_used) && is_settled(topic)) close(topic);
   }
 }
 

@@ -33,6 +33,17 @@ public:
   /// The same, but first opens the log if that is due.
   expected<internal::kept_topic*> touch_reviewed(const identity& topic);
 
+  /// Whether the open log of a topic has nothing left to do but to serve its users here.
+  bool is_settled(const identity& topic) const;
+
+  /// Closes a settled log at once if it has no user, so that its place is free.
+  void close_if_unused(const identity& topic);
+
+  bool keeps(const identity& topic) const; ///< whether this node has the open log of a keeper
+
+  /// The machine's clock was set ahead.
+  void note_clock_step(time_ms step_ms);
+
   bool has_nodes_without_logs(const identity& topic) const; ///< of release 0.5
 
   /// Whether the body of a large event comes from its publisher's log, and not from the blocks.
@@ -55,7 +66,7 @@ public:
   }
 
   void flush();
-  time_ms next_timer() const { return timers_.empty() ? UINT64_MAX : timers_.begin()->first; }
+  time_ms next_timer() const;
 
   /// For a node that stops. Returns whether it should wait for a keeper.
   bool hand_over();
@@ -92,6 +103,7 @@ private:
   internal::log_company company_of(const identity& topic) const;
   expected<unit> review(const identity& topic);
   expected<unit> open(const identity& topic, const identity& domain, time_ms erased_ms);
+  std::vector<multicast_deliver> restore_unlogged(const identity& topic, internal::kept_topic& log);
   void seat_readers(const identity& topic, open_log& log, const std::vector<subscriber_token>& tokens, bool was_live);
   void close(const identity& topic);
   void return_to_multicast(const identity& topic, const internal::topic_log& log);
@@ -112,6 +124,7 @@ private:
   /// The keepers to which each log was offered since the start, with the times of their statements.
   std::map<identity, std::map<identity, time_ms>> offered_to_;
   std::set<std::pair<time_ms, identity>> timers_;
+  std::set<std::pair<time_ms, identity>> expiries_; ///< when closed logs have events to drop
   /// The receivers of the events that the multicast had before their log was opened.
   const std::shared_ptr<const std::vector<subscriber_token>> of_earlier_ =
       std::make_shared<const std::vector<subscriber_token>>(1, topic_log_token);

@@ -86,7 +86,10 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
     waiting->second.push_back(std::move(p));
     return;
   }
+  if ((!publishers_.contains(key) || !shell_.machine().has_room_for(topic)) && !make_room_for(topic))
+    return await_room(key, std::move(p));
   const auto known = publishers_.find(key);
+  if (known != publishers_.end()) known->second.used_ms = shell_.now();
   if (known == publishers_.end() && key.second != self) return find_key(key, std::move(p));
   if (known == publishers_.end())
     if (auto ready = add_publisher(key, signer_with(*shell_.core_->key)); !ready) return finish(p, ready);
@@ -98,7 +101,7 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
     done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   } else if (!done && done.code() == errc::not_found && known != publishers_.end()) {
     // This node has left the topic meanwhile, and may have joined it again.
-    done = add_publisher(key, known->second);
+    done = add_publisher(key, known->second.signer);
     if (done) return publish(topic, std::move(p));
   }
   if (done && p.mode != event_mode::unreliable) shell_.unlogged_.note(topic, key.second);
@@ -129,7 +132,7 @@ bool topic_shell::publishing::publish_in_log(const publisher_key& key, const ide
       shell_.machine().may_publish(topic, publisher) && !shell_.notes_[topic].forked.contains(publisher);
   const auto queued = !log           ? log.error()
                       : !may_publish ? expected<unit>{errc::permission_denied}
-                                     : (*log)->publish(publishers_.at(key), logged);
+                                     : (*log)->publish(publishers_.at(key).signer, logged);
   if (!queued) finish(p, queued);
   return true;
 }
@@ -164,7 +167,7 @@ void topic_shell::publishing::finish_received(const publisher_key& key, receipts
 }
 
 std::optional<time_ms> topic_shell::publishing::next_timer() const {
-  auto next = early_.empty() ? std::nullopt : std::optional{early_ms_};
+  auto next = early_.empty() && placeless_.empty() ? std::nullopt : std::optional{early_ms_};
   for (const auto& [key, r] : receipts_) next = std::min(next.value_or(r.ask_ms), r.ask_ms);
   return next;
 }
@@ -177,8 +180,12 @@ bool topic_shell::publishing::is_early(const identity& domain, const identity& t
 }
 
 void topic_shell::publishing::release_early() {
+  if (early_.empty() && placeless_.empty()) return;
+  if (shell_.now() >= early_ms_) {
+    early_ms_ = shell_.now() + topic_receipt_again_ms;
+    publish_placed();
+  }
   if (early_.empty()) return;
-  early_ms_ = shell_.now() + topic_receipt_again_ms;
   const auto* advert = shell_.machine().find(early_.front().first);
   if (advert && is_early(advert->value.domain, advert->value.topic)) return;
   for (auto& [to, waiting] : std::exchange(early_, {})) publish(to, std::move(waiting));
@@ -265,20 +272,18 @@ std::shared_ptr<event_signer> topic_shell::publishing::signer_with(const key_pai
 }
 
 expected<unit> topic_shell::publishing::add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer) {
-  if (publishers_.size() >= topic_publishers_here_max || shell_.epochs_ >= topic_epochs_max / 2)
+  if (publishers_.size() >= topic_publishers_here_max && !publishers_.contains(key))
     return error{errc::table_full, "publishers at this node"};
   topics_effects out;
-  auto done =
-      shell_.machine().add_publisher(key.first, signer, shell_.memory_.life + shell_.epochs_, shell_.now(), out);
+  auto done = shell_.machine().add_publisher(key.first, signer, shell_.next_epoch(), shell_.now(), out);
   shell_.machine().adopt(key.first, *shell_.core_->key, shell_.now(), out);
-  if (done) ++shell_.epochs_;
   shell_.perform(std::move(out));
   if (!done && done.code() != errc::already_exists) {
     publishers_.erase(key);
     return done;
   }
   shell_.logs_->review_later(key.first);
-  publishers_.insert_or_assign(key, std::move(signer));
+  publishers_.insert_or_assign(key, local_publisher{std::move(signer), shell_.now()});
   return ok();
 }
 

@@ -59,6 +59,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       },
       [this](const domain_role_changed&) { domains_changed(); },
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
+      [this](claim_atom, const std::vector<bytes>& adverts) { renew(adverts); },
       [this](remove_atom, const identity& topic) { return remove(topic); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
         caf::typed_response_promise<void> promise;
@@ -115,10 +116,15 @@ topic_actor::behavior_type topic_shell::make_behavior() {
 
 namespace {
 
+bytes ruling_key(const auto& about) {
+  auto key = to_bytes(about.domain.wire());
+  append(key, about.topic.wire());
+  return key;
+}
+
 template <class Statement>
 bytes statement_key(const Statement& s) {
-  auto key = to_bytes(s.domain.wire());
-  append(key, s.topic.wire());
+  auto key = ruling_key(s);
   append(key, s.by.wire());
   return key;
 }
@@ -140,7 +146,7 @@ void topic_shell::start() {
     }
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
-  unlogged_.restore(std::exchange(memory_.unlogged, {}));
+  unlogged_.restore(std::exchange(memory_.unlogged, {}), std::exchange(memory_.parcels, {}));
   std::erase_if(out, [this](const auto& effect) { // these adverts are stored already
     const auto* advert = std::get_if<topic_known>(&effect);
     if (advert) known(advert->advert);
@@ -217,6 +223,8 @@ void topic_shell::perform(topics_effects effects) {
                            {{"who", to_short_string(fault.peer)}, {"reason", to_string(fault.why)}});
     }
   }
+  for (const auto& advert : machine().take_forgotten())
+    if (!machine().find(advert.topic)) forget(advert);
   for (const auto& topic : joined) archives_->topic_is_joined(topic);
   send_events();
   if (!posts.empty()) compat::send(self_, core_->router, std::move(posts));
@@ -230,18 +238,30 @@ void topic_shell::finish_burst() {
 
 void topic_shell::flush() {
   flush_sent_ = false;
+  follow_clock();
   publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
-  if (now() >= unlogged_.next_timer()) unlogged_.save();
+  unlogged_.flush();
   logs_->flush();
   read_logs();
   publishing_.collect_receipts();
+  publishing_.keep_spare_places();
   for (auto& [domain, roster] : machine().take_rosters())
     if (carrier_of(domain) == domain)
       compat::send(self_, domains_, set_roster_atom_v, domain, std::vector<bytes>{std::move(roster)});
   count_drops();
   look_at_trees_later();
   schedule();
+}
+
+/// A subscriber skips the events that are dated before its beginning. If they were dated by a clock that was behind,
+/// only their publisher's node can know that.
+void topic_shell::follow_clock() {
+  const auto before_ms = std::exchange(boot_time_ms_, core_->services->boot_time_ms());
+  if (boot_time_ms_ - before_ms < static_cast<std::int64_t>(clock_skew_max_ms / 2)) return;
+  const auto step_ms = static_cast<time_ms>(boot_time_ms_ - before_ms);
+  for (auto& [token, s] : subscriptions_) s.clock_steps_ms += step_ms;
+  logs_->note_clock_step(step_ms);
 }
 
 void topic_shell::tick() {
@@ -253,7 +273,7 @@ void topic_shell::tick() {
 
 void topic_shell::schedule() {
   auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
-                        logs_->next_timer(), archives_->next_timer(), unlogged_.next_timer()});
+                        logs_->next_timer(), archives_->next_timer(), unlogged_.next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -274,7 +294,7 @@ void topic_shell::hand_over(time_ms until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }
-  unlogged_.save();
+  unlogged_.save_all_events();
   events += logs_->events_only_in_memory();
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
@@ -345,8 +365,21 @@ void topic_shell::tell_trees() {
 void topic_shell::write(std::string_view table, bytes key, bytes value) {
   std::vector<record> records;
   records.push_back({std::string{table}, std::move(key), std::move(value)});
+  write(std::move(records));
+}
+
+void topic_shell::write(std::vector<record> records) {
   compat::request(self_, core_->store, caf::infinite, write_atom_v, std::move(records))
       .then([] {}, [](const caf::error&) {}); // the store stops the node
+}
+
+/// The next start continues topic_epochs_max after the stored epoch. So that one moves on when half of them are used.
+std::uint64_t topic_shell::next_epoch() {
+  if (epochs_ == topic_epochs_max / 2) {
+    memory_.life += std::exchange(epochs_, 0);
+    write({life_record(memory_.life, memory_.began_us)});
+  }
+  return memory_.life + epochs_++;
 }
 
 /// The store answers writes in their order.
@@ -386,6 +419,30 @@ void topic_shell::known(const signed_topic_advert& advert) {
                        const caf::error& why) { refuse("topic_not_claimed", topic, to_hanse(why)); });
 }
 
+/// Gives back all that this node has for a topic that the machine has forgotten.
+void topic_shell::forget(const topic_advert& advert) {
+  const auto& topic = advert.topic;
+  compat::anon_send(core_->router, claim_atom_v, topic, std::string{}, caf::strong_actor_ptr{});
+  write({{std::string{topic_advert_table}, to_bytes(topic.wire()), {}},
+         {std::string{topic_ruling_table}, ruling_key(advert), {}}});
+  if (unlogged_.contains(topic))
+    core_->services->log(log_level::warning, "unlogged_events_forgotten",
+                         {{"topic", to_short_string(topic)},
+                          {"reason", "this node has used too many topics while a member was out of touch; "
+                                     "if that member keeps the topic, its subscribers get no gap for these events"}});
+  unlogged_.forget(topic);
+  notes_.erase(topic);
+}
+
+/// Unlike `learn`, it undoes no removal.
+void topic_shell::renew(const std::vector<bytes>& adverts) {
+  for (const auto& wire : adverts)
+    run([&](auto& out) {
+      if (const auto done = machine().add_advert(wire, now(), out); !done)
+        refuse("topic_not_renewed", {}, done.error());
+    });
+}
+
 caf::result<void> topic_shell::learn(const std::vector<bytes>& adverts) {
   topics_effects out;
   error first;
@@ -409,9 +466,7 @@ caf::result<void> topic_shell::remove(const identity& topic) {
 
 void topic_shell::take_ruling(topic_ruled ruled) {
   const auto& r = ruled.ruling;
-  auto key = to_bytes(r.domain.wire());
-  append(key, r.topic.wire());
-  write(topic_ruling_table, std::move(key), std::move(ruled.stored));
+  write(topic_ruling_table, ruling_key(r), std::move(ruled.stored));
   core_->changes->raise();
   logs_->review_later(r.topic);
   if (r.verdict != topic_verdict::removed) return;

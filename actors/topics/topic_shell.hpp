@@ -24,6 +24,7 @@ inline constexpr std::string_view topic_keeping_table = "topic-keeping";   ///< 
 inline constexpr std::string_view topic_replica_table = "topic-replica";   ///< likewise
 inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< of release 0.5, until it is imported
 inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
+inline constexpr std::string_view topic_parcel_table = "topic-parcel";     ///< of unlogged events, by topic and number
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< the last start: its first epoch and its time
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
@@ -31,7 +32,7 @@ inline constexpr std::uint32_t topic_domains_ms = 20;      ///< how long changes
 inline constexpr std::uint32_t topic_count_ms = 250;       ///< how often dropped events are counted
 inline constexpr std::uint32_t topic_survey_ms = 20;       ///< for each topic, between two looks at all of them
 inline constexpr std::uint32_t topic_trees_ms = 1000;      ///< how often the trees are checked, while there is traffic
-inline constexpr std::uint64_t topic_epochs_max = 1 << 20; ///< publishers started between two starts of the node
+inline constexpr std::uint64_t topic_epochs_max = 1 << 20; ///< that may follow the stored first epoch
 inline constexpr std::size_t topic_publishers_here_max = 4096; ///< publishers at this node, over all topics
 inline constexpr std::size_t topic_held_max = 8192;            ///< publications that wait for their engine's key
 inline constexpr std::size_t topic_held_large_max = 16; ///< publications that may wait before one with a large body
@@ -49,6 +50,9 @@ inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two q
 inline constexpr std::uint32_t topic_receipt_ms = 10'000; ///< how long a reliable event waits until another node has it
 inline constexpr std::uint32_t topic_receipt_again_ms = 50; ///< between two questions for such a receipt
 
+inline constexpr std::uint32_t topic_idle_ms = 60'000; ///< then a publisher gives up its topic if few places are free
+inline constexpr std::uint32_t topic_idle_survey_ms = 5000; ///< between two searches for what is no longer needed
+
 inline constexpr std::uint32_t topic_unlogged_pause_ms = 1000; ///< between two writes of the numbers of unlogged events
 inline constexpr std::uint32_t topic_unlogged_doubt_ms = 60'000; ///< longer than it takes to notice a split
 inline constexpr std::size_t topic_unlogged_chains_max = 64;     ///< in one topic; then an old one is forgotten
@@ -65,13 +69,15 @@ struct topic_machine {
 
 /// What was stored before this start; see the tables.
 struct topic_memory {
-  std::uint64_t life = 1;
+  std::uint64_t life = 1, began_us = 0;
   std::vector<bytes> adverts;
   std::vector<record> rulings;
-  std::vector<record> kept, keepings, replicas, unlogged;
+  std::vector<record> kept, keepings, replicas, unlogged, parcels;
   std::vector<record> archives;
   bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
+
+record life_record(std::uint64_t first_epoch, std::uint64_t began_us); ///< for topic_life_table
 
 class topic_shell {
 public:
@@ -103,14 +109,15 @@ private:
   /// How far a subscription is in one topic.
   struct stream {
     topic_cursor cursor;
-    bool has_start = false;       ///< the cursor also covers what was before the subscription
-    bool is_logged = false;       ///< it reads the topic's log
-    bool is_resumed = false;      ///< the multicast may not reach back to the cursor
-    bool may_have_gap = false;    ///< so far it has not
-    std::set<chain_key> met = {}; ///< chains of which the multicast has brought an event since then
+    bool has_start = false;                          ///< the cursor also covers what was before the subscription
+    bool is_logged = false;                          ///< it reads the topic's log
+    bool is_resumed = false;                         ///< the multicast may not reach back to the cursor
+    bool may_have_gap = false;                       ///< so far it has not
+    std::set<chain_key> met = {};                    ///< chains of which the multicast has brought an event since then
+    std::map<chain_key, std::uint64_t> too_old = {}; ///< the last event that was skipped for its date, by chain
   };
 
-  /// A subscription. Without a listener its events wait here.
+  /// A subscription. Its events wait here until they are fetched, or until a slow listener has room.
   struct subscription {
     subscribe_request request;
     topic_listener_actor listener;
@@ -122,8 +129,11 @@ private:
     std::uint64_t round = 0;
     time_ms fetched_ms = 0;
     time_ms began_ms = 0;
-    std::map<identity, stream> streams;                            ///< by topic
-    std::size_t unanswered = 0;                                    ///< batches from logs that the listener still has
+    std::map<identity, stream> streams; ///< by topic
+    time_ms clock_steps_ms = 0;         ///< by how much this node's clock was set ahead since
+    std::size_t unanswered = 0;         ///< batches that the listener has yet to answer
+    std::size_t told_bytes = 0;         ///< sent to the listener since the last such batch
+    bool is_starved = false;            ///< its logs were not read for lack of memory
     std::map<std::pair<identity, chain_key>, chain_range> dropped; ///< from `events`, by topic and chain
   };
 
@@ -138,8 +148,15 @@ private:
     void publish(const identity& topic, publication p);
     std::size_t waiting() const noexcept { return std::max(held_count_, held_.size()) + early_.size(); }
 
-    /// Publishes what has waited until this node knows whether its topic is kept.
+    /// Publishes what has waited until this node knows whether its topic is kept, or for a place.
     void release_early();
+
+    /// Gives this topic a place if none is free, by leaving a topic in which this node has only published. Returns
+    /// false if the caller should try again, because such a topic has yet to hand over its events.
+    bool make_room_for(const identity& topic);
+
+    /// Leaves idle topics while few places are free.
+    void keep_spare_places();
     void publish_all(topic_publication p, done_function done);
 
     /// Finishes the publications that another node now has, and asks for the others. Call it after each flush.
@@ -148,6 +165,10 @@ private:
 
   private:
     using publisher_key = std::pair<identity, identity>; ///< topic, publisher
+    struct local_publisher {
+      std::shared_ptr<event_signer> signer;
+      time_ms used_ms = 0;
+    };
     struct awaited_receipt {
       done_function done;
       time_ms since_ms = 0;
@@ -170,8 +191,18 @@ private:
     expected<unit> add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer);
     std::shared_ptr<event_signer> signer_with(const key_pair& pair) const;
 
+    // topic_places.cpp
+    bool has_room_for(const identity& topic) const;
+    void await_room(const publisher_key& key, publication first);
+    void publish_placed();
+    bool leave_idlest(time_ms idle_ms, const std::function<bool()>& is_enough);
+    bool is_settled(const identity& topic, time_ms used_ms) const;
+    void leave(const identity& topic);
+
     topic_shell& shell_;
-    std::map<publisher_key, std::shared_ptr<event_signer>> publishers_;
+    std::map<publisher_key, local_publisher> publishers_;
+    std::map<publisher_key, time_ms> placeless_; ///< until when their events are held
+    time_ms survey_ms_ = 0;                      ///< the earliest time for `keep_spare_places`
     std::map<publisher_key, std::vector<publication>> held_;
     std::size_t held_count_ = 0;
     std::map<publisher_key, receipts> receipts_;
@@ -180,34 +211,47 @@ private:
     time_ms early_ms_ = 0; ///< when they are tried again
   };
 
-  /// Remembers how far this node has published outside of a log while a keeper may have been unknown to it. If no node
-  /// has those events when it hears of a keeper, they become a gap. Publishers never wait for this.
+  /// Remembers how far this node has published outside of a log while a keeper may have been unknown to it. Before it
+  /// leaves the topic, it also stores the events. Those that no node has when it hears of a keeper become a gap.
+  /// Publishers never wait for this.
   class unlogged {
   public:
     explicit unlogged(topic_shell& shell) : shell_(shell) {}
-    void restore(const std::vector<record>& rows);
+    void restore(const std::vector<record>& rows, const std::vector<record>& parcels);
     void note(const identity& topic, const identity& publisher) { unsaved_[{topic, publisher}] = shell_.now(); }
 
     /// Writes the numbers of recent events if a member is out of touch. Call it after the machine's flush.
     void save();
-    time_ms next_timer() const noexcept { return unsaved_.empty() ? UINT64_MAX : save_ms_; }
+    /// Writes the events in doubt themselves, because the multicast is about to drop them.
+    void save_events(const identity& topic);
+    void save_all_events();
+
+    /// Saves when that is due, and forgets the topics of which all members have shown that they have no keeper.
+    void flush();
+    time_ms next_timer() const noexcept;
 
     bool contains(const identity& topic) const { return saved_.contains(topic); }
     std::vector<internal::entry_ptr> gaps_of(const identity& topic) const; ///< one for each chain, from its beginning
+    std::vector<multicast_deliver> events_of(const identity& topic) const; ///< in the order of their publication
     void forget(const identity& topic);
 
   private:
     struct last_event {
       std::uint64_t seq = 0;
       time_ms published_ms = 0;
+      time_ms noted_ms = 0; ///< what members have said before this time proves nothing
     };
 
+    void save_progress(const identity& topic, const identity& publisher, time_ms published_ms);
     void save_chain(const identity& topic, const chain_key& chain, last_event last);
+    bool is_known_unkept(const identity& topic) const;
 
     topic_shell& shell_;
     std::map<std::pair<identity, identity>, time_ms> unsaved_;  ///< by topic and publisher, the date of the last event
     std::map<identity, std::map<chain_key, last_event>> saved_; ///< by topic
-    time_ms save_ms_ = 0;
+    std::map<identity, std::map<std::uint64_t, shared_bytes>> parcels_; ///< by topic, and then in their order
+    time_ms save_ms_ = 0, survey_ms_ = 0;
+    bool is_survey_due_ = false;
   };
 
   /// Fetches the bodies of large events, and holds later events back meanwhile.
@@ -279,7 +323,10 @@ private:
   void tell_trees();
   caf::result<void> once_stored(const expected<unit>& done);
   void write(std::string_view table, bytes key, bytes value);
-  std::uint64_t next_epoch() { return memory_.life + epochs_++; }
+  void write(std::vector<record> records);
+  std::uint64_t next_epoch();
+  void follow_clock();
+  void forget(const topic_advert& advert);
   void ask_for_secret(const identity& domain, const std::function<void(const expected<unit>&)>& then = {});
   void stop();
   void hand_over(time_ms until);
@@ -299,6 +346,7 @@ private:
                                               const std::vector<bytes>& items);
   void answer_when_committed(caf::typed_response_promise<std::vector<bytes>> promise, const bytes& answer);
   caf::result<void> learn(const std::vector<bytes>& adverts);
+  void renew(const std::vector<bytes>& adverts);
   caf::result<void> remove(const identity& topic);
   void take_ruling(topic_ruled ruled);
   void take_keeping(const signed_topic_keeping& keeping);
@@ -313,10 +361,12 @@ private:
   void deliver_now(topic_deliver& d);
   stream& stream_of(subscription& s, const identity& topic);
   void hand(std::uint64_t token, subscription& s, topic_delivery event);
-  void enqueue(std::uint64_t token, subscription& s, topic_delivery item);
+  void lose_logged(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept);
+  void take_correction(std::uint64_t token, subscription& s, const topic_event& correction);
   void read_logs();
   void hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry);
   void send_events();
+  void continue_listener(std::uint64_t token);
   caf::result<topic_fetch> fetch(std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms);
   void answer_fetch(std::uint64_t token, subscription& s);
   topic_fetch take_fetched(std::uint64_t token, subscription& s, std::uint32_t count);
@@ -324,6 +374,15 @@ private:
   void lose_events(const topic_gap& gap);
   void tell_gap(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept = false,
                 bool is_missed = true);
+
+  // topic_queues.cpp
+  std::size_t queued_bytes_max() const;
+  bool paces_listeners() const;
+  void enqueue(std::uint64_t token, subscription& s, topic_delivery item);
+  topic_delivery dequeue(subscription& s, const std::deque<topic_delivery>::iterator& item);
+  bool drop_oldest(subscription& s);
+  void shorten_queues();
+  std::size_t room_to_read(subscription& s);
 
   pointer self_;
   std::shared_ptr<node_core> core_;
@@ -341,13 +400,17 @@ private:
   contents contents_{*this};
   std::unique_ptr<logs> logs_;
   std::unique_ptr<archives> archives_;
-  std::uint64_t epochs_ = 0; ///< used since this start
+  std::uint64_t epochs_ = 0;                                    ///< used since `memory_.life`
+  std::int64_t boot_time_ms_ = core_->services->boot_time_ms(); ///< as of the last flush
 
   std::map<std::uint64_t, subscription> subscriptions_;
   std::uint64_t last_token_ = topic_log_token; ///< never reused
   std::map<std::uint64_t, std::vector<topic_delivery>> to_listeners_;
-  std::set<std::uint64_t> fetchable_; ///< subscriptions with new events and a waiting caller
-  std::set<std::uint64_t> readable_;  ///< subscriptions whose logs may have more for them
+  std::set<std::uint64_t> fetchable_;                    ///< subscriptions with new events and a waiting caller
+  std::set<std::uint64_t> readable_;                     ///< subscriptions whose logs may have more for them
+  std::size_t queued_bytes_ = 0;                         ///< of the events of all subscriptions
+  std::map<const std::byte*, std::size_t> body_holders_; ///< how many of them share each large body
+  time_ms idle_check_ms_ = UINT64_MAX;                   ///< when the next subscription may be idle
 
   bool trees_scheduled_ = false;
   std::map<identity, topic_tree> told_trees_; ///< topic -> the tree that the blocks know

@@ -1,8 +1,7 @@
 // The subscribers of topics on this node: actors, and clients that fetch events, such as the control socket. All events
 // pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
-// when the subscriber has room.
+// when the subscriber has room. topic_queues.cpp has the events that wait.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 
@@ -11,6 +10,9 @@
 namespace hanse {
 
 namespace {
+
+/// After so many bytes, a paced listener must answer before it gets more. Smaller: more round trips.
+constexpr std::size_t listener_window_bytes = topic_answer_bytes_max / 2;
 
 topic_delivery delivery_of_notice(const identity& topic, topic_notice notice, bool is_kept) {
   return {topic, {}, 0, 0, 0, false, {}, is_kept, std::make_shared<const topic_notice>(std::move(notice))};
@@ -27,6 +29,8 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   if (wish.topic) HANSE_CHECK(available(wish.topic));
   if (wish.cursor && wish.cursor->topic != wish.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(wish.cursor->topic)};
+  if (wish.topic && machine().find(wish.topic)) publishing_.make_room_for(wish.topic);
+  if (!wish.listener) idle_check_ms_ = std::min(idle_check_ms_, now() + topic_fetch_idle_ms);
   const auto token = ++last_token_;
   auto& s = subscriptions_[token];
   s.request = wish;
@@ -78,7 +82,9 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
 void topic_shell::unsubscribe(std::uint64_t token) {
   auto node = subscriptions_.extract(token);
   if (!node) return;
-  if (node.mapped().waiting) node.mapped().waiting->deliver(topic_fetch{});
+  auto& s = node.mapped();
+  if (s.waiting) s.waiting->deliver(topic_fetch{});
+  while (!s.events.empty()) dequeue(s, s.events.begin());
   to_listeners_.erase(token);
   fetchable_.erase(token);
   archives_->drop_replay(token);
@@ -156,14 +162,15 @@ void topic_shell::lose_events(const topic_gap& gap) {
 
 /// Reads one batch for each subscriber that has room, so that none of them holds up the actor.
 void topic_shell::read_logs() {
-  const auto bytes_max = std::min(topic_answer_bytes_max, core_->services->capacity().queued_event_bytes.size() / 8);
   for (const auto token : std::exchange(readable_, {})) {
     const auto found = subscriptions_.find(token);
     if (found == subscriptions_.end() || found->second.unanswered != 0) continue;
     auto& s = found->second;
     for (auto& [topic, stream] : s.streams) {
-      if (s.bytes > topic_answer_bytes_max || s.events.size() > topic_fetch_events_max / 8) break;
-      auto* log = stream.is_logged ? logs_->touch(topic) : nullptr;
+      if (!stream.is_logged) continue;
+      const auto bytes_max = room_to_read(s);
+      if (bytes_max == 0) break;
+      auto* log = logs_->touch(topic);
       auto batch = log ? log->read(token, bytes_max, now()) : internal::log_batch{};
       if (batch.start) {
         stream.cursor = *batch.start;
@@ -185,7 +192,9 @@ void topic_shell::hand(std::uint64_t token, subscription& s, const identity& top
   if (!entry.gap && !is_refused) {
     note_hosts(entry.events.front());
     for (const auto& e : entry.events)
-      if (e.mode != event_mode::join)
+      if (internal::corrects_dates(e))
+        take_correction(token, s, e);
+      else if (e.mode != event_mode::join)
         hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true});
     return;
   }
@@ -197,17 +206,21 @@ void topic_shell::hand(std::uint64_t token, subscription& s, const identity& top
   const bool is_old_history = mark == 0 && !stream.is_resumed && stream.cursor.since_ms == 0 && date_ms < s.began_ms &&
                               (reason == gap_reason::expired || reason == gap_reason::forgotten);
   const topic_gap gap{topic, {chain, std::max(first, mark + 1), last}, reason};
-  const bool is_missed = !is_before_keeping && !is_old_history;
   stream.cursor.pass(chain, last);
-  if (is_missed) {
-    notes_[topic].lost += events_in(gap.lost);
-    core_->services->log(log_level::warning, "topic_gap",
-                         {{"topic", to_short_string(topic)},
-                          {"publisher", to_short_string(chain.publisher)},
-                          {"events", std::to_string(events_in(gap.lost))},
-                          {"reason", std::string{to_string(reason)}}});
-  }
-  tell_gap(token, s, gap, true, is_missed);
+  if (is_before_keeping || is_old_history)
+    tell_gap(token, s, gap, true, false);
+  else
+    lose_logged(token, s, gap, true);
+}
+
+void topic_shell::lose_logged(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept) {
+  notes_[gap.topic].lost += events_in(gap.lost);
+  core_->services->log(log_level::warning, "topic_gap",
+                       {{"topic", to_short_string(gap.topic)},
+                        {"publisher", to_short_string(gap.lost.chain.publisher)},
+                        {"events", std::to_string(events_in(gap.lost))},
+                        {"reason", std::string{to_string(gap.reason)}}});
+  tell_gap(token, s, gap, is_kept);
 }
 
 // --- to subscribers ---
@@ -222,6 +235,7 @@ void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery even
     const bool has_date = stream.has_start || stream.is_resumed;
     if (mark == 0 ? has_date && event.published_ms < stream.cursor.since_ms : event.seq <= mark) {
       stream.may_have_gap = false;
+      if (mark == 0 && event.is_kept) stream.too_old[chain] = event.seq;
       return;
     }
     if (is_first && event.seq > mark + 1 && (mark != 0 || stream.may_have_gap))
@@ -231,24 +245,18 @@ void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery even
   enqueue(token, s, std::move(event));
 }
 
-/// Only the multicast can exceed the room of a subscriber that fetches. Its oldest events go then.
-void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery item) {
-  if (s.listener) return to_listeners_[token].push_back(std::move(item));
-  s.bytes += item.body.size();
-  s.events.push_back(std::move(item));
-  const auto bytes_max = internal::fit_into_part(topic_fetch_bytes_max, core_->services->capacity(), 2);
-  while (s.events.size() > topic_fetch_events_max || s.bytes > bytes_max) {
-    const auto oldest = std::ranges::find_if(s.events, [](const auto& e) { return !e.is_kept && !e.notice; });
-    if (oldest == s.events.end()) break;
-    if (s.request.takes_notices && oldest->is_causal) {
-      const chain_range event{{oldest->publisher, oldest->epoch}, oldest->seq, oldest->seq};
-      s.dropped.try_emplace({oldest->topic, event.chain}, event).first->second.last = event.last;
-    }
-    s.bytes -= oldest->body.size();
-    s.events.erase(oldest);
-    ++s.missed;
-  }
-  if (s.waiting) fetchable_.insert(token);
+/// Tells of the events that were skipped for their dates, although they were published after the subscription began.
+/// If later events of their chain were delivered, the gap comes late and leaves the cursor alone.
+void topic_shell::take_correction(std::uint64_t token, subscription& s, const topic_event& correction) {
+  const auto& chain = correction.chain;
+  auto& stream = s.streams.at(correction.topic);
+  if (stream.cursor.since_ms == 0 || correction.published_ms < stream.cursor.since_ms + s.clock_steps_ms) return;
+  const auto skipped = stream.too_old.extract(chain);
+  const bool is_in_place = stream.cursor.mark_of(chain) == 0;
+  const auto last = is_in_place ? correction.seq - 1 : skipped ? skipped.mapped() : 0;
+  if (last == 0) return;
+  stream.cursor.pass(chain, last);
+  lose_logged(token, s, {correction.topic, {chain, 1, last}, gap_reason::misdated}, is_in_place);
 }
 
 void topic_shell::tell_gap(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept, bool is_missed) {
@@ -258,31 +266,48 @@ void topic_shell::tell_gap(std::uint64_t token, subscription& s, const topic_gap
     send_events(); // those before it
     s.request.on_gap(events_in(gap.lost));
   }
-  if (s.request.takes_notices) return;
+  if (s.request.takes_notices || s.listener) return;
   s.missed += events_in(gap.lost);
   if (s.waiting) fetchable_.insert(token);
 }
 
-/// A listener answers when it has handled the events of a log. Only then does it get more.
+/// A listener answers when it has handled the events of a log, or a window of others. Only then does it get more.
 void topic_shell::send_events() {
   for (auto& [token, events] : std::exchange(to_listeners_, {})) {
     const auto i = subscriptions_.find(token);
     if (i == subscriptions_.end()) continue;
-    if (std::ranges::none_of(events, &topic_delivery::is_kept)) {
-      compat::tell(self_, i->second.listener, std::move(events));
+    auto& s = i->second;
+    if (paces_listeners())
+      for (const auto& e : events) s.told_bytes += sizeof e + e.body.size();
+    const bool is_window_full = s.told_bytes >= listener_window_bytes || !s.events.empty();
+    if (!is_window_full && std::ranges::none_of(events, &topic_delivery::is_kept)) {
+      compat::tell(self_, s.listener, std::move(events));
       continue;
     }
-    ++i->second.unanswered;
-    const auto go_on = [this, token = token] {
-      if (const auto s = subscriptions_.find(token); s != subscriptions_.end()) --s->second.unanswered;
-      readable_.insert(token);
-      finish_burst();
-    };
-    compat::request(self_, i->second.listener, caf::infinite, std::move(events))
-        .then([go_on] { go_on(); }, [go_on](const caf::error&) { go_on(); });
+    ++s.unanswered;
+    s.told_bytes = 0;
+    compat::request(self_, s.listener, caf::infinite, std::move(events))
+        .then([this, token = token] { continue_listener(token); },
+              [this, token = token](const caf::error&) { continue_listener(token); });
   }
   for (const auto token : std::exchange(fetchable_, {}))
     if (const auto i = subscriptions_.find(token); i != subscriptions_.end()) answer_fetch(token, i->second);
+}
+
+/// Passes on the events that have waited for a listener's answer.
+void topic_shell::continue_listener(std::uint64_t token) {
+  const auto i = subscriptions_.find(token);
+  if (i == subscriptions_.end() || --i->second.unanswered != 0) return;
+  auto& s = i->second;
+  if (s.missed != 0) {
+    core_->services->log(log_level::warning, "events_missed",
+                         {{"topic", to_short_string(s.request.topic)}, {"count", std::to_string(s.missed)}});
+    if (s.request.on_gap) s.request.on_gap(s.missed);
+  }
+  for (auto& item : take_fetched(token, s, UINT32_MAX).events) to_listeners_[token].push_back(std::move(item));
+  send_events();
+  readable_.insert(token);
+  finish_burst();
 }
 
 caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
@@ -292,6 +317,10 @@ caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t c
   auto& s = i->second;
   if (s.events.empty() && machine().is_removed(s.request.topic)) return to_caf(available(s.request.topic).error());
   s.fetched_ms = now();
+  if (std::exchange(s.is_starved, false)) {
+    readable_.insert(token);
+    finish_burst();
+  }
   if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(topic_fetch{}); // it was replaced
   if (!s.events.empty() || s.missed != 0 || wait_ms == 0) return take_fetched(token, s, count);
   s.waiting = self_->make_response_promise<topic_fetch>();
@@ -311,12 +340,11 @@ topic_fetch topic_shell::take_fetched(std::uint64_t token, subscription& s, std:
   for (const auto& [place, range] : std::exchange(s.dropped, {}))
     result.events.push_back(
         delivery_of_notice(place.first, {{}, topic_gap{place.first, range, gap_reason::too_slow}, true}, false));
-  for (std::size_t bytes = 0; !s.events.empty() && count > 0 && bytes < topic_answer_bytes_max; s.events.pop_front()) {
-    auto& item = s.events.front();
+  for (std::size_t bytes = 0; !s.events.empty() && count > 0 && bytes < topic_answer_bytes_max;) {
+    auto item = dequeue(s, s.events.begin());
     if (item.notice && item.notice->is_missed) result.missed += events_in(item.notice->gap->lost);
     if (!item.notice || item.notice->gap) --count;
-    bytes += item.body.size();
-    s.bytes -= item.body.size();
+    bytes += item.body.size() + (s.listener ? sizeof item : 0);
     result.events.push_back(std::move(item));
   }
   s.fetched_ms = now();
@@ -329,9 +357,17 @@ topic_fetch topic_shell::take_fetched(std::uint64_t token, subscription& s, std:
 }
 
 void topic_shell::let_idle_go() {
+  if (now() < idle_check_ms_) return;
+  idle_check_ms_ = UINT64_MAX;
   std::vector<std::uint64_t> idle;
-  for (const auto& [token, s] : subscriptions_)
-    if (!s.listener && !s.waiting && s.fetched_ms + topic_fetch_idle_ms < now()) idle.push_back(token);
+  for (const auto& [token, s] : subscriptions_) {
+    if (s.listener) continue;
+    const auto end_ms = (s.waiting ? now() : s.fetched_ms) + topic_fetch_idle_ms;
+    if (end_ms <= now())
+      idle.push_back(token);
+    else
+      idle_check_ms_ = std::min(idle_check_ms_, std::max(end_ms, now() + topic_idle_survey_ms));
+  }
   for (const auto token : idle) unsubscribe(token);
 }
 

@@ -1,7 +1,9 @@
-// The numbers of events that this node has published outside of a log. A node that is out of touch with a member cannot
+// The events that this node has published outside of a log. A node that is out of touch with a member cannot
 // tell whether a topic is kept, and publishers of a topic without a keeper must not wait. See topic_shell.hpp.
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
 
 namespace hanse {
 
@@ -11,9 +13,13 @@ bytes unlogged_key(const identity& topic, const chain_key& chain) {
   return internal::encode_array(topic, chain.publisher, chain.epoch);
 }
 
+record parcel_record(const identity& topic, std::uint64_t number, byte_view wire) {
+  return {std::string{topic_parcel_table}, internal::encode_array(topic, number), to_bytes(wire)};
+}
+
 } // namespace
 
-void topic_shell::unlogged::restore(const std::vector<record>& rows) {
+void topic_shell::unlogged::restore(const std::vector<record>& rows, const std::vector<record>& parcels) {
   for (const auto& row : rows) {
     identity topic;
     chain_key chain;
@@ -26,6 +32,42 @@ void topic_shell::unlogged::restore(const std::vector<record>& rows) {
     else
       shell_.refuse("topic_not_restored", {}, done.error());
   }
+  for (const auto& row : parcels) {
+    identity topic;
+    std::uint64_t number = 0;
+    msgpack_reader key{row.key};
+    internal::read_array(key, topic, number);
+    if (const auto done = key.finish(); done)
+      parcels_[topic][number] = shared_bytes{bytes{row.value}};
+    else
+      shell_.refuse("topic_not_restored", {}, done.error());
+  }
+}
+
+void topic_shell::unlogged::flush() {
+  const auto now = shell_.now();
+  if (!unsaved_.empty() && now >= save_ms_) save();
+  is_survey_due_ = !saved_.empty() && now < survey_ms_;
+  if (saved_.empty() || is_survey_due_) return;
+  survey_ms_ = now + topic_idle_survey_ms;
+  std::vector<identity> unkept;
+  for (const auto& [topic, chains] : saved_)
+    if (is_known_unkept(topic)) unkept.push_back(topic);
+  for (const auto& topic : unkept) forget(topic);
+}
+
+time_ms topic_shell::unlogged::next_timer() const noexcept {
+  return std::min(unsaved_.empty() ? UINT64_MAX : save_ms_, is_survey_due_ ? survey_ms_ : UINT64_MAX);
+}
+
+bool topic_shell::unlogged::is_known_unkept(const identity& topic) const {
+  const auto& machine = shell_.machine();
+  const auto* advert = machine.find(topic);
+  if (!advert || shell_.logs_->find(topic) || std::ranges::any_of(machine.keepings(topic), &topic_keeping::keeps))
+    return false;
+  time_ms since_ms = 0;
+  for (const auto& [chain, last] : saved_.at(topic)) since_ms = std::max(since_ms, last.noted_ms);
+  return machine.agreement_on_keepers(advert->value.domain, since_ms) == keeper_agreement::all;
 }
 
 /// A split shows only after a while, so an event stays in doubt even if all members seem to be in touch.
@@ -39,10 +81,53 @@ void topic_shell::unlogged::save() {
     const auto* advert = machine.find(topic);
     if (!advert || !machine.may_miss_keepers(advert->value.domain))
       return now >= published_ms + topic_unlogged_doubt_ms;
-    if (const auto progress = machine.progress_of(topic, publisher); progress.published != 0)
-      save_chain(topic, {publisher, progress.epoch}, {progress.published, published_ms});
+    save_progress(topic, publisher, published_ms);
     return true;
   });
+}
+
+void topic_shell::unlogged::save_progress(const identity& topic, const identity& publisher, time_ms published_ms) {
+  if (const auto progress = shell_.machine().progress_of(topic, publisher); progress.published != 0)
+    save_chain(topic, {publisher, progress.epoch}, {progress.published, published_ms, shell_.now()});
+}
+
+void topic_shell::unlogged::save_all_events() {
+  save();
+  std::set<identity> in_doubt;
+  for (const auto& [key, published_ms] : unsaved_) in_doubt.insert(key.first);
+  for (const auto& [topic, chains] : saved_) in_doubt.insert(topic);
+  for (const auto& topic : in_doubt) save_events(topic);
+}
+
+/// The stored parcels stay in memory, too. So a topic has at most twice the bytes that its multicast may hold.
+void topic_shell::unlogged::save_events(const identity& topic) {
+  const auto& machine = shell_.machine();
+  const auto* advert = machine.find(topic);
+  const auto domain = advert ? shell_.settings_.find(advert->value.domain) : shell_.settings_.end();
+  const bool has_others = domain != shell_.settings_.end() && domain->second.members > 1;
+  if (!shell_.memory_.outlives_node || !has_others || shell_.logs_->find(topic)) return;
+  for (auto i = unsaved_.lower_bound({topic, {}}); i != unsaved_.end() && i->first.first == topic;
+       i = unsaved_.erase(i))
+    save_progress(topic, i->first.second, i->second);
+  if (!contains(topic)) return;
+  auto& parcels = parcels_[topic];
+  std::vector<record> records;
+  const event_parcel* last = nullptr;
+  for (const auto& d : machine.stored_events(topic)) {
+    const auto& chain = d.event.chain;
+    if (std::exchange(last, d.where.parcel.get()) == d.where.parcel.get()) continue;
+    if (!saved_.at(topic).contains(chain) || machine.progress_of(topic, chain.publisher).epoch != chain.epoch) continue;
+    const auto number = parcels.empty() ? 0 : parcels.rbegin()->first + 1;
+    records.push_back(parcel_record(topic, number, (parcels[number] = last->wire).view()));
+  }
+  std::size_t size_bytes = 0;
+  for (const auto& [number, wire] : parcels) size_bytes += wire.size();
+  while (size_bytes > 2 * shell_.core_->services->capacity().kept_event_bytes.size()) {
+    const auto oldest = parcels.extract(parcels.begin());
+    size_bytes -= oldest.mapped().size();
+    records.push_back(parcel_record(topic, oldest.key(), {}));
+  }
+  shell_.write(std::move(records));
 }
 
 void topic_shell::unlogged::save_chain(const identity& topic, const chain_key& chain, last_event last) {
@@ -71,7 +156,28 @@ std::vector<internal::entry_ptr> topic_shell::unlogged::gaps_of(const identity& 
   return gaps;
 }
 
+/// Leaves out what the disk has damaged, which then becomes a gap.
+std::vector<multicast_deliver> topic_shell::unlogged::events_of(const identity& topic) const {
+  std::vector<multicast_deliver> events;
+  const auto stored = parcels_.find(topic);
+  if (stored == parcels_.end()) return events;
+  for (const auto& [number, wire] : stored->second) {
+    auto read = read_parcel(wire);
+    if (!read) continue;
+    const auto parcel = std::make_shared<const event_parcel>(*std::move(read));
+    for (std::uint32_t i = 0; i < parcel->events.size(); ++i)
+      if (auto e = decode_event(parcel->wire.slice(parcel->events[i])); e && e->mode != event_mode::unreliable)
+        events.push_back({*std::move(e), parcel->ids[i], {parcel, i}});
+  }
+  return events;
+}
+
 void topic_shell::unlogged::forget(const identity& topic) {
+  if (const auto parcels = parcels_.extract(topic)) {
+    std::vector<record> records;
+    for (const auto& [number, wire] : parcels.mapped()) records.push_back(parcel_record(topic, number, {}));
+    shell_.write(std::move(records));
+  }
   const auto chains = saved_.extract(topic);
   if (!chains) return;
   for (const auto& [chain, last] : chains.mapped()) shell_.write(topic_unlogged_table, unlogged_key(topic, chain), {});

@@ -40,6 +40,15 @@ expected<unit> log_publishing::add(const std::shared_ptr<event_signer>& signer, 
   return ok();
 }
 
+void log_publishing::note_clock_step(time_ms step_ms, const topic_log& log) {
+  for (auto& [publisher, c] : publishers_) {
+    if (!log.is_unsafe(c.top.chain)) continue;
+    c.published_ms += step_ms;
+    c.queue.push_front({.p = {}, .is_correction = true});
+    queued_bytes_ += event_overhead_bytes;
+  }
+}
+
 void log_publishing::seal(topic_log& log, time_ms now) {
   if (std::exchange(queued_bytes_, 0) == 0) return;
   senders_.clear();
@@ -67,25 +76,28 @@ void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads
     auto& next = c.queue.front();
     if (!next.is_repeated) {
       if (size + next.p.body.size() + event_head_bytes_max > parcel_size_max) break;
+      // This clock may be behind the one that has erased.
+      c.published_ms = std::max(next.is_correction ? c.published_ms : now, log.erased_ms() + 1);
       topic_event e{context_.host.topic,
                     c.top.chain,
                     c.top.seq + wires.size() + 1,
                     event_mode::causal,
-                    std::max(now, log.erased_ms() + 1), // this clock may be behind the one that has erased
+                    c.published_ms,
                     ids.empty() ? c.tip : ids.back(),
                     {},
                     {},
                     {}};
-      const auto rest = heads.end() - static_cast<std::ptrdiff_t>(std::min(heads.size(), event_seen_max));
+      const auto seen_max = next.is_correction ? 0 : event_seen_max;
+      const auto rest = heads.end() - static_cast<std::ptrdiff_t>(std::min(heads.size(), seen_max));
       e.seen.assign(rest, heads.end());
       heads.erase(rest, heads.end());
-      if (heads.empty())
+      if (heads.empty() && !next.is_correction)
         e.body = next.p.body;
       else
         e.mode = event_mode::join;
       ids.push_back(event_id(wires.emplace_back(encode(e))));
       size += wires.back().size() + parcel_overhead_per_event_max;
-      if (e.mode == event_mode::join) continue;
+      if (e.mode == event_mode::join && !next.is_correction) continue;
       large = next.p.large;
     }
     taken.emplace_back(c.top.seq + wires.size(), std::move(next));

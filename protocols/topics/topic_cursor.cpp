@@ -102,6 +102,8 @@ std::string_view to_string(gap_reason reason) noexcept {
     return "forgotten";
   case gap_reason::no_handler:
     return "no_handler";
+  case gap_reason::misdated:
+    return "misdated";
   case gap_reason::lost:
     break;
   }

@@ -71,6 +71,7 @@ enum class gap_reason : std::uint8_t {
   too_slow = 4,   ///< the topic has no keeper, and they came faster than the subscriber took them
   forgotten = 5,  ///< they have expired, and so have all earlier chains of their publisher
   no_handler = 6, ///< they fit no handler of the subscriber; this number is never stored or sent
+  misdated = 7,   ///< their publisher's clock was behind, so they seemed older than the subscription; never sent
 };
 
 std::string_view to_string(gap_reason reason) noexcept;

@@ -41,7 +41,10 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, time
   const auto& domain = advert->second.value.domain;
   const auto d = domains_.find(domain);
   if (d == domains_.end()) return error{errc::not_found, "not in the topic's domain"};
-  if (instances_.size() >= config_.instances_max) return error{errc::table_full, "topics of this node"};
+  if (instances_.size() >= config_.instances_max)
+    return error{errc::table_full,
+                 "this node takes part in " + std::to_string(config_.instances_max) +
+                     " topics, and none of them is idle; end some subscriptions, or use fewer topics"};
   auto made =
       std::make_unique<instance>(topic, domain, causal_multicast{topic, self_, verifier_, random_, config_.multicast});
   made->multicast.authorise([this, topic](const identity& publisher) { return may_publish(topic, publisher); });
@@ -60,6 +63,7 @@ void topics::impl::close_if_unused(const identity& topic, time_ms now, topics_ef
   if (it == instances_.end() || !it->second->subscribers->empty()) return;
   if (!it->second->publishers.empty() && !is_removed(adverts_.at(topic).value)) return;
   const auto domain = it->second->domain;
+  places_.at(topic).used_ms = now;
   remove(topic);
   roster_changed(domain, now, out);
 }
@@ -291,10 +295,14 @@ expected<identity> topics::impl::add_advert(byte_view wire, time_ms now, topics_
   const auto topic = advert.value.topic;
   if (const auto known = adverts_.find(topic);
       known != adverts_.end() && !replaces(advert.value, known->second.value)) {
-    if (known->second.wire == advert.wire) return topic;
-    return errc::stale;
+    if (known->second.wire != advert.wire) return errc::stale;
+    places_.at(topic).used_ms = now;
+    return topic;
   }
-  if (!take_advert(std::move(advert), {}, now, out)) return error{errc::table_full, "adverts"};
+  if (!take_advert(std::move(advert), {}, now, out))
+    return error{errc::table_full,
+                 "this node knows " + std::to_string(config_.adverts_max) +
+                     " topics, and can forget none of them now; try again later, or use fewer topics"};
   return topic;
 }
 
@@ -420,6 +428,23 @@ expected<unit> topics::add_publisher(const identity& topic, std::shared_ptr<even
   }
   impl_->touched_.insert(topic);
   return ok();
+}
+
+void topics::remove_publishers(const identity& topic, time_ms now, topics_effects& out) {
+  const auto it = impl_->instances_.find(topic);
+  if (it == impl_->instances_.end()) return;
+  it->second->publishers.clear();
+  impl_->roster_changed(it->second->domain, now, out);
+  impl_->close_if_unused(topic, now, out);
+}
+
+bool topics::has_room_for(const identity& topic) const {
+  return impl_->instances_.size() < impl_->config_.instances_max || impl_->instances_.contains(topic);
+}
+
+bool topics::is_crowded() const {
+  const auto places = impl_->config_.instances_max;
+  return impl_->instances_.size() >= places - places / 64;
 }
 
 expected<unit> topics::publish(const identity& topic, const identity& publisher, shared_bytes body, event_mode mode,

@@ -31,9 +31,12 @@ bool has_replica_records(byte_view body) noexcept;
 
 inline constexpr std::size_t topic_archive_body_max = 700 * 1024; ///< bytes; fits into body_size_max with its frame
 
+/// A full table of adverts keeps a name-only topic for at least this long after its last use at this node.
+inline constexpr std::uint32_t topic_advert_lease_ms = 20'000;
+
 /// Limits and timers.
 struct topics_config {
-  std::size_t adverts_max = 4096;      ///< over all domains; topics with local participants are never evicted
+  std::size_t adverts_max = 4096;      ///< over all domains; see `take_forgotten`
   std::size_t instances_max = 1024;    ///< topics that this node takes part in
   std::size_t subscribers_max = 4096;  ///< of one topic at this node
   std::uint32_t roster_retry_ms = 500; ///< doubles up to roster_retry_max_ms until acknowledged
@@ -189,6 +192,12 @@ public:
   /// Errors: those of decode_topic_advert; `stale` (a higher version is known), `table_full`.
   expected<unit> add_advert(byte_view wire, time_ms now, topics_effects& out);
 
+  /// Returns the topics that this node has forgotten since the last call. Erase their stored adverts and rulings.
+  ///
+  /// A full table of adverts forgets the name-only topic that has been unused for the longest time, because any member
+  /// can derive its advert again. Adding a known advert counts as a use.
+  std::vector<topic_advert> take_forgotten();
+
   /// Adds an advert like `add_advert`, and vouches for it with this node's `key`. That counts while the node may
   /// publish in the domain. Errors also: `permission_denied` (the topic is removed, and this node may not undo that).
   expected<unit> create(byte_view wire, const key_pair& key, time_ms now, topics_effects& out);
@@ -245,6 +254,15 @@ public:
   /// Errors: `not_found` (no such topic or domain), `permission_denied`, `already_exists`, `table_full`.
   expected<unit> add_publisher(const identity& topic, std::shared_ptr<event_signer> signer, std::uint64_t epoch,
                                time_ms now, topics_effects& out);
+
+  /// Ends the publishers of a topic here. Without a subscriber, the node leaves the topic. Call `flush` before it.
+  void remove_publishers(const identity& topic, time_ms now, topics_effects& out);
+
+  /// Whether this node takes part in the topic, or has a free place for it.
+  bool has_room_for(const identity& topic) const;
+
+  /// Whether few places are left for the topics that a tag or an awaited advert brings.
+  bool is_crowded() const;
 
   /// Queues an event. `flush` sends it, and delivers it to the subscribers here.
   /// Errors: `not_found`, `too_long`, `queue_full`, `permission_denied`.

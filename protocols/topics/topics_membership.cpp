@@ -326,7 +326,8 @@ bool topics::impl::take_advert(signed_topic_advert advert, const std::optional<i
   const auto topic = advert.value.topic;
   const auto domain = advert.value.domain;
   const auto known = adverts_.find(topic);
-  if (known == adverts_.end() && !told_.take(from.value_or(identity{}))) return false;
+  if (known == adverts_.end() && !take_place(advert.value, from.value_or(identity{}), now)) return false;
+  if (known != adverts_.end()) places_.at(topic).is_named = is_named_topic(advert.value);
   // the topic moved to another domain
   if (known != adverts_.end() && known->second.value.domain != domain) remove(topic);
   adverts_[topic] = advert;

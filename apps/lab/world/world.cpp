@@ -142,6 +142,7 @@ struct world::host {
   std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
   std::optional<sim::range> commit_ms; ///< none: by the costs, or else as on an SSD
   std::int64_t clock_ahead_ms = 0, drift_permille = 0;
+  time_ms clock_steps_ms = 0; ///< since the node's start
   std::string lan;
   std::weak_ptr<node_core> core;
   std::unique_ptr<tap> observer;
@@ -267,10 +268,12 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     tuning->schemes.clear();
   }
   auto& environment = tuning->environment;
-  environment.now_us = [this, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms),
+  h.clock_steps_ms = 0;
+  environment.boot_time_ms = [&h] { return static_cast<std::int64_t>(h.clock_steps_ms); };
+  environment.now_us = [this, &h, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms),
                         &clock = clock_of(name)] {
     const auto now = system_.now_us();
-    return start + now + static_cast<std::uint64_t>(clock.gained(now)) + 1000 * slept_ms_;
+    return start + now + static_cast<std::uint64_t>(clock.gained(now)) + 1000 * (slept_ms_ + h.clock_steps_ms);
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.machine = draw_machine(random_for(seed_, "machine of " + name));
@@ -700,6 +703,12 @@ void world::set_commit_time(const std::string& name, time_ms least, time_ms most
 
 void world::set_clock(const std::string& name, std::int64_t ahead_ms) {
   hosts_[name].clock_ahead_ms = ahead_ms;
+}
+
+void world::step_clock(const std::string& name, time_ms by_ms) {
+  auto& h = hosts_.at(name);
+  h.clock_steps_ms += by_ms;
+  h.clock_ahead_ms += static_cast<std::int64_t>(by_ms);
 }
 
 void world::set_drift(const std::string& name, std::int64_t permille) {

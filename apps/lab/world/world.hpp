@@ -199,6 +199,9 @@ public:
   /// Makes the clock of a node wrong by this much, from its next start on.
   void set_clock(const std::string& name, std::int64_t ahead_ms);
 
+  /// Sets the clock of a running node ahead by this much, as NTP does with a clock that was behind.
+  void step_clock(const std::string& name, time_ms by_ms);
+
   /// Gives each node that starts from now on a monotonic clock with an origin of its own, and another after a restart.
   void use_own_clocks() { has_own_clocks_ = true; }
 

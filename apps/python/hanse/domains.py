@@ -26,7 +26,7 @@ class Domain:
     async def topic(self, name: str) -> Topic:
         """Returns the topic of this name, and creates it if it is new. It is the same topic for all members."""
         made = await self._node._link.look("topic_create", domain=self.identity, name=name)
-        return Topic(self._node, made["topic"], name)
+        return Topic(self._node, made["topic"], name, self.identity)
 
     async def members(self) -> list[dict[str, Any]]:
         """Returns identity, name, level and presence of each member, in the successor if one has inherited."""

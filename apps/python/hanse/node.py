@@ -21,6 +21,8 @@ from .signed import Key
 from .streams import Stream
 from .topics import Event, Subscription
 
+TOPICS_MAX = 4096  # whose identities a client remembers
+
 
 def connect(socket: str | os.PathLike[str] | None = None, *, reconnect: float = 30.0) -> Node:
     """Returns the node at `socket`, the file client.sock in its data directory. The default is $HANSE_CLIENT_SOCKET, or
@@ -166,6 +168,10 @@ class Node:
         """Returns a domain that the node is in, by name or identity."""
         return Domain(self, (await self._link.look("domain_status", domain=name))["domains"][0])
 
+    @property
+    def _topic_lock(self) -> asyncio.Lock:
+        return self._client.finding_topic
+
     async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None:
         """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
         client = self._client
@@ -173,7 +179,10 @@ class Node:
             if topic not in client.topics or client.caller and client.caller._failure:  # the node has been away
                 identity = await _topic_identity(client.link, str(topic))
                 client.topics[topic] = self.remote(identity, EVENT_PROTOCOL, timeout=20.0)  # the node waits 10 s for a disk
-        await client.topics[topic](*values, handler=handler)
+            remote = client.topics[topic]
+            if len(client.topics) > TOPICS_MAX:
+                del client.topics[next(iter(client.topics))]
+        await remote(*values, handler=handler)
 
     def events(self, topic: str, history: int = 0) -> AsyncGenerator[Event, None]:
         """Yields `history` earlier events of a topic and all new ones. Raises "missed" if the program was too slow."""

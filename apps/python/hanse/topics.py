@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import math
+import time
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, Protocol, TypeVar, overload
@@ -19,6 +21,7 @@ Item = TypeVar("Item")
 WAIT_MS = 2000  # for events in one request; a node that stops waits for its requests
 JOIN_SECONDS = 20.0  # how long a new subscription waits for the topic's other nodes
 FETCH_MAX = 4096  # events in one answer
+RENEW_SECONDS = 10.0  # half of the time for which a node with a full table remembers an unused topic
 
 
 @dataclass(frozen=True)
@@ -41,7 +44,7 @@ class Gap:
     epoch: int
     first: int
     last: int
-    reason: str  # "lost", "expired", "not_kept", "refused", "too_slow" or "forgotten"
+    reason: str  # "lost", "expired", "not_kept", "refused", "too_slow", "forgotten" or "misdated"
 
 
 class Cursor:
@@ -136,9 +139,16 @@ class Subscription:
 
     def close(self) -> None:
         """Unsubscribes without waiting, so a cancelled task can do it."""
-        if self._opened and not self._opened[0].failure and not self.link.loop.is_closed():
-            self._opened[0].open({"command": "topic_unsubscribe", "subscription": self._opened[1]})
+        if self._opened and not self.link.loop.is_closed():
+            _unsubscribe(*self._opened)
         self._opened = None
+
+    def __del__(self) -> None:
+        """Ends a subscription that the program has dropped. Any thread may collect it."""
+        opened = getattr(self, "_opened", None)  # the constructor may have failed
+        if opened and not opened[0].failure:
+            with contextlib.suppress(RuntimeError):  # the event loop has ended
+                self.link.loop.call_soon_threadsafe(_unsubscribe, *opened)
 
     async def _fetch(self) -> None:
         if not self._opened:
@@ -175,6 +185,11 @@ class Subscription:
             raise Error("missed", f"{gap.last - gap.first + 1} events of {gap.publisher} are missing, numbers {gap.first} to "
                                   f"{gap.last} of epoch {gap.epoch}: {gap.reason}")
         return None
+
+
+def _unsubscribe(connection: Connection, number: int) -> None:
+    if not connection.failure:
+        connection.open({"command": "topic_unsubscribe", "subscription": number})
 
 
 def _body_of(event: Line) -> Any:
@@ -228,19 +243,36 @@ class MemberNode(Protocol):
     @property
     def _link(self) -> Link: ...
 
+    @property
+    def _topic_lock(self) -> asyncio.Lock: ...
+
     async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None: ...
 
 
 class Topic:
     """A topic of a domain. `Domain.topic` returns it."""
 
-    def __init__(self, node: MemberNode, identity: str, name: str):
+    def __init__(self, node: MemberNode, identity: str, name: str, domain: str = ""):
         self._node = node
         self.identity = identity
         self.name = name
+        self._domain = domain
+        self._renewed = time.time()
+
+    async def _renew(self) -> None:
+        """Keeps the node from forgetting this topic, or brings it back. The lock keeps the order of the callers."""
+        async with self._node._topic_lock:
+            link = self._node._link
+            is_node_away = link.current and link.current.failure
+            if not self._domain or is_node_away or abs(time.time() - self._renewed) < RENEW_SECONDS:
+                return
+            self._renewed = time.time()
+            with contextlib.suppress(Error):  # an older node forgets no topic, and the caller meets any other cause
+                await link.ask("topic_create", domain=self._domain, name=self.name, renews=True)
 
     async def publish(self, *values: Any, handler: str | None = None) -> None:
         """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
+        await self._renew()
         await self._node.publish(self.identity, *values, handler=handler)
 
     async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None) -> None:
@@ -252,6 +284,7 @@ class Topic:
         seconds = age.total_seconds() if isinstance(age, timedelta) else age
         limits = {key: _limit(name, value, factor) for key, name, value, factor in
                   (("age_ms", "age", seconds, 1000), ("bytes", "bytes", bytes, 1)) if value is not None}
+        await self._renew()
         await self._node._link.look("topic_keep", topic=self.identity, wanted=wanted, **limits)
 
     @overload
@@ -273,6 +306,7 @@ class Topic:
             raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
         subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout,
                                     wait_for_replicas)
+        await self._renew()
         try:
             await subscription.open()
             await subscription.await_joined()

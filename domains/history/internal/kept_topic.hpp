@@ -65,6 +65,8 @@ public:
   /// Errors: those of log_publishing::add, and of the disk.
   expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
 
+  void note_clock_step(time_ms step_ms) { publishing_.note_clock_step(step_ms, *log_); } ///< see log_publishing
+
   /// Handles a body from a member's log. Errors: those of decode_log_message.
   expected<unit> receive(const identity& from, byte_view body, time_ms now);
 

@@ -35,6 +35,10 @@ public:
   /// Signs the queued events in as few parcels as possible, and appends them.
   void seal(topic_log& log, time_ms now);
 
+  /// The machine's clock was set ahead. Queues an event that `corrects_dates` in each chain that no keeper has
+  /// confirmed.
+  void note_clock_step(time_ms step_ms, const topic_log& log);
+
   /// Another node has these events on its disk.
   void note_receipt(const chain_range& range);
 
@@ -55,11 +59,13 @@ private:
   struct queued {
     log_publication p;
     bool is_repeated = false;
+    bool is_correction = false;
   };
   struct own_chain {
     std::shared_ptr<event_signer> signer;
     chain_mark top = {};
     std::optional<digest> tip = {};
+    time_ms published_ms = 0;   ///< of the last event, by the present clock
     std::uint64_t received = 0; ///< by a node with a disk
     bool is_shadowed = false;   ///< another log claims more of it than there is
     std::deque<queued> queue = {};

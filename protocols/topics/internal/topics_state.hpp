@@ -134,6 +134,13 @@ struct roster_domain {
   time_ms began_ms = 0;
 };
 
+/// The place of an advert in its table.
+struct advert_place {
+  identity teller;       ///< the member that has told of it first; none: this node
+  bool is_named = false; ///< see is_named_topic
+  time_ms used_ms = 0;
+};
+
 struct kept_ruling {
   signed_topic_ruling ruling;
   time_ms seen_ms = 0; ///< see topic_standing
@@ -205,6 +212,12 @@ public:
   bool heard_all(const domain_state& d) const;
   domain_state* domain_with(const identity& domain, const identity& member);
 
+  // topics_forgetting.cpp
+  bool take_place(const topic_advert& advert, const identity& teller, time_ms now);
+  bool is_in_use(const topic_advert& advert) const;
+  bool may_forget(const topic_advert& advert) const;
+  bool forget_idlest(const std::optional<identity>& teller, time_ms now);
+
   // topics_rulings.cpp
   const internal::kept_ruling* ruling_of(const topic_advert& advert) const; ///< null unless it is valid
   bool is_in_force(const topic_domain& view, const topic_ruling& ruling) const;
@@ -261,7 +274,9 @@ public:
   topics_config config_;
   std::map<identity, domain_state> domains_;
   std::map<identity, signed_topic_advert> adverts_;
-  quota<> told_; ///< places in adverts_, charged to the member that told of them first
+  std::map<identity, internal::advert_place> places_; ///< of `adverts_`
+  quota<> told_;                                      ///< these places, charged to their tellers
+  std::vector<topic_advert> forgotten_;
   std::map<std::pair<identity, identity>, internal::kept_ruling> rulings_; ///< by domain and topic of an advert
   /// By domain and topic, and then by member.
   std::map<std::pair<identity, identity>, std::map<identity, signed_topic_keeping>> keepings_;

@@ -61,6 +61,25 @@ class Cursors(NodeTest):
         self.assertEqual(await take(await self.news.subscribe(cursor=events.cursor), 2), [0, 1])
         self.assertEqual(await take(events, 2), [0, 1])
 
+    async def test_a_subscription_that_the_program_drops_ends_at_the_node(self):
+        await self.publish(0, 1)
+        async for _ in await self.news.subscribe(history=1):
+            break
+        kept = await self.news.subscribe(history=1)
+        async with asyncio.timeout(30):
+            while (await self.ask(command="topic_events", subscription=2)).get("code") != "not_found":
+                await asyncio.sleep(0.1)
+        self.assertIn("events", await self.ask(command="topic_events", subscription=3))
+        await kept.aclose()
+
+    async def test_a_handle_renews_its_topic_but_undoes_no_removal(self):
+        self.news._renewed = 0
+        await asyncio.gather(*(self.news.publish(i) for i in range(5)))
+        self.assertEqual(await take(await self.news.subscribe(history=5), 5), list(range(5)))
+        await self.ask(command="topic_remove", topic="news")
+        self.assertEqual(await self.ask(command="topic_create", domain="lab", name="news", renews=True), {"topic": self.news.identity})
+        self.assertEqual((await self.ask(command="topic_list"))["topics"], [])
+
     async def test_a_wrong_cursor_is_refused(self):
         cursor = (await (await self.lab.topic("other")).subscribe()).cursor
         self.assertIn("another topic", (await self.error_of(self.news.subscribe(cursor=cursor))).detail)

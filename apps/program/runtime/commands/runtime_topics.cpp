@@ -1,4 +1,5 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/program/runtime/clients/program_subscriptions.hpp"
@@ -109,10 +110,13 @@ control_result add_topic(const node_parts& n, const signed_topic_advert& advert)
 
 control_result topic_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name");
+  const auto renews = r.in.flag("renews");
   HANSE_TRY(const auto domain, read_domain(n, r));
   const auto known = n.domains->report(domain);
   HANSE_TRY(const auto advert, named_topic(known ? known->origin() : domain, name));
-  return add_topic(n, advert);
+  if (!renews) return add_topic(n, advert);
+  HANSE_CHECK(internal::ask<unit>(*n.node->core(), n.topics->handle(), claim_atom_v, std::vector<bytes>{advert.wire}));
+  return json{{"topic", advert.value.topic}};
 }
 
 control_result topic_add(const node_parts& n, control_request& r) {
