@@ -7,6 +7,7 @@
 
 #include <hanse/actors/domain_news.hpp>
 #include <hanse/actors/engine_copies.hpp>
+#include <hanse/crypto/encryption/mac.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <caf/event_based_actor.hpp>
@@ -21,7 +22,7 @@ namespace {
 using hanse::test::disk_tables;
 
 constexpr time_ms patience_ms = 600'000; ///< longer than the longest backoff, and than the pause between two digests
-constexpr std::array<const char*, 5> site_names{"ada", "bea", "cal", "dan", "eve"};
+constexpr std::array<const char*, 6> site_names{"ada", "bea", "cal", "dan", "eve", "fay"};
 constexpr std::string_view engines_table = "state";
 
 template <class T>
@@ -78,6 +79,7 @@ numbers outbox_in(const disk_tables& tables) {
 } // namespace
 
 fleet::fleet(hanse::test::world& world, std::size_t nodes, std::size_t topic_count) : w(world) {
+  sites.reserve(site_names.size()); // actors point to them
   for (std::size_t i = 0; i < nodes; ++i) sites.push_back({site_names.at(i)});
   for (auto& at : sites) at.id = w.start(at.name).node->id();
   const auto domain = done(w, w[sites.front().name].create_domain("lab"), "the founder makes a domain");
@@ -363,17 +365,69 @@ void fleet::expel(site& at) {
   repair(founder);
   w.note(at.name + " is expelled");
   expelling_ = at.id;
-  // After a restart, the founder changes the domain only when other members have answered.
-  for (int tries = 0; !w[founder.name].parts()->domains->expel(founder.domain->id(), at.id); ++tries) {
-    w.expect(tries < 60, "the founder expels a node");
+  change_domain("the founder expels a node",
+                [&](auto& domains) { return domains.expel(owner().identity(), at.id).has_value(); });
+  expelling_ = {};
+  for (auto& r : readers)
+    if (r.node == at.name) move_reader(r, founder);
+}
+
+/// After a restart, the founder changes the domain only when other members have answered.
+void fleet::change_domain(const std::string& what, const std::function<bool(hanse::node_domains&)>& change) {
+  auto& founder = sites.front();
+  for (int tries = 0; !change(*w[founder.name].parts()->domains); ++tries) {
+    w.expect(tries < 60, what);
     w.heal();
     for (auto& other : sites) repair(other);
     w.run_for(1'000);
   }
-  expelling_ = {};
-  founder.has_backup = false; // restoring it could undo the expulsion
-  for (auto& r : readers)
-    if (r.node == at.name) move_reader(r, founder);
+  founder.has_backup = false; // restoring it could undo the change
+}
+
+site& fleet::add_site() {
+  auto& at = sites.emplace_back(site{site_names.at(sites.size())});
+  at.id = w.start(at.name).node->id();
+  enter_domain(at);
+  await_keepers(at);
+  return at;
+}
+
+void fleet::promote(site& at) {
+  w.note(at.name + " is promoted");
+  change_domain("the founder promotes a node",
+                [&](auto& domains) { return domains.promote(owner().identity(), at.id, 10).has_value(); });
+}
+
+/// `create_domain` derives the first owner's key in the same way.
+hanse::key_pair fleet::owner() {
+  const auto derive = [](auto seed) { return hanse::mac_key::derive("hanse-domain-owner-v1", seed); };
+  const auto secret = w.key("node " + sites.front().name).with_seed(derive);
+  return has_successor_ ? w.key("successor") : hanse::key_pair::from_seed(mac(secret, {hanse::as_byte_view("lab")}));
+}
+
+void fleet::change_dissemination() {
+  w.note("the domain begins to use a tree");
+  auto& domains = *w[sites.front().name].parts()->domains;
+  auto config = done(w, domains.advert(owner().identity()), "the founder has the advert").value;
+  ++config.version;
+  config.stack.dissemination.id = {"plumtree", 1, 0};
+  done(w, domains.publish(sign(config, owner())), "the owner changes the advert");
+}
+
+void fleet::change_owner() {
+  w.note("the owner changes");
+  auto& founder = sites.front();
+  auto& domains = *w[founder.name].parts()->domains;
+  const auto old_owner = owner();
+  auto last = done(w, domains.advert(old_owner.identity()), "the founder has the advert").value;
+  auto next = last;
+  has_successor_ = true;
+  last.successor = next.domain = owner().identity();
+  last.version = next.version = std::max(last.version + 1, w.wall_ms());
+  next.stack.membership.parameters["predecessor"] = to_string(last.domain);
+  ticket_ = to_ticket(sign(next, owner()));
+  done(w, w[founder.name].join(ticket_), "the founder enters the successor");
+  done(w, domains.publish(sign(last, old_owner)), "the owner names a successor");
 }
 
 void fleet::replace_disk(site& at, const disk_tables& tables) {
@@ -452,15 +506,19 @@ void fleet::repair(site& at) {
   const bool is_new = !at.is_member;
   enter_domain(at);
   if (std::exchange(at.must_keep_again, false)) state_keeping(at);
-  for (time_ms waited_ms = 0; is_new && !knows_keepers(at); waited_ms += 500) {
+  if (is_new) await_keepers(at);
+  if (at.clerk) spawn_clerk(at);
+  for (auto& r : readers)
+    if (r.node == at.name && !r.is_subscribed) subscribe(r);
+}
+
+void fleet::await_keepers(const site& at) {
+  for (time_ms waited_ms = 0; !knows_keepers(at); waited_ms += 500) {
     w.expect(waited_ms < patience_ms, "a node that joins learns the keepers");
     if (waited_ms == 5'000)
       for (auto& other : sites) repair(other);
     w.run_for(500);
   }
-  if (at.clerk) spawn_clerk(at);
-  for (auto& r : readers)
-    if (r.node == at.name && !r.is_subscribed) subscribe(r);
 }
 
 void fleet::enter_domain(site& at) {
@@ -603,12 +661,38 @@ void fleet::note_state(const site& at) {
   w.note(line);
 }
 
+void fleet::await_expiry(const site& measure, bool are_off) {
+  const auto retention_of = [](const site& at) {
+    return at.keeps.value_or(hanse::topic_retention{.age_ms = hanse::internal::tail_age_ms});
+  };
+  const auto age_ms = retention_of(measure).age_ms;
+  std::map<const site*, numbers> expired;
+  for (auto* at : members()) {
+    if (are_off) kill(*at);
+    expired[at] = retention_of(*at).age_ms <= age_ms ? stored_at(*at) : numbers{};
+  }
+  w.note("the retention of " + measure.name + " passes");
+  w.sleep(age_ms);
+  calm_down();
+  await([&]() -> std::optional<breach> {
+    for (const auto* at : members())
+      if (auto found = judge_expiry(past, at->name, retention_of(*at), stored_at(*at), expired.at(at))) return found;
+    return std::nullopt;
+  });
+}
+
 void fleet::await_promises() {
+  await([this] {
+    for (auto& r : readers) poll(r, 1'000);
+    return first_breach();
+  });
+}
+
+void fleet::await(const std::function<std::optional<breach>()>& find_breach) {
   const auto deadline_ms = w.now_ms() + patience_ms;
   for (time_ms pause_ms = 1'000;; pause_ms = std::min<time_ms>(2 * pause_ms, 16'000)) {
     w.run_for(pause_ms);
-    for (auto& r : readers) poll(r, 1'000);
-    const auto found = first_breach();
+    const auto found = find_breach();
     if (!found) return;
     if (w.now_ms() < deadline_ms) continue;
     for (const auto* at : members()) note_state(*at);

@@ -80,6 +80,11 @@ public:
   void lose_disk(site& at);
   void expel(site& at); ///< the node and its disk are gone for good
 
+  site& add_site(); ///< a further node joins
+  void promote(site& at);
+  void change_dissemination(); ///< the owner signs a new advert
+  void change_owner();         ///< a successor inherits the domain
+
   /// Ends the faults of a node, and lets its readers continue.
   void repair(site& at);
 
@@ -95,6 +100,10 @@ public:
   /// Waits until all promises hold. Fails the test if they do not within ten minutes.
   void await_promises();
   void note_state(const site& at);
+
+  /// Lets the retention of this node pass, during which the nodes sleep or are off. Fails the test if ten minutes later
+  /// a node still has an event that exceeds its retention.
+  void await_expiry(const site& measure, bool are_off);
 
   // --- for the actors ---
 
@@ -115,6 +124,9 @@ private:
   const hanse::key_pair& clerk_key(const site& at) { return w.key(label("clerk of " + at.name, at.disks)); }
   void spawn_clerk(site& at);
   void enter_domain(site& at);
+  void await_keepers(const site& at);
+  void change_domain(const std::string& what, const std::function<bool(hanse::node_domains&)>& change);
+  hanse::key_pair owner();
   void subscribe(reader& r);
   void state_keeping(site& at);
   bool knows_keepers(const site& at);
@@ -126,8 +138,10 @@ private:
   void replace_disk(site& at, const hanse::test::disk_tables& tables);
   reading reading_of_clerk(const site& at);
   std::optional<breach> first_breach();
+  void await(const std::function<std::optional<breach>()>& find_breach); ///< until it finds none
 
   std::string ticket_;
+  bool has_successor_ = false;
   hanse::identity expelling_; ///< still counts as a keeper, because the founder has yet to succeed
   bool has_amnesia_ = false;  ///< a node has lost data since the last `calm_down`, and may not know the keepers
   bool has_exceeded_quota_ = false;

@@ -232,4 +232,16 @@ std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, 
   return std::nullopt;
 }
 
+std::optional<breach> judge_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
+                                   const numbers& stored, const numbers& expired) {
+  std::map<std::size_t, std::uint64_t> body_bytes; // by topic
+  for (const auto number : stored) {
+    const auto& e = past.events.at(number);
+    const auto detail = node + " still has event " + std::to_string(number);
+    if (expired.contains(number) && !e.may_repeat) return breach{"an event expires when its age is over", detail};
+    if ((body_bytes[e.topic] += e.size) > retention.size_bytes) return breach{"a log keeps to its size", detail};
+  }
+  return std::nullopt;
+}
+
 } // namespace lives

@@ -1,5 +1,6 @@
 // Generates lives of a few nodes with a kept topic. Each seed draws a subset of what users and operators do, and of
 // what goes wrong. After healing, each reader's events and gaps together must be what it is owed, in causal order.
+// At last, time passes, and the events must expire.
 // Usage: lives [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
 #include "lives/endings.hpp"
 
@@ -315,6 +316,69 @@ void expelled_publisher(step& s) {
   if (&at != &s.f.sites.front() && s.f.members().size() > 2 && s.f.has_other_keeper(at)) s.f.expel(at);
 }
 
+// --- changes that a member misses ---
+
+/// Returns a node that runs, is linked to the founder, and is not the founder itself if there is a choice.
+site& present_site(step& s, const site& away) {
+  auto all = s.f.members();
+  std::erase(all, &away);
+  return *all.at(all.size() == 1 ? 0 : 1 + s.random.below(all.size() - 1));
+}
+
+/// A member is off, asleep or cut off during the change. It may meet only one other node at first.
+template <void (*Change)(step&, site& present)>
+void behind_a_member(step& s) {
+  auto& f = s.f;
+  f.calm_down();
+  auto& away = *f.members().at(1 + s.random.below(f.members().size() - 1));
+  const auto absence = s.random.below(4);
+  f.w.note(away.name + " is away");
+  if (absence == 0) f.kill(away);
+  if (absence == 1) f.stop(away);
+  if (absence == 2) f.w.pause(away.name, true);
+  if (absence == 3) f.w.cut_off(away.name);
+  const auto publish_on_both_sides = [&] {
+    f.publish(present_site(s, away), {s.any_event(), s.any_event()});
+    if (f.is_ready(away)) f.publish(away, {s.any_event()});
+    f.w.run_for(s.one_in(4) ? 40'000 : 2'000);
+  };
+  publish_on_both_sides();
+  Change(s, present_site(s, away));
+  publish_on_both_sides();
+  if (s.one_in(4)) f.w.sleep(8 * day_ms);
+  if (s.one_in(2)) let_meet(f, away, present_site(s, away));
+  f.repair(away);
+  publish_on_both_sides();
+  f.calm_down();
+}
+
+void join_newcomer(step& s, site&) {
+  auto& newcomer = s.f.add_site();
+  if (s.one_in(2)) s.f.keep(newcomer, {});
+  s.f.publish(newcomer, {s.any_event()});
+}
+
+void promote_member(step& s, site& present) {
+  if (&present != &s.f.sites.front()) s.f.promote(present);
+}
+
+void expel_member(step& s, site& present) {
+  if (&present != &s.f.sites.front() && s.f.has_other_keeper(present)) s.f.expel(present);
+}
+
+void change_keeping(step& s, site& present) {
+  if (present.keeps && s.one_in(2)) return s.f.end_keeping(present);
+  s.f.keep(present, s.one_in(2) ? hanse::topic_retention{} : retention_of_laptop(s));
+}
+
+void change_advert(step& s, site&) {
+  s.f.change_dissemination();
+}
+
+void change_owner(step& s, site&) {
+  s.f.change_owner();
+}
+
 struct feature {
   const char* name;
   std::uint32_t permille; ///< of the seeds have it
@@ -353,6 +417,16 @@ constexpr std::array<feature, 3> last_features{
 /// Steps in which the keepers' retentions differ. They come after `last_features`.
 constexpr std::array<feature, 2> uneven_features{{{"holiday", 150, holiday}, {"hasty_handover", 150, hasty_handover}}};
 
+/// Each change of the domain or of its keepers, while a member is away. These come last.
+constexpr std::array<feature, 6> missed_changes{{
+    {"missed_newcomer", 150, behind_a_member<join_newcomer>},
+    {"missed_promotion", 100, behind_a_member<promote_member>},
+    {"missed_expulsion", 150, behind_a_member<expel_member>},
+    {"missed_keeping", 200, behind_a_member<change_keeping>},
+    {"missed_advert", 100, behind_a_member<change_advert>},
+    {"missed_successor", 100, behind_a_member<change_owner>},
+}};
+
 /// What all runs have done, so that a reader of the output sees that the judge had work.
 struct totals {
   std::uint64_t confirmed = 0, excused = 0, deliveries = 0, gaps = 0;
@@ -376,6 +450,12 @@ void heal_and_judge(fleet& f) {
     if (at->keeps || at == f.members().back()) follow_all_topics(f, *at);
   for (auto* at : f.members()) f.publish(*at, {event{}});
   f.await_promises();
+}
+
+void let_events_expire(fleet& f, hanse::seeded_random& random) {
+  f.calm_down();
+  const auto& measure = *f.members().at(random.below(f.members().size()));
+  f.await_expiry(measure, random.below(2) == 0);
 }
 
 void live(hanse::test::world& w, totals& seen) {
@@ -430,8 +510,16 @@ void live(hanse::test::world& w, totals& seen) {
   hanse::seeded_random uneven{copy.next_u64()};
   perform(uneven_features, uneven);
   heal_and_judge(f);
+  hanse::seeded_random later{copy.next_u64()};
+  const auto events = f.past.events.size();
+  perform(missed_changes, later);
+  if (f.past.events.size() != events) heal_and_judge(f);
   seen.add(f);
+  // Most endings leave a single keeper, and expiry leaves them few events to erase. So either may come first.
+  const bool expires_first = later.below(3) != 0;
+  if (expires_first) let_events_expire(f, later);
   draw_ending(f, more);
+  if (!expires_first) let_events_expire(f, later);
 }
 
 } // namespace

@@ -103,4 +103,8 @@ std::optional<breach> judge(const story& past, const reading& reader, const std:
 std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms);
 
+/// Returns the first event that a node has `stored` although it is `expired` there, or says that it exceeds its size.
+std::optional<breach> judge_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
+                                   const numbers& stored, const numbers& expired);
+
 } // namespace lives
