@@ -18,7 +18,7 @@ std::string region_of(const hanse::identity& node, const hanse::routing_view& vi
 void nearest_region_first(std::vector<hanse::candidate_report>& candidates, const hanse::route_request&,
                           const hanse::routing_view& view) {
   const auto here = region_of(view.self(), view);
-  const auto is_near = [&](const auto& candidate) { return region_of(candidate.node, view) == here; };
+  const auto is_near = [&](const auto& c) { return c.status.is_ready() && region_of(c.node, view) == here; };
   std::stable_partition(candidates.begin(), candidates.end(), is_near);
 }
 // [policy]

@@ -78,14 +78,15 @@ standing standing_of(const candidate_report& c, const route_request& request, de
   return s;
 }
 
-/// Marks the members that are much slower than the quickest of those with the best merit. A member that keeps us
-/// waiting does not count as quick, or it would get all calls when it hangs.
+/// Marks the members whose quickest answer took much longer than the slowest answer of another member with the best
+/// merit. So jobs of different lengths make no member look slow. A member that keeps us waiting does not count as
+/// quick, or it would get all calls when it hangs.
 void mark_slow_members(std::vector<standing>& all, std::span<const candidate_report> candidates) {
   const auto best = std::ranges::min(all);
   std::optional<std::uint64_t> quickest;
   for (const auto& s : all)
     if (const auto& status = candidates[s.index].status; status.answer_us && s.merit() == best.merit())
-      quickest = std::min(quickest.value_or(UINT64_MAX), std::max(*status.answer_us, status.silence_us));
+      quickest = std::min(quickest.value_or(UINT64_MAX), std::max(status.slowest_answer_us, status.silence_us));
   if (!quickest) return;
   for (auto& s : all) {
     const auto& c = candidates[s.index];

@@ -55,7 +55,11 @@ struct member_status {
   std::uint64_t open_calls = 0;
   std::uint64_t last_turn = 0;                 ///< larger if it has had a message more recently; 0: never
   std::optional<std::uint64_t> answer_us = {}; ///< the shortest time of its latest answers
+  std::uint64_t slowest_answer_us = 0;         ///< and the longest
   std::uint64_t silence_us = 0;                ///< how long its next answer has been awaited
+
+  /// Whether nothing suggests that the member would fail a call.
+  bool is_ready() const noexcept { return has_engine && !is_unreachable && !has_refused && !is_paused && !is_stalled; }
 };
 
 struct route_request;

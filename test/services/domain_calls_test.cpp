@@ -235,7 +235,7 @@ TEST_CASE("a trusted member that hangs under load keeps two calls waiting, and g
   s.done["a"].clear();
   for (int i = 0; i < 40; ++i) {
     s.call({.ttl_ms = 10'000});
-    s.w.run_for(500);
+    s.w.run_for(600);
   }
   CHECK(s.done["a"].size() == 2);
   CHECK(reputation() < before);
@@ -264,7 +264,7 @@ TEST_CASE("calls that a member never answers do not cost it its place for ever")
   s.ask();
   s.work_ms["a"] = 86'400'000;
   for (int i = 0; i < 2; ++i) s.call({.reliable = true});
-  s.w.run_for(1000);
+  s.w.run_for(4000);
   s.work_ms["a"] = 10;
   CHECK(s.ask() != "a");
   s.w.run_for(ttl_default_ms + 60'000);
@@ -286,6 +286,55 @@ TEST_CASE("a trusted member keeps its place during one long job") {
     CHECK(s.ask() == "a");
     s.w.run_for(100);
   }
+}
+
+TEST_CASE("a trusted member keeps many long jobs whose callers have allowed the time") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  for (int i = 0; i < 10; ++i) s.ask();
+  s.work_ms["a"] = 4000;
+  for (int i = 0; i < 20; ++i) {
+    s.call({.ttl_ms = 60'000});
+    s.w.run_for(250);
+  }
+  CHECK(s.done["a"].size() == 30);
+}
+
+TEST_CASE("one quick answer does not send the next burst of long jobs to its member") {
+  job_service s;
+  const auto set_work = [&s](time_ms each_ms) {
+    for (const auto& name : s.workers) s.work_ms[name] = each_ms;
+  };
+  set_work(1000);
+  for (int i = 0; i < 6; ++i) s.ask();
+  set_work(1);
+  s.ask();
+  set_work(1000);
+  s.done.at("a").clear();
+  for (int i = 0; i < 15; ++i) s.call();
+  s.w.run_for(100);
+  CHECK(s.done["a"].size() == 5);
+}
+
+TEST_CASE("a node refuses the calls of an engine that it has banned, and says so") {
+  job_service s;
+  const auto caller = s.w.key("b").identity(), server = s.w.key("a").identity();
+  REQUIRE(s.w["a"].set_trust(caller, trust_banned));
+  for (const bool reliable : {false, true}) {
+    const auto from_banned = s.w["b"].remote<first::worker_actor>(server, {.from = caller, .reliable = reliable});
+    compat::anon_send(from_banned, first::job{});
+    const auto answer = s.w.ask<first::receipt>(from_banned, first::job{});
+    REQUIRE_FALSE(answer);
+    CHECK(answer.error() == errc::untrusted);
+  }
+  CHECK(s.done["a"].empty());
+  CHECK(s.w.ask<first::receipt>(s.w["b"].remote<first::worker_actor>(server), first::job{})); // its node may call
+}
+
+TEST_CASE("a banned domain gets no calls") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.lab, trust_banned));
+  CHECK(s.refusal().code == errc::untrusted);
 }
 
 TEST_CASE("the members that a policy puts first share the load") {

@@ -157,6 +157,13 @@ expected<way> choose_way(const identity& node, const transport_preferences& want
   return no_relays ? *no_relays : why_no_way(found, carriers);
 }
 
+bool has_slow_carrier(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
+                      std::size_t size_bytes, const way_view& view, const address_policy& policy) {
+  const auto found = addresses(node, wanted, view, policy);
+  const auto carriers = select_carriers(node, found, wanted, ttl_ms, size_bytes, view, policy);
+  return !carriers.usable.empty() && carriers.usable.back()->delay_ms > 0;
+}
+
 std::string excluded_ways(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
                           const way_view& view, const address_policy& policy) {
   const auto found = addresses(node, wanted, view, policy);

@@ -47,6 +47,10 @@ expected<way> choose_way(const identity& node, const transport_preferences& want
                          const way_view& view, const address_policy& policy, const relay_predicate& may_relay,
                          std::size_t size_bytes = 0);
 
+/// Whether a carrier with a delay reaches `node` and takes the message, even if choose_way prefers another way so far.
+bool has_slow_carrier(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
+                      std::size_t size_bytes, const way_view& view, const address_policy& policy);
+
 /// Says why a message cannot take the other ways that `node` offers, for `hanse why`. Empty if it can take all.
 std::string excluded_ways(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
                           const way_view& view, const address_policy& policy);

@@ -320,6 +320,12 @@ bool directory::is_away(const identity& node) const {
   return failed && failed->at_ms >= failed->since_ms + slow_way_after_ms;
 }
 
+bool directory::has_slow_way(const identity& node, const envelope& message) const {
+  const auto left_ms = message.expires_ms() - std::min(message.expires_ms(), scope_.now());
+  return has_slow_carrier(node, message.transport, static_cast<std::uint32_t>(left_ms), message.body.size(), *this,
+                          options_.addresses);
+}
+
 bool directory::datagrams_failed(const identity& node) const {
   return failed_lately(without_datagrams_, node);
 }

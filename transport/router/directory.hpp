@@ -213,8 +213,11 @@ public:
   /// A connected node has a new link, which has not compared the clocks yet.
   void set_relayed(const identity& node, bool is_relayed);
   bool connected(const identity& node) const override { return connected_.contains(node); }
-  bool undialable(const identity& node) const override; ///< the last attempt to connect has failed, not long ago
-  std::vector<identity> linked() const;                 ///< all that are connected
+  bool undialable(const identity& node) const override;       ///< the last attempt to connect has failed, not long ago
+  bool datagrams_failed(const identity& node) const override; ///< likewise, for a session
+  /// Whether a slow carrier, such as a spool, could take the message to `node` now or when that is away.
+  bool has_slow_way(const identity& node, const envelope& message) const;
+  std::vector<identity> linked() const; ///< all that are connected
   void measured(const identity& node, const link_metrics& metrics, const link_load& load);
   void note(const identity& node, reputation_event event);
   void not_dialled(const identity& node, const error& why); ///< no address answered, or the node has banned us
@@ -253,7 +256,6 @@ private:
   expected<way> way_to(const identity& node, const route_request& request) const override;
   std::vector<identity> neighbours_through(const identity& relay) const override;
   bool has_datagram_link(const identity& node) const override { return datagram_links_.contains(node); }
-  bool datagrams_failed(const identity& node) const override;
   bool is_away(const identity& node) const override;
   member_status status_of(const route_candidate& member, const route_request& request) const override;
   bool takes_bundles(const identity& node) const override;

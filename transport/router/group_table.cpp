@@ -131,7 +131,7 @@ void group_table::perform(message_id id, group_effects effects) {
   for (auto& effect : effects) {
     if (const auto* copy = std::get_if<group_copy>(&effect)) {
       g.last[copy->member] = {copy->destination, copy->node, scope_.now_us};
-      load_.sent(g.service, copy->destination);
+      load_.sent(g.service, copy->destination, g.original.message.ttl_ms);
       copies_.push_back(copy_of(g, id, *copy));
       continue;
     }

@@ -58,9 +58,10 @@ member_status member_load::status_of(const service& s, const identity& member) c
   if (known->answers == 0) return status;
   const auto [quickest, slowest] = std::ranges::minmax(
       std::span{known->latest}.first(std::min<std::uint64_t>(known->answers, known->latest.size())));
-  status.answer_us = quickest; // so that one long job does not count
-  status.is_stalled = is_on_trial && known->unanswered >= 2 &&
-                      scope_.now_us - known->first_unanswered_us > 3 * slowest + 1000 * stall_margin_ms;
+  status.answer_us = quickest;
+  status.slowest_answer_us = slowest;
+  const auto allowed_ms = std::max(3 * slowest / 1000 + stall_margin_ms, known->first_unanswered_ttl_ms / 10);
+  status.is_stalled = is_on_trial && known->unanswered >= 2 && now > known->first_unanswered_us / 1000 + allowed_ms;
   return status;
 }
 
@@ -73,10 +74,13 @@ void member_load::count_message(const service& s) {
   ++services_[s].messages;
 }
 
-void member_load::sent(const service& s, const identity& member) {
+void member_load::sent(const service& s, const identity& member, time_ms ttl_ms) {
   auto& known = load_of(s, member);
   if (known.open++ == 0) known.awaited_us = scope_.now_us;
-  if (known.unanswered++ == 0) known.first_unanswered_us = scope_.now_us;
+  if (known.unanswered++ == 0) {
+    known.first_unanswered_us = scope_.now_us;
+    known.first_unanswered_ttl_ms = ttl_ms;
+  }
   known.last_sent_us = scope_.now_us;
   known.last_copy = ++copies_;
 }

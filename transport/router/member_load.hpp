@@ -22,8 +22,9 @@ inline constexpr time_ms member_pause_per_wait = 10, silent_member_pause_max_ms 
 inline constexpr time_ms served_memory_ms = 5000; ///< how long an answer proves that a member serves the domain
 
 /// A member is stalled if it has got two calls since its last answer, and the first has waited three times as long as
-/// its slowest recent answer took, plus this margin. Smaller: a long job costs a member its place. Larger: more calls
-/// wait for one that hangs.
+/// its slowest recent answer took, plus this margin. That call must also have used a tenth of its time, because a
+/// caller that expects a long job allows much time. Smaller: long jobs cost a member its place. Larger: more calls wait
+/// for one that hangs.
 inline constexpr time_ms stall_margin_ms = 500;
 
 class member_load {
@@ -47,7 +48,7 @@ public:
   void count_message(const service& s);
 
   // For each copy, call `sent`, and then one of the others. A member is an engine of a group, or a node of a domain.
-  void sent(const service& s, const identity& member);
+  void sent(const service& s, const identity& member, time_ms ttl_ms);
   void answered(const service& s, const identity& member, time_us sent_us);
   void refused(const service& s, const identity& member);                 ///< or it was not reached
   void failed(const service& s, const identity& member);                  ///< its engine has answered with an error
@@ -69,6 +70,7 @@ private:
     time_us awaited_us = 0;       ///< since when its next answer is awaited, if it has open copies
     std::uint64_t unanswered = 0; ///< open copies that it has got since its last answer
     time_us first_unanswered_us = 0, last_sent_us = 0;
+    time_ms first_unanswered_ttl_ms = 0;
     time_ms refuses_until = 0, serves_until = 0;
     std::uint32_t failures = 0; ///< in a row, up to member_failures_max
     time_ms pause_ms = 0, paused_until = 0;

@@ -78,6 +78,14 @@ static bool has_way_without_session(router_parts& r, const outbound& out) {
   return decided && !needs_session(r, decided->by);
 }
 
+/// Whether the copy for a member that cannot be dialled should stay, because a spool will take it if the member stays
+/// away. Its group does not wait for it: the member becomes late, and the next one gets a copy.
+static bool waits_for_slow_way(router_parts& r, const pending_request& request, const outbound& out, const error& why) {
+  const auto& e = out.message;
+  if (e.stream || !r.known.undialable(request.handed_to) || !r.known.has_slow_way(request.handed_to, e)) return false;
+  return why.code == errc::link_closed || (out.needs_session && r.known.datagrams_failed(request.handed_to));
+}
+
 /// Messages that a closing link did not send go another way, or wait for the next link. So does a message whose
 /// datagrams cannot leave. Messages that were dropped by a policy fail.
 void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
@@ -100,6 +108,9 @@ void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
       r.scope.drop(errc::cancelled);              // nobody waits for its answer any more
     else if (wished && request && request->group) // the group has chosen this member
       sending::hand_to_link(r, identity{request->handed_to}, std::move(e));
+    else if (request && request->group && waits_for_slow_way(r, *request, out, why))
+      request->any_at_node ? sending::send_to_node(r, identity{request->handed_to}, std::move(e), true)
+                           : sending::resolve(r, std::move(e), now);
     else if (request && request->group && !e.stream) // the group chooses another one
       settle(r, e.id, failed(0, fault_of(why)));
     else if ((wished || why.code == errc::link_closed || has_way_without_session(r, out)) && now < e.expires_ms())

@@ -26,6 +26,7 @@ static void enter_stream(router_parts& r, inbound&& in);
 static void check_replay(router_parts& r, inbound&& in);
 static void hold_early(router_parts& r, early_for what, inbound in);
 static void note_hop(router_parts& r, const inbound& in, const identity& to);
+static expected<unit> check_ban(const router_parts& r, const inbound& in);
 static void to_engine(router_parts& r, inbound&& in);
 static expected<identity> choose_member(router_parts& r, const inbound& in, const reading& call);
 static verdict ask_gate(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call);
@@ -83,7 +84,7 @@ static bool deliver_burst(router_parts& r, inbound& in) {
   const auto now = r.now();
   if (in.skip_replay_check || m.stream || m.trace || m.kind != message_kind::tell ||
       m.routing.scope == scope_kind::domain || m.protocol.name == unicast_protocol().name || !is_from_host(r, in) ||
-      !check_time(m, now))
+      !check_time(m, now) || !check_ban(r, in))
     return false;
   const auto* engine = r.engines.find(m.destination);
   if (!engine || r.services.claimant(m) || r.known.domain(m.destination) || !negotiate(engine->protocols, m.protocol))
@@ -229,9 +230,22 @@ static void note_hop(router_parts& r, const inbound& in, const identity& to) {
   if (sender && sender->on_unnamed_causes) sender->on_unnamed_causes({});
 }
 
+/// A ban holds in both directions. An engine's messages to itself, such as its timers, are no traffic with others.
+static expected<unit> check_ban(const router_parts& r, const inbound& in) {
+  const auto& adverts = r.known.adverts();
+  const auto& m = in.message;
+  if (!adverts.has_trust_levels() || m.source == m.destination) return ok();
+  if (adverts.trust_in_engine(m.source, in.peer) == trust_banned)
+    return error{errc::untrusted, "the node " + to_short_string(r.self()) + " has banned the sender"};
+  // Trust is this node's opinion, so other nodes may still call an engine that it has banned.
+  if (in.peer == r.self() && adverts.trust(m.destination) == trust_banned) return error{errc::untrusted, "banned"};
+  return ok();
+}
+
 static void to_engine(router_parts& r, inbound&& in) {
   const auto& m = in.message;
   if (const auto* service = r.services.claimant(m)) return to_service(r, *service, std::move(in));
+  if (const auto allowed = check_ban(r, in); !allowed) return turn_away(r, in, allowed.error(), allowed.code());
   const auto call = read_call(m.body.view());
   auto target = m.destination;
   if (r.known.domain(target)) {

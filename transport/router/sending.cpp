@@ -36,7 +36,6 @@ static void start_group(router_parts& r, post p);
 static bool deliver_here(router_parts& r, envelope& e);
 static bool waits_for_route(router_parts& r, const envelope& e, const expected<route>& decided, time_ms since_ms);
 static void forward(router_parts& r, envelope&& e, const route& way);
-static void send_to_node(router_parts& r, const identity& node, envelope&& e, bool dials);
 static void hand_over(router_parts& r, envelope&& e, const route& way);
 static link_batch& batch_for(router_parts& r, const identity& node, const envelope& e);
 static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool leaves);
@@ -500,7 +499,7 @@ static void forward(router_parts& r, envelope&& e, const route& way) {
 }
 
 /// Sends a copy that only `node` may get, over its link or by another way that the message allows.
-static void send_to_node(router_parts& r, const identity& node, envelope&& e, bool dials) {
+void send_to_node(router_parts& r, const identity& node, envelope&& e, bool dials) {
   if (!e.transport.datagrams && (e.transport.security == security_kind::encrypted || r.links.contains(node)))
     return hand_to_link(r, node, std::move(e), dials);
   const auto decided = r.known.decide({node, e.routing, e.transport, e.id, 0, e.ttl_ms, e.body.size()});

@@ -233,7 +233,7 @@ void add_send(CLI::App& program, command_context& context) {
   s.add("--protocol", "protocol", "NAME/VERSION")->required();
   s.add_body();
   s.add("--from", "from", "A local engine to send from; by default the node itself");
-  s.add("--key", "key", "Messages to a domain with the same key go to the same member");
+  s.add("--key", "key", "Messages to a group or domain with the same key go to the same member");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
   auto* expect_reply = s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
   s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
@@ -319,6 +319,7 @@ void add_question_commands(CLI::App& program, command_context& context) {
       ->required();
   why.add("--protocol", "protocol",
           "The message's protocol, such as calculator/1.0; it decides among a domain's members");
+  why.add("--key", "key", "The message's routing key");
   add_way_options(why);
 
   request_command trust(program, context, "trust", "Set how much this node trusts another node or an engine",

@@ -35,15 +35,19 @@ new_node b calculator
 meets a b
 any='--any-security --timeout 3600000'
 
-# A ship advertises addresses that answer only in its own network. This call must give them up, and take the spool.
+# A ship advertises addresses that answer only in its own network. Calls to it and to its group must give them up, and take the spool.
 for name in base ship; do
   "$hanse" node init $name --no-passphrase --name $name >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "listen": ["spool://%s/stick"], "spool": {"scan_ms": 100}, "allow_private": true,
     "schemes": ["tls", "dtls", "spool"], "advertise": ["tls://127.0.0.1:1", "dtls://127.0.0.1:1"]}' $name "$PWD" >$name/config.json
-  started $name
 done
+started ship
+fleet=$("$hanse" id group --threshold 1 "$(value "$(cat ship/ready)" identity)" --out base/fleet.json | grep -o 'hg1[a-z0-9]*' | head -1)
+sed -i 's/^{/{"groups": ["fleet.json"], /' base/config.json
+started base
 meets base ship
 on base send ship --protocol hanse.node/1.0 --body '["ping"]' --expect-reply $any >from-ship & nodes+=($!)
+on base send "$fleet" --protocol hanse.node/1.0 --body '["ping"]' --expect-reply $any >from-fleet & nodes+=($!)
 
 # Bundles are chosen for what can wait and needs no forward secrecy, and `why` says so.
 refused 'spool: the message lives less than the 600 s' on a send b --protocol hanse.node/1.0 --body '["ping"]' --any-security --timeout 5000
@@ -109,7 +113,8 @@ ls spool-a/*.bundle >/dev/null || fail "what was sent before the end is gone"
 carry a b
 until_counts b delivered 2
 
-for _ in $(seq 1200); do grep -q pong from-ship && break; sleep 0.1; done
+for _ in $(seq 1200); do [ -s from-ship ] && [ -s from-fleet ] && break; sleep 0.1; done
 says pong cat from-ship
+says pong cat from-fleet
 says '"verdict": "chosen"' on base --json why ship $any
 echo "spool: requests and replies by files, replays, a crash, tampering, expiry: right"

@@ -18,6 +18,7 @@ void send_copies(router_parts& r);                             ///< that the gro
 void resolve(router_parts& r, envelope&& e, time_ms since_ms); ///< enters with an id, behind the stream
 void resolve_waiting(router_parts& r);                         ///< all messages without a route
 void resolve_overdue(router_parts& r);                         ///< those that have waited for route_patience_ms
+void send_to_node(router_parts& r, const identity& node, envelope&& e, bool dials); ///< by any way that `e` allows
 void hand_to_link(router_parts& r, const identity& node, envelope&& e, bool dials = true, std::size_t count = 1);
 } // namespace sending
 
