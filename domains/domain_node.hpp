@@ -135,6 +135,10 @@ public:
   /// known. Errors: `table_full`.
   expected<unit> find(const identity& domain, time_ms now, domain_effects& out);
 
+  /// Looks briefly for an identity that a program has called, in case it is a domain. Unlike `find`, it reveals the
+  /// identity to no node, and therefore finds only introducers that understand search_by::secret.
+  void find_secretly(const identity& destination, time_ms now, domain_effects& out);
+
   // --- from the network ---
 
   /// Handles a body from the authenticated node `from`. `channel` is the channel binding of the link that it came over.
@@ -178,7 +182,7 @@ private:
   struct taking;
   struct search {
     time_ms until = 0, again_at = 0;
-    search_by next = search_by::identity; ///< they alternate, because the domain may be private
+    search_by next = search_by::identity; ///< identity and alias alternate, because the domain may be private
   };
   using entries = std::map<identity, std::unique_ptr<entry>>;
 
@@ -207,6 +211,7 @@ private:
   void decline(const join_accept& late, const identity& from, time_ms now, domain_effects& out);
   void lose_membership(entry& e, time_ms now, domain_effects& out);
   bool has_only_new_introducers(const entry& e) const;
+  void compare_adverts(const identity& domain, const identity& from, time_ms now, domain_effects& out);
   void heard(entry& e, time_ms now) const;
   void end_silence(entry& e, time_ms now, domain_effects& out);
   void remove_silent(entry& e, time_ms now, domain_effects& out);
@@ -230,13 +235,15 @@ private:
   void answer(entry& e, time_ms now, domain_effects& out);
   void search_on(time_ms now, domain_effects& out);
   void follow(entry& e, time_ms now, domain_effects& out);
+  void remind_of_succession(entry& e, time_ms now, domain_effects& out);
   bool trace_lineage(entry& e) const;
   const entry* heir_of(const identity& domain) const;
   void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
   bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;
-  void announce_to(const identity& domain, const std::vector<identity>& keepers, time_ms now, domain_effects& out);
+  const signed_domain_advert* sought_advert(const search_asked& asked) const;
+  void announce_to(const search_ended& keepers, time_ms now, domain_effects& out);
   void announce(entry& e, time_ms now, domain_effects& out);
   std::vector<bytes> adverts_of(const entry& e) const;
 
@@ -251,6 +258,8 @@ private:
   domain_search search_;
   entries entries_;
   std::map<identity, search> searches_;
+  /// By sought identity. More of these searches could use up the questions that peers allow, so that `find` fails.
+  rate_limiter secret_searches_{{6, 30, 60'000}};
   std::set<identity> links_;
   std::map<identity, std::set<identity>> spoken_of_; ///< by link: domains that this node was not in at that time
   std::map<identity, bytes> node_adverts_;           ///< of nodes with a link

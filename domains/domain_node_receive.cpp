@@ -9,6 +9,8 @@ namespace hanse {
 namespace {
 
 constexpr time_ms carry_pause_ms = 1000; // before a write goes on to a successor, so that several go together
+/// The pause between two comparisons of adverts with one node. Shorter: they use up domain_store_config::bodies there.
+constexpr time_ms compare_pause_ms = 10'000;
 
 error forked_error(bool is_own) {
   const std::string who = is_own ? "this node's" : "its";
@@ -64,12 +66,14 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
     return requester_.receive(from, channel, body, now, taking<requester_effects>{*this, now, out});
   }
   HANSE_TRY(const auto decoded, decode_lattice_body(body));
+  compare_adverts(decoded.domain, from, now, out);
   auto* e = find_active(decoded.domain);
   if (!e) {
     if (links_.contains(from) && spoken_of_[from].size() < config_.domains_max) spoken_of_[from].insert(decoded.domain);
     return error{errc::not_found, "this node is not in that domain"};
   }
   e->silent_since.erase(from);
+  if (links_.contains(from)) e->reminds_at[from].reset();
   membership_effects effects;
   auto result = e->membership->receive(from, decoded.body, now, effects);
   const auto wants_archive = [](const membership_effect& x) { return std::holds_alternative<archive_wanted>(x); };
@@ -84,6 +88,20 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
   // Former members get answers, too. This node is one if it came back before its introducer knew that it had left.
   if (result && e->role == domain_role::member && e->membership->is_member(self_)) heard(*e, now);
   return result;
+}
+
+/// If `from` speaks as a member although this node does not take it for one, or has left, one of the two may have been
+/// away while the owner named new introducers or a successor. Comparing versions brings that node the newer advert.
+/// It reveals nothing, because `from` has named the domain, and could ask for the advert itself.
+void domain_node::compare_adverts(const identity& domain, const identity& from, time_ms now, domain_effects& out) {
+  auto* e = find_entry(domain);
+  const auto* advert = adverts_.find(domain);
+  if (e == nullptr || advert == nullptr || !links_.contains(from)) return;
+  if (e->is_active() && (e->membership->is_member(from) || is_introducer(advert->value, from))) return;
+  auto& due = e->compares_at[from];
+  if (now < due) return;
+  due = now + compare_pause_ms;
+  adverts_.ask(from, domain, taking<domain_store_effects>{*this, now, out});
 }
 
 void domain_node::link_up(const identity& node, time_ms now, domain_effects& out) {
@@ -104,8 +122,11 @@ void domain_node::link_down(const identity& node, time_ms now) {
   spoken_of_.erase(node);
   node_adverts_.erase(node);
   if (seen_.contains(node)) seen_[node] = now;
-  for (auto& [domain, e] : entries_)
+  for (auto& [domain, e] : entries_) {
+    e->compares_at.erase(node);
+    e->reminds_at.erase(node);
     if (e->overlay) e->overlay->link_down(node, now);
+  }
   forget_unless_member(node);
 }
 
@@ -217,15 +238,14 @@ void domain_node::take(search_effects effects, time_ms now, domain_effects& out)
                      if (!links_.contains(r.node)) out.push_back(std::move(r));
                    },
                    [&](search_asked& a) {
-                     const auto* known = adverts_.find(a.domain);
+                     const auto* known = sought_advert(a);
                      if (known && known->value.version > a.version)
-                       adverts_.tell(a.from, a.domain, tells);
+                       adverts_.tell(a.from, known->value.domain, tells);
                      else
                        search_.answer(a.from, a.domain, answers);
                    },
                    [&](search_ended& s) {
-                     if (const auto* e = find_entry(s.domain); e && announces(*e))
-                       announce_to(s.domain, s.nearest, now, out);
+                     if (const auto* e = find_entry(s.domain); e && announces(*e)) announce_to(s, now, out);
                    },
                },
                effect);
@@ -422,6 +442,7 @@ void domain_node::tick(time_ms now, domain_effects& out) {
   for (auto* e : members) {
     follow(*e, now, out);
     inherit(*e, now, out);
+    remind_of_succession(*e, now, out);
   }
   search_.tick(now, taking<search_effects>{*this, now, out});
   search_on(now, out);

@@ -65,15 +65,34 @@ expected<unit> domain_node::find(const identity& domain, time_ms now, domain_eff
   return ok();
 }
 
+void domain_node::find_secretly(const identity& destination, time_ms now, domain_effects& out) {
+  const auto earlier = searches_.find(destination);
+  if (earlier != searches_.end() ? earlier->second.next != search_by::secret : searches_.size() >= config_.finds_max)
+    return;
+  if (adverts_.find(destination) != nullptr) return; // the router is about to hear of it
+  if (search_.is_searching(destination) || secret_searches_.take(destination, now) != 0) return;
+  searches_[destination] = {now + config_.find_ms, now, search_by::secret};
+  search_on(now, out);
+}
+
+/// Returns the advert that a node asks for, by the domain's identity or by its proof of knowing that identity.
+const signed_domain_advert* domain_node::sought_advert(const search_asked& asked) const {
+  if (const auto* named = adverts_.find(asked.domain)) return named;
+  for (const auto& [domain, e] : entries_)
+    if (announces(*e) && search_proof_of(domain, asked.from) == asked.domain) return adverts_.find(domain);
+  return nullptr;
+}
+
 void domain_node::search_on(time_ms now, domain_effects& out) {
   std::erase_if(searches_, [&](const auto& s) { return now >= s.second.until; });
   taking<search_effects> effects{*this, now, out};
   for (auto& [domain, s] : searches_) {
     if (now < s.again_at || search_.is_searching(domain)) continue;
-    s.again_at = now + config_.find_again_ms;
+    // A secret search has one round. Its entry stays, so that the advert is taken when it comes.
+    s.again_at = s.next == search_by::secret ? s.until : now + config_.find_again_ms;
     const auto* known = adverts_.find(domain);
     (void)search_.start(domain, known ? known->value.version : 0, now, effects, s.next);
-    s.next = s.next == search_by::identity ? search_by::alias : search_by::identity;
+    if (s.next != search_by::secret) s.next = s.next == search_by::identity ? search_by::alias : search_by::identity;
   }
 }
 
@@ -102,16 +121,22 @@ void domain_node::announce(entry& e, time_ms now, domain_effects& out) {
                       is_private(e.domain) ? search_by::alias : search_by::identity);
 }
 
-/// Gives the nodes near a domain its advert. If it is private, they get only the address of this introducer.
-void domain_node::announce_to(const identity& domain, const std::vector<identity>& keepers, time_ms now,
-                              domain_effects& out) {
+/// Gives the advert of a public domain to the nodes near its identity. The nodes near the alias of any domain get only
+/// the address of this introducer.
+void domain_node::announce_to(const search_ended& keepers, time_ms now, domain_effects& out) {
+  const auto& domain = keepers.domain;
+  if (!keepers.is_by_alias) {
+    if (!is_private(domain))
+      for (const auto& keeper : keepers.nearest)
+        adverts_.tell(keeper, domain, taking<domain_store_effects>{*this, now, out});
+    (void)search_.start(domain, std::nullopt, now, taking<search_effects>{*this, now, out}, search_by::alias);
+    return;
+  }
   const auto introducers = introducers_of(adverts_.find(domain)->value);
   const auto own = std::ranges::find(introducers, self_, &introducer::node);
-  for (const auto& keeper : keepers)
-    if (!is_private(domain))
-      adverts_.tell(keeper, domain, taking<domain_store_effects>{*this, now, out});
-    else if (own != introducers.end())
-      search_.offer_referral(keeper, domain, own->advert, taking<search_effects>{*this, now, out});
+  if (own == introducers.end()) return;
+  for (const auto& keeper : keepers.nearest)
+    search_.offer_referral(keeper, domain, own->advert, taking<search_effects>{*this, now, out});
 }
 
 // --- reports ---

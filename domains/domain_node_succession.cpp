@@ -11,6 +11,8 @@ namespace hanse {
 
 namespace {
 
+constexpr time_ms first_word_ms = 10'000; ///< shorter: members that are only slow get adverts that they have
+
 identity predecessor_of(const domain_config& config) {
   const auto& parameters = config.stack.membership.parameters;
   const auto named = parameters.find(predecessor_parameter);
@@ -27,16 +29,35 @@ bool is_among(const std::vector<identity>& domains, const identity& domain) {
 /// Joins the domain that the owner names as the successor of `e`, as soon as its advert is found. After an inheritance,
 /// the old owner's key leads the members nowhere else. A node that is leaving stays behind.
 void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
-  const auto* advert = adverts_.find(e.domain);
-  if (advert == nullptr || !advert->value.successor || find_entry(advert->value.successor) != nullptr) return;
+  const auto successor_of = [this](const identity& domain) {
+    const auto* advert = adverts_.find(domain);
+    return advert != nullptr ? advert->value.successor : identity{};
+  };
+  auto next = successor_of(e.domain);
+  // A successor that has been succeeded in turn may have no members left to admit this node.
+  for (std::size_t steps = 0; steps < entries_.size() && is_entering(next); ++steps) next = successor_of(next);
+  if (!next || find_entry(next) != nullptr) return;
   if (e.role != domain_role::member || heir_of(e.domain) != nullptr) return;
-  const auto next = advert->value.successor;
   if (const auto* known = adverts_.find(next)) {
     if (auto entered = enter({*known, e.keys, e.key_file, {}}, now, out); !entered)
       out.push_back(domain_event{"successor_refused", next, self_, entered.error()});
   } else if (now >= e.follows_at) {
     e.follows_at = now + config_.follow_ms;
     (void)find(next, now, out);
+  }
+}
+
+/// Sends the predecessors' adverts to each inherited member that has a link, but says nothing in the successor. It may
+/// have been away during the succession. If it has never known this node, it would not mention the old domain here.
+void domain_node::remind_of_succession(entry& e, time_ms now, domain_effects& out) {
+  if (e.predecessors.empty()) return;
+  for (const auto& node : links_) {
+    auto& due = e.reminds_at.try_emplace(node, now + first_word_ms).first->second;
+    if (!due || now < *due || !e.membership->is_member(node)) continue;
+    due.reset();
+    if (!e.lattice()->map().was_admitted_before_inheritance(node)) continue;
+    for (const auto& advert : e.inherited_adverts)
+      domain_advert_store::tell(node, advert, taking<domain_store_effects>{*this, now, out});
   }
 }
 

@@ -268,6 +268,7 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here
     caf::result<std::vector<bytes>>(get_secret_atom, identity),             // eris_keys, the newest first
     caf::result<std::vector<bytes>>(find_domain_atom, identity),            // its signed DomainAdvert
+    caf::result<void>(find_atom, identity),                                 // domain_node::find_secretly
     caf::result<std::vector<domain_report>>(list_atom),                     //
     caf::result<std::vector<domain_member>>(list_members_atom, identity),   //
     caf::result<std::vector<domain_report>>(list_summaries_atom),           // domain_node::summaries

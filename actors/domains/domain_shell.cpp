@@ -163,6 +163,11 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         return secrets;
       },
       [this](find_domain_atom, const identity& domain) { return find(domain); },
+      [this](find_atom, const identity& destination) {
+        domain_effects out;
+        node().find_secretly(destination, now(), out);
+        perform(std::move(out));
+      },
       [this](list_atom) { return node().reports(); },
       [this](list_members_atom, const identity& domain) { return node().members(domain); },
       [this](list_summaries_atom) { return node().summaries(); },

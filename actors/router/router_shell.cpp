@@ -413,6 +413,9 @@ void router_shell::finish() {
   for (auto& request : out.dial) compat::send(self_, transport_, dial_atom_v, std::move(request));
   for (const auto& failure : out.not_dialled) report(failure);
   for (const auto& [member, protocol] : out.waiting) ask_to_dial_later(member, protocol);
+  for (const auto& destination : out.unknown)
+    if (const auto* domains = router_.services().of_protocol(overlay_protocol().name))
+      compat::tell(self_, domains->as<caf::strong_actor_ptr>(), find_atom_v, destination);
   for (const auto& [engine, backlog] : out.backlogs) report(engine, backlog);
   for (const auto& change : out.peers) tell_services(change);
   // A session ends before the deliveries, which may begin the next one. Otherwise, a server would get the new

@@ -106,7 +106,11 @@ void domain_advert_store::ask(const identity& node, const identity& domain, doma
 }
 
 void domain_advert_store::tell(const identity& node, const identity& domain, domain_store_effects& out) const {
-  if (const auto* known = find(domain)) out.push_back(message_to(node, advert_tell{known->wire}));
+  if (const auto* known = find(domain)) tell(node, known->wire, out);
+}
+
+void domain_advert_store::tell(const identity& node, byte_view advert, domain_store_effects& out) {
+  out.push_back(message_to(node, advert_tell{advert}));
 }
 
 expected<unit> domain_advert_store::receive(const identity& from, byte_view body, time_ms now,
@@ -120,6 +124,7 @@ expected<unit> domain_advert_store::receive(const identity& from, byte_view body
   if (const auto* asked = std::get_if<advert_ask>(&decoded)) {
     const auto* known = find(asked->domain);
     if (known && known->value.version > asked->version) tell(from, asked->domain, out);
+    if (known && known->value.version < asked->version) ask(from, asked->domain, out);
     return ok();
   }
   HANSE_TRY(auto advert, decode_domain_advert(std::get<advert_tell>(decoded).advert));

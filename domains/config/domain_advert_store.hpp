@@ -73,10 +73,13 @@ public:
   /// Sends the advert of `domain` to `node`, if there is one.
   void tell(const identity& node, const identity& domain, domain_store_effects& out) const;
 
-  /// Handles a body from the node `from`. An ask is answered only if this node has a newer advert. An advert is stored
-  /// only if its domain is known here, was asked for, or `keeps` returns true.
-  /// Errors: those of msgpack_reader, `bad_type`, `bad_version`, those of decode_domain_advert and `put`;
-  /// `rate_limited` (`from` sends too many bodies), `not_found` (an advert that this node did not ask for).
+  /// Sends an advert that need not be stored here.
+  static void tell(const identity& node, byte_view advert, domain_store_effects& out);
+
+  /// Handles a body from the node `from`. An ask is answered with a newer advert. If this node has an older one, it
+  /// asks back. An advert is stored only if its domain is known here, was asked for, or `keeps` returns true. Errors:
+  /// those of msgpack_reader, `bad_type`, `bad_version`, those of decode_domain_advert and `put`; `rate_limited`
+  /// (`from` sends too many bodies), `not_found` (an advert that this node did not ask for).
   expected<unit> receive(const identity& from, byte_view body, time_ms now, domain_store_effects& out,
                          const std::function<bool(const identity&)>& keeps = {});
 

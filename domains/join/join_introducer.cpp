@@ -126,7 +126,8 @@ void join_introducer::on(const identity& from, const join_channel& channel, cons
     const auto* key = find_proven(domain->second.keys, now, join_role::requester, s.facts, a.proof);
     if (!key) { // one answer per challenge; the next guess is a new try, which the quota counts
       sessions_.erase(i);
-      return say_no(from, a.domain, a.nonce, {errc::bad_proof, "the pre-shared key is another"}, out);
+      return say_no(from, a.domain, a.nonce, {errc::bad_proof, "the pre-shared key does not match the introducer's"},
+                    out);
     }
     s.at = stage::proven;
     s.answer = a.proof;

@@ -27,9 +27,9 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
 
-/// Returns the members whose promotions this node has undone, with their earlier levels. A new introducer admits
-/// members before it can fetch the history from them, and that admission may override an old introducer's promotion.
-std::vector<member_view> lost_promotions(const membership_map& map, const blocklace& lace) {
+/// Returns the members whose levels this node has overridden, with these levels. A new introducer admits members before
+/// it can fetch the history from them, and that admission may prevail over the level that an old introducer has given.
+std::vector<member_view> lost_levels(const membership_map& map, const blocklace& lace) {
   const auto retired = map.retired_introducers();
   if (retired.empty()) return {};
   const auto& g = lace.graph();
@@ -51,9 +51,9 @@ std::vector<member_view> lost_promotions(const membership_map& map, const blockl
       return !g.in_past(b, admission) && (b == last || g.in_past(b, last));
     };
     const auto op = *decode_map_op(g.payload(last));
-    const bool is_promotion = op.kind == map_op_kind::add && op.level < m.level &&
-                              std::ranges::count(retired, g.creator(last), &member_view::member) != 0;
-    if (is_promotion && std::ranges::all_of(others, was_unknown))
+    const bool is_other_level = op.kind == map_op_kind::add && op.level != m.level &&
+                                std::ranges::count(retired, g.creator(last), &member_view::member) != 0;
+    if (is_other_level && std::ranges::all_of(others, was_unknown))
       lost.push_back({m.member, op.level, 0, std::move(m.value)});
   }
   return lost;
@@ -277,8 +277,26 @@ void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
   if (lacks_history(now)) return; // a demotion would cancel the rest
   if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
   if (!map_.may(lace_.self(), domain_action::admit)) return;
-  for (auto& m : lost_promotions(map_, lace_)) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  restore_levels(now, out);
   for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
+  if (map_.may(lace_.self(), domain_action::expel)) (void)close_old_branches(now, out); // the next tick tries again
+}
+
+/// Repeats an expulsion that is too weak for the rank that its target once had; see old_branches.cpp.
+expected<unit> domain_lattice::close_old_branches(time_ms now, membership_effects& out) {
+  for (auto& m : map_.levels_that_close_old_branches()) {
+    HANSE_CHECK(check_caught_up(now));
+    if (m.level != level_none) {
+      HANSE_CHECK(admit(m.member, m.level, std::move(m.value), now, out));
+      continue;
+    }
+    if (!map_.is_member(m.member) && !map_.has_entries()) { // the old form can expel only members
+      const bool was_replaced = map_.is_expelled(m.member) && std::ranges::count(expelled_outright(), m.member) == 0;
+      HANSE_CHECK(admit(m.member, level_lowest, was_replaced ? to_bytes(replaced_mark) : bytes{}, now, out));
+    }
+    HANSE_CHECK(expel(m.member, now, out));
+  }
+  return ok();
 }
 
 expected<unit> domain_lattice::put(std::string key, bytes value, time_ms now, membership_effects& out) {
@@ -343,8 +361,16 @@ expected<unit> domain_lattice::write(const map_op& op, time_ms now, membership_e
   if (takes_power(op)) {
     HANSE_CHECK(check_caught_up(now));
     // An operator may expel the old introducer before `settle_introducers` has run.
-    for (auto& m : lost_promotions(map_, lace_)) (void)admit(m.member, m.level, std::move(m.value), now, out);
+    restore_levels(now, out);
   }
+  return append(op, now, out);
+}
+
+void domain_lattice::restore_levels(time_ms now, membership_effects& out) {
+  for (auto& m : lost_levels(map_, lace_)) (void)append(add_op(m.member, m.level, std::move(m.value), now), now, out);
+}
+
+expected<unit> domain_lattice::append(const map_op& op, time_ms now, membership_effects& out) {
   const auto id = lace_.write(encode(op), lace_effects_);
   perform(now, out, true);
   if (id) return ok();
@@ -388,7 +414,7 @@ membership_status domain_lattice::status() const {
           stats.pending,
           map_.has_entries() ? blake2b_256({state.view(), values_->root()}) : state,
           {map_.checkpoint_version(), archived_ != no_block, covered_, stats.bare, sync_.stats().archives_named,
-           archives_taken_, archives_failed_},
+           archives_taken_, archives_failed_, archive_root()},
           values_->early()};
 }
 

@@ -139,10 +139,13 @@ private:
   void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
   expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);
   void begin_values(bool is_own_block, time_ms now);
+  expected<unit> append(const map_op& op, time_ms now, membership_effects& out);
+  void restore_levels(time_ms now, membership_effects& out);
   bool takes_power(const map_op& op) const;
   expected<unit> check_caught_up(time_ms now) const;
   bool lacks_history(time_ms now) const;
   bool wants_archive() const;
+  digest archive_root() const;
   void drop_superseded(byte_view archive, time_ms now, membership_effects& out);
   void erase_again(time_ms now, membership_effects& out);
   void keep_archive(time_ms now, membership_effects& out);
@@ -154,6 +157,7 @@ private:
   void strip(const std::vector<block_index>& blocks, membership_effects& out);
   void follow_checkpoint();
   void settle_introducers(time_ms now, membership_effects& out);
+  expected<unit> close_old_branches(time_ms now, membership_effects& out);
   void consider(const archive_offer& offer, time_ms now, membership_effects& out);
   void archive_step(time_ms now, membership_effects& out);
   void end_archive(bool taken, time_ms now, membership_effects& out);

@@ -101,6 +101,10 @@ void domain_lattice::use_archive(block_index checkpoint, membership_effects& out
   strip(map_.strippable(lace_.graph(), checkpoint), out);
 }
 
+digest domain_lattice::archive_root() const {
+  return archived_ == no_block ? digest{} : archive_of(lace_.graph(), archived_).root.reference;
+}
+
 /// Every member keeps an archive before it drops a payload, so that any one of them can serve a newcomer. If the newest
 /// archive cannot be had, it tries the earlier ones in turn.
 void domain_lattice::keep_archive(time_ms now, membership_effects& out) {

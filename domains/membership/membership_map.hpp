@@ -122,6 +122,10 @@ public:
   /// branches. An introducer takes it away by an Add with the present level of each.
   std::vector<member_view> retired_introducers() const;
 
+  /// The levels that an introducer must give, in this order, so that no expelled member can use an earlier rank on an
+  /// old branch, or keeps what it has granted there. level_none asks for an expulsion. See old_branches.cpp.
+  std::vector<member_view> levels_that_close_old_branches() const;
+
   /// The last operation that admitted `who` or gave it a level; no_block if no such operation stands.
   block_index last_grant(const identity& who) const noexcept;
 
@@ -160,6 +164,9 @@ public:
 
   /// The adverts of the Inherit operations that stand. The map does not verify them.
   std::vector<bytes> inherited_adverts() const;
+
+  /// Whether an Inherit operation has an admission of `who` in its past, as it has for all members of the predecessor.
+  bool was_admitted_before_inheritance(const identity& who) const;
 
   /// Equal at two nodes iff members, levels, values, registers and the advert are equal.
   digest state_hash() const;
@@ -245,6 +252,10 @@ private:
   bool has_entries_in(const scope& s) const;
   member_level recording_limit() const;
   member_level level_before_leaving(const key_entry& k) const;
+  block_index strongest_expulsion(const scope& s, const key_entry& k) const;
+  bool has_held_level(const key_entry& k, member_level level) const;
+  bool rests_on_unseen_grant(const scope& s, block_index b, block_index expulsion) const;
+  void undo_unseen_grants(const scope& s, block_index expulsion, std::vector<member_view>& out) const;
   std::vector<block_index> sorted_checkpoints(bool archived) const;
   void find_standing(scope& s) const;
   bool precedes(const lace_graph& g, block_index cut, block_index other) const;

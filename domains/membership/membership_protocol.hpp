@@ -68,6 +68,7 @@ struct checkpoint_status {
   std::size_t covered = 0;   ///< blocks in the past of the newest
   std::size_t dropped = 0;   ///< blocks without payload
   std::uint64_t archives_named = 0, archives_taken = 0, archives_failed = 0; ///< named to others; taken or failed here
+  digest archive_root = {};                                                  ///< the root block of the newest archive
 };
 
 /// Figures for `hanse domain status`.

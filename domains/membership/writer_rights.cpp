@@ -86,4 +86,12 @@ std::vector<bytes> membership_map::inherited_adverts() const {
   return adverts;
 }
 
+bool membership_map::was_admitted_before_inheritance(const identity& who) const {
+  const auto k = find_key(who);
+  return k != no_key && std::ranges::any_of(keys_[k].ops, [this](block_index b) {
+           return records_[b].kind == map_op_kind::add &&
+                  std::ranges::any_of(inheritances_, [&](block_index later) { return lace_->in_past(b, later); });
+         });
+}
+
 } // namespace hanse

@@ -41,6 +41,11 @@ identity search_alias_of(const identity& id) {
   return identity::trusted(identity_kind::composite, blake2b_256({as_byte_view("hanse-alias-v1"), id.wire()}).bytes);
 }
 
+identity search_proof_of(const identity& id, const identity& asker) {
+  const auto hash = blake2b_256({as_byte_view("hanse-seeker-v1"), id.wire(), asker.wire()});
+  return identity::trusted(identity_kind::composite, hash.bytes);
+}
+
 place_search::place_search(const identity& self, random_source& random, const place_search_config& config,
                            internal::standings_ptr nodes)
     : self_(self), place_(search_place_of(self)), random_(random), config_(config), nodes_(std::move(nodes)),
@@ -118,7 +123,8 @@ expected<unit> place_search::start(const identity& domain, std::optional<std::ui
     return error{errc::table_full, "searches under way"};
   const auto at = lookups_.insert_or_assign(domain, lookup{}).first;
   auto& l = at->second;
-  l.name = by == search_by::alias ? search_alias_of(domain) : domain;
+  l.name = by == search_by::identity ? domain : search_alias_of(domain);
+  l.is_secret = by == search_by::secret;
   l.place = search_place_of(l.name);
   l.version = version;
   l.paths.resize(config_.paths);
@@ -163,7 +169,7 @@ place_search::lookups::iterator place_search::end_if_done(lookups::iterator l, s
   if (!keepers.empty() && keepers.size() == config_.copies)
     others.erase(others.upper_bound(keepers.rbegin()->first), others.end());
   keepers.merge(others);
-  search_ended ended{l->first, {}};
+  search_ended ended{l->first, {}, l->second.name != l->first};
   for (const auto& [distance, node] : keepers) ended.nearest.push_back(node);
   out.emplace_back(std::move(ended));
   return lookups_.erase(l);
@@ -224,7 +230,7 @@ expected<unit> place_search::take_referrals(const identity& from, const identity
     if (!internal::fits_share(config_.referrals_max, referrals_.size(), count(&referral::node, from), 1,
                               is_established) ||
         count(&referral::alias, alias) >= search_nodes_max)
-      return error{errc::table_full, "introducers of private domains"};
+      return error{errc::table_full, "introducers of domains"};
     referrals_.push_back({alias, from, std::move(named.front().advert), now + config_.referral_ms});
     return ok();
   }
@@ -233,10 +239,10 @@ expected<unit> place_search::take_referrals(const identity& from, const identity
     return error{errc::not_found, "an answer that nobody waits for"};
   const auto& [domain, l] = *found;
   if (!l.version) return ok();
+  const auto name = l.is_secret ? search_proof_of(domain, self_) : domain;
   for (auto& introducer : named) {
     out.emplace_back(peer_reach{introducer.node, std::move(introducer.advert)});
-    out.emplace_back(
-        peer_message{introducer.node, internal::encode_array(seek_kind, search_format, domain, *l.version)});
+    out.emplace_back(peer_message{introducer.node, internal::encode_array(seek_kind, search_format, name, *l.version)});
   }
   return ok();
 }

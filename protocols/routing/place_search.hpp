@@ -17,7 +17,7 @@
 // Bodies:
 //   seek   [3, 1, domain, version]           asks for an advert newer than this version, or for nearer nodes
 //   near   [4, 1, domain, [node, advert, …]] the nearest nodes that the sender knows, and their signed adverts
-//   refer  [5, 1, alias, [node, advert, …]]  introducers of a private domain; an introducer sends it about itself
+//   refer  [5, 1, alias, [node, advert, …]]  introducers of a domain; an introducer sends it about itself
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
@@ -39,6 +39,9 @@ search_place search_place_of(const identity& id);
 /// Returns the name under which a search hides an identity from the nodes that it asks.
 identity search_alias_of(const identity& id);
 
+/// Returns the name by which `asker` proves that it knows an identity. It is useless to any other node.
+identity search_proof_of(const identity& id, const identity& asker);
+
 /// Bounds and times. test/domains/search/domain_search_test.cpp measures what they achieve.
 struct place_search_config {
   std::size_t contacts = 16;             ///< known at each distance; larger: fewer hops, more memory
@@ -47,7 +50,7 @@ struct place_search_config {
   std::size_t asks_max = 7;              ///< on one path, one after the other
   std::size_t per_source_max = 3;        ///< nodes asked because one node named them: a liar may invent nodes
   std::size_t searches_max = 256;        ///< under way
-  std::size_t referrals_max = 1024;      ///< introducers of private domains that this node refers others to
+  std::size_t referrals_max = 1024;      ///< introducers of domains that this node refers others to
   std::uint32_t referral_ms = 7'200'000; ///< then one is forgotten; above domain_node_config::announce_max_ms
   std::uint32_t answer_ms = 1500;        ///< then the next node is asked
   std::uint32_t refresh_ms = 3'600'000;  ///< between two searches for the nodes near this one; 0: the host starts them
@@ -69,13 +72,18 @@ struct search_asked {
 struct search_ended {
   identity domain;
   std::vector<identity> nearest;
+  bool is_by_alias = false; ///< they are nearest to the domain's alias
 };
 
 using search_effect = std::variant<peer_message, peer_reach, search_asked, search_ended>;
 using search_effects = std::vector<search_effect>;
 
 /// How a search names its domain to the nodes that it asks.
-enum class search_by : std::uint8_t { identity, alias };
+enum class search_by : std::uint8_t {
+  identity,
+  alias,  ///< but by its identity to the introducers that the search is referred to
+  secret, ///< by its alias, and by search_proof_of to those introducers, because anybody can pose as one
+};
 
 /// The machine. Not thread-safe. `random` must outlive it.
 class place_search {
@@ -102,7 +110,7 @@ public:
   /// Counts the proven contacts that are nearer to `place` than `node_place` is.
   std::size_t count_nearer(search_place node_place, search_place place) const;
 
-  /// Asks `keeper` to refer searches for a private domain to this node, whose signed advert is `advert`.
+  /// Asks `keeper` to refer searches for a domain's alias to this node, whose signed advert is `advert`.
   void offer_referral(const identity& keeper, const identity& domain, const bytes& advert, search_effects& out) const;
 
   /// Tells `to` which nodes are nearer to the domain, and which introducers have offered themselves under this alias.
@@ -151,6 +159,7 @@ private:
   };
   struct lookup {
     identity name; ///< the domain, or its alias
+    bool is_secret = false;
     search_place place = 0;
     std::optional<std::uint64_t> version;
     std::vector<path> paths;

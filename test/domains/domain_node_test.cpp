@@ -1,6 +1,8 @@
 // Complete domains of several nodes: founding, joining, leaving, merging, restarts.
 #include "domains/domain_world.hpp"
 
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
 #include <doctest/doctest.h>
 
 namespace hanse::test::domain_node_test {
@@ -40,6 +42,30 @@ void start_two(domain_world& w, const domain_config& config = two_instances()) {
   REQUIRE(w.enter(13, config, good, "west"));
   REQUIRE(w.enter(15, config, good, "east"));
   w.run(5000);
+}
+
+/// A private domain with the introducer 11 and further members up to `last`, all of which have links.
+domain_config start_office(domain_world& w, std::uint64_t last, bool has_entries = true) {
+  domain_config c;
+  c.domain = id(1);
+  c.version = 1;
+  c.auth = auth_mechanism::psk;
+  c.introducers = {introducer_of(11)};
+  for (const auto action : {domain_action::admit, domain_action::expel})
+    c.permissions.level_max.at(static_cast<std::size_t>(action)) = level_default;
+  set_value_entries(c, has_entries);
+  for (std::uint64_t n = 11; n <= last; ++n) {
+    w.add(n);
+    for (std::uint64_t earlier = 11; earlier < n; ++earlier) w.link(earlier, n);
+    REQUIRE(w.enter(n, c, good));
+    w.run(5000);
+  }
+  return c;
+}
+
+void split(domain_world& w, std::initializer_list<std::uint64_t> some, std::initializer_list<std::uint64_t> others) {
+  for (const auto a : some)
+    for (const auto b : others) w.unlink(w.node(a), w.node(b));
 }
 
 } // namespace
@@ -352,6 +378,114 @@ TEST_CASE("members move by themselves to the domain that the owner names as the 
   for (std::uint64_t n = 11; n <= 13; ++n) CHECK(w.members(n, id(2)).size() == 3);
 }
 
+TEST_CASE("a member that was away learns of a new introducer from any node of the domain") {
+  domain_world w;
+  auto c = start_office(w, 13);
+  split(w, {13}, {11, 12});
+  c.version = 2;
+  c.introducers = {introducer_of(14)};
+  REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.publish(sign(c, key(1)), w.now, out); }));
+  for (const std::uint64_t n : {14U, 15U}) {
+    w.add(n);
+    for (const std::uint64_t other : {11U, 12U, 14U})
+      if (other != n) w.link(n, other);
+    REQUIRE(w.enter(n, c, good));
+    w.run(30'000);
+  }
+  REQUIRE(w.with(14, [&](auto& m, auto& out) { return m.expel(id(1), id(11), w.now, out); }));
+  w.run(15'000);
+  REQUIRE(w.report(11).role == domain_role::expelled);
+  SUBCASE("the new introducer") {
+    w.link(13, 14);
+    w.run(15'000);
+    CHECK(w.report(13).state == w.report(14).state);
+  }
+  SUBCASE("a member that has joined meanwhile") {
+    w.link(13, 15);
+  }
+  SUBCASE("the expelled introducer") {
+    w.link(11, 13);
+  }
+  CHECK(w.report(13).version == 2);
+  CHECK(w.node(13).reached.contains(id(14)));
+}
+
+TEST_CASE("a member that was away follows to the successor, although all others have left the predecessor") {
+  domain_world w;
+  auto last = start_office(w, 12), next = last;
+  split(w, {12}, {11});
+  last.version = 2;
+  last.successor = next.domain = id(2);
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.enter({sign(next, key(2)), good}, w.now, out); }));
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.publish(sign(last, key(1)), w.now, out); }));
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.leave(id(1), w.now, out); }));
+  w.run(30'000);
+  REQUIRE(w.report(11).role == domain_role::outside);
+  w.link(11, 12);
+  w.run(30'000);
+  CHECK(w.members(12, id(2)).size() == 2);
+}
+
+TEST_CASE("an introducer closes the old branch of a member that was demoted, and that a lower rank has expelled") {
+  constexpr std::uint64_t mia = 12, dave = 13, carl = 14, friend_of_mia = 15, friend_of_friend = 16, late_friend = 17;
+  for (const bool has_entries : {true, false})
+    for (const bool hears_branch_first : {true, false}) {
+      CAPTURE(has_entries);
+      CAPTURE(hears_branch_first);
+      domain_world w;
+      start_office(w, carl, has_entries);
+      const auto promote = [&w](std::uint64_t by, std::uint64_t who, member_level level) {
+        REQUIRE(w.with(by, [&](auto& m, auto& out) { return m.promote(id(1), id(who), level, w.now, out); }));
+        w.run(15'000);
+      };
+      promote(11, mia, 3);
+      promote(11, dave, 5);
+      promote(mia, 20, 30); // the expeller knows of this admission, so it stays
+      split(w, {mia, carl}, {11, dave});
+      promote(11, mia, 8);
+      split(w, {11}, {dave});
+      REQUIRE(w.with(dave, [&](auto& m, auto& out) { return m.expel(id(1), id(mia), w.now, out); }));
+
+      promote(mia, carl, 9);
+      promote(carl, friend_of_friend, 20);
+      promote(mia, friend_of_mia, 9);
+      split(w, {mia}, {carl});
+      promote(mia, late_friend, 9);
+      if (!hears_branch_first) w.link(11, dave);
+      w.run(15'000);
+      w.link(carl, dave);
+      w.run(15'000);
+      CHECK(w.machine(dave).membership(id(1))->is_member(id(friend_of_mia)) == hears_branch_first);
+      w.link(11, dave);
+      w.run(30'000);
+      const auto late = w.machine(mia).news_for(id(1), {});
+      if (late) // only the new form travels in files
+        for (const auto& item : *late)
+          REQUIRE(w.with(dave, [&](auto& m, auto& out) { return m.take_news(id(1), id(carl), item, w.now, out); }));
+      w.run(30'000);
+
+      auto rest = std::vector{id(11), id(dave), id(carl), id(20)};
+      std::ranges::sort(rest);
+      for (const std::uint64_t n : {std::uint64_t{11}, dave, carl}) CHECK(w.members(n) == rest);
+      CHECK(w.report(carl).level == level_default);
+      CHECK(std::ranges::count(w.report(11).expelled_outright, id(mia)) == 1);
+      const auto blocks = w.report(11).blocks;
+      w.run(60'000);
+      CHECK(w.report(11).blocks == blocks);
+    }
+}
+
+TEST_CASE("an introducer does not repeat an expulsion that outranks all that its target has been") {
+  domain_world w;
+  start_office(w, 13);
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(12), 5, w.now, out); }));
+  w.run(15'000);
+  const auto blocks = w.report(11).blocks;
+  REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.expel(id(1), id(13), w.now, out); }));
+  w.run(30'000);
+  CHECK(w.report(11).blocks == blocks + 1);
+}
+
 TEST_CASE("a member that continued from an old backup is marked, can still write, and can be unmarked") {
   domain_world w;
   auto old_form = two_instances(); // in which a value is a block
@@ -515,6 +649,33 @@ TEST_CASE("strangers hear nothing of a private domain, but refer a node that has
   w.run(5'000);
   CHECK(w.machine(13).advert(id(1)));
   CHECK_FALSE(w.machine(66).advert(id(1)));
+}
+
+TEST_CASE("a secret search finds a private domain, and names it to no node") {
+  domain_world w;
+  w.add(66);
+  start_office(w, 11);
+  w.link(11, 66);
+  w.run(60'000);
+  w.config.search.per_source_max = 0; // so the introducer is found only by a referral
+  w.add(13);
+  w.link(13, 66);
+  w.links.insert({{id(11), id(13)}, {id(13), id(11)}});
+  w.observe = [](const identity& to, byte_view body) {
+    if (to != id(13)) CHECK(as_text(body).find(as_text(id(1).bytes())) == std::string_view::npos);
+  };
+  REQUIRE(w.with(13, [&](auto& m, auto& out) {
+    m.find_secretly(id(1), w.now, out);
+    return ok();
+  }));
+  w.run(30'000);
+  CHECK(w.machine(13).advert(id(1)));
+
+  domain_effects answer; // another node repeats that proof
+  const auto seek = internal::encode_array(3U, 1U, search_proof_of(id(1), id(13)), 0U);
+  REQUIRE(w.machine(11).receive(id(66), domain_channel::advert, {}, seek, w.now, answer));
+  REQUIRE(answer.size() == 1);
+  CHECK(domain_search::takes(std::get<domain_message>(answer.front()).body));
 }
 
 TEST_CASE("membership messages from strangers are refused, and change nothing") {

@@ -1,4 +1,5 @@
 // Calls to a domain: how they are shared among its members, and what happens to them when a member fails.
+#include "domains/samples.hpp"
 #include "kit/seeds.hpp"
 #include "services/jobs.hpp"
 
@@ -461,6 +462,39 @@ TEST_CASE("a service is upgraded node by node under load, and no call of either 
   s.w.run_for(30'000);
   for (const auto& answer : of_old) CHECK((*answer && **answer));
   for (const auto& answer : of_new) CHECK((*answer && **answer));
+}
+
+TEST_CASE("a stranger's first call finds a domain by its identity, whoever owns it, and is handled once") {
+  for (const unsigned variant : {0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U}) {
+    const bool is_of_group = (variant & 1U) != 0, is_private = (variant & 2U) != 0, is_reliable = (variant & 4U) != 0;
+    CAPTURE(variant);
+    journal done;
+    const time_ms work_ms = 1500; // a stream would repeat the call meanwhile
+    test::world w{test::seed()};
+    domain_config config;
+    config.domain = is_of_group ? identity_of(test::two_of_three()) : test::id(1);
+    config.version = 1;
+    config.auth = is_private ? auth_mechanism::psk : auth_mechanism::none;
+    w.start("server", [&](node& n) {
+      using worker = timed_worker<first::worker_actor, first::job, first::receipt>;
+      REQUIRE(n.spawn_engine<first::worker_actor, worker>({.serves = {config.domain}}, "server", &done, &work_ms));
+    });
+    config.introducers = {make_introducer(w["server"].core()->advert)};
+    const auto advert = is_of_group ? *attach(config, test::signed_by(config, {test::two_of_three()}, {1, 2}))
+                                    : sign(config, test::key(1));
+    REQUIRE(w.start("keeper").node->parts());
+    REQUIRE(w["server"].join(to_ticket(advert), {.psk = is_private ? "correct-horse-battery-staple" : ""}));
+    w.run_for(600'000);
+
+    REQUIRE(w.start("caller").node->parts());
+    w.run_for(1000);
+    REQUIRE_FALSE(w["caller"].parts()->domains->advert(config.domain));
+    const auto worker = w["caller"].remote<first::worker_actor>(config.domain, {.reliable = is_reliable});
+    const auto answer = w.ask<first::receipt>(worker, first::job{"first"});
+    CHECK((answer ? answer->text : to_string(answer.error())) == "server");
+    w.run_for(60'000);
+    CHECK(done == journal{"first"});
+  }
 }
 
 TEST_CASE("a call that no member serves does not wait for a member that is gone") {

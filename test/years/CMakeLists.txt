@@ -17,6 +17,8 @@ foreach(replay IN ITEMS
     1798993591536:1,5,9,10,11,13,14,15 # a get begins after a sleep, before the holder is linked again
     1798993591648:2,14,16,18 # a member leaves before it has heard of its promotion
     1799041866219:1,2,5,8,9,10,16,19 # an introducer loses its disk, and only an archive admits the one member that is left
+    9100025:15,22,23,25,26,27 # a member misses a new introducer and a succession, and all have left the predecessor
+    9100030:1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24 # a member misses a succession, and returns to an introducer that was never in the predecessor
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})
   add_test(NAME sim_years_seed_${seed} COMMAND years)
@@ -25,6 +27,9 @@ endforeach()
 # The whole seed of that promotion also expels the old introducer at once.
 add_test(NAME sim_years_quick_expulsion COMMAND years 1 1798917740150)
 set_tests_properties(sim_years_quick_expulsion PROPERTIES LABELS sim)
+# A new introducer admits a member whose low rank a successor has inherited.
+add_test(NAME sim_years_inherited_demotion COMMAND years 1 9100047)
+set_tests_properties(sim_years_inherited_demotion PROPERTIES LABELS sim)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_years_new_seeds COMMAND years ${new_seeds} ${HANSE_FIRST_SEED})

@@ -72,7 +72,7 @@ person& club::add_member() {
 void club::join(const person& p) {
   w.note(p.name + " joins");
   await("a newcomer joins", [&] {
-    auto joined = w[p.name].join(ticket_, {.timeout_ms = 100'000}); // the simulator ends a call after two minutes
+    auto joined = w[p.name].join(ticket_, {.psk = psk_, .timeout_ms = 100'000}); // a call ends after two minutes
     if (joined.code() == hanse::errc::timed_out) return false;
     done(std::move(joined), "a newcomer joins");
     return true;
@@ -132,6 +132,14 @@ void club::upgrade() {
   config.stack.membership.id = hanse::protocol_stack{}.membership.id;
   publish(*introducer);
   w.run_for(2'000);
+}
+
+void club::make_private() {
+  w.note("the domain becomes private");
+  psk_ = "correct-horse-battery-staple";
+  config.auth = hanse::auth_mechanism::psk;
+  publish(*introducer);
+  for (const auto* p : members()) join(*p);
 }
 
 void club::change_owner(const std::function<void()>& meanwhile) {
@@ -242,7 +250,8 @@ void club::await_values(const people& group, const values& books, const std::str
 
 bool club::knows_members(const person& p) {
   std::map<hanse::identity, hanse::member_level> wanted, seen;
-  for (const auto* m : members()) wanted[m->id] = m->level;
+  for (const auto& m : everybody)
+    if (m.is == standing::member || m.is == standing::away) wanted[m.id] = m.level;
   for (const auto& m : done(at(p).domains->members(domain()), "a node lists members"))
     seen[m.view.member] = m.view.level;
   return seen == wanted;

@@ -16,7 +16,7 @@ using values = std::map<std::string, std::string>;
 inline constexpr time_ms day_ms = 86'400'000;
 inline constexpr std::size_t quota_bytes = std::size_t{1} << 20;
 
-enum class standing : std::uint8_t { member, departed, expelled };
+enum class standing : std::uint8_t { member, away, departed, expelled };
 
 struct person {
   std::string name;
@@ -45,7 +45,7 @@ public:
 
   hanse::node_parts at(const person& p) { return done(w[p.name].parts(), "a node runs"); }
   const hanse::identity& domain() const { return config.domain; }
-  people members();
+  people members(); ///< without one that is away
   bool may_write(const person& p) const { return config.permissions.allows(hanse::domain_action::record, p.level); }
 
   // --- nodes ---
@@ -62,6 +62,7 @@ public:
   void publish(const person& where); ///< the next version of `config`
   void checkpoint(const person& maker);
   void upgrade();
+  void make_private(); ///< gives the domain and its members a pre-shared key
   void change_owner(const std::function<void()>& meanwhile);
 
   // --- users ---
@@ -96,7 +97,7 @@ private:
 
   bool are_laptops_; ///< their addresses are always out of date, so they have to hear each other
   std::size_t owners_ = 0;
-  std::string ticket_;
+  std::string ticket_, psk_;
 };
 
 } // namespace years

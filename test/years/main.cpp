@@ -1,6 +1,7 @@
 // Generates years in the life of a domain. Each seed draws some of the things that users, operators and the owner do.
 // After each of them, all members must have what the books say. At the end, so must a newcomer, and it must be able to
-// write. Usage: years [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// write. Then a member is away during some changes of the domain, and must catch up.
+// Usage: years [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
 #include "years/club.hpp"
 
 #include <hanse/actors/node_parts.hpp>
@@ -14,7 +15,7 @@
 namespace years {
 namespace {
 
-constexpr int steps_per_seed = 8;
+constexpr int steps_per_seed = 8, absences_per_seed = 2;
 constexpr std::uint64_t keys = 5;
 constexpr hanse::member_level reader_level = 200;
 
@@ -638,7 +639,7 @@ void voyage(step& s) {
 
 struct feature {
   const char* name;
-  std::uint32_t permille; ///< of the seeds have it
+  std::uint32_t permille; ///< of the seeds have it, or of the changes are it
   void (*perform)(step&);
 };
 
@@ -666,6 +667,58 @@ constexpr std::array<feature, 22> features{{
     {"voyage", 400, voyage},
     {"replacement", 200, replacement},
 }};
+
+// --- a member that is away during a change ---
+
+void admission(step& s) {
+  s.c.add_member();
+}
+
+constexpr std::array<feature, 11> changes{{
+    {"admission", 100, admission},
+    {"expulsion", 50, expulsion},
+    {"departure", 50, departure},
+    {"new_level", 50, new_level},
+    {"replacement", 50, replacement},
+    {"checkpoint", 100, checkpoint},
+    {"new_permission", 50, new_permission},
+    {"new_introducer", 200, new_introducer},
+    {"upgrade", 100, upgrade},
+    {"successor", 100, successor},
+    {"abandoned_predecessor", 150, abandoned_predecessor},
+}};
+
+/// A member misses a change or two. Sometimes only the introducer runs when it returns.
+void miss_changes(step& s) {
+  auto& c = s.c;
+  auto& absentee = s.any_guest();
+  c.w.run_for(100); // for the disks
+  c.w.note(absentee.name + " goes away");
+  c.w.crash(absentee.name);
+  absentee.is = standing::away;
+  for (auto count = 1 + s.random.below(2); count > 0; --count) {
+    const auto* change = changes.begin();
+    for (auto lot = s.random.below(1000); lot >= change->permille; ++change) lot -= change->permille;
+    if (c.w.number_fault(std::string{change->name} + " without " + absentee.name)) change->perform(s);
+    c.await_agreement();
+  }
+  s.write_some(c.members());
+  if (s.one_in(2)) c.w.sleep((1 + s.random.below(60)) * day_ms);
+  c.w.run_for(15'000); // members that leave a predecessor finish that
+  std::vector<std::string> stopped;
+  if (s.one_in(2))
+    for (const auto& p : c.everybody)
+      if (&p != c.introducer && c.w.is_up(p.name)) c.w.crash(stopped.emplace_back(p.name));
+  c.w.restart(absentee.name);
+  absentee.is = standing::member;
+  c.await("a member that was away catches up", [&] {
+    const auto own = c.at(absentee).domains->report(c.domain());
+    return own && own->state == c.done(c.at(*c.introducer).domains->report(c.domain()), "a report").state;
+  });
+  s.write_some({&absentee, c.introducer});
+  for (const auto& name : stopped) c.w.restart(name);
+  c.await_agreement();
+}
 
 void judge_newcomer(club& c) {
   const auto& p = c.add_member();
@@ -712,6 +765,10 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
   c.await_agreement();
   judge_newcomer(c);
   if (last.one_in(2) && w.number_fault("quiet_time")) quiet_time(last);
+  if (last.one_in(2) && w.number_fault("private")) c.make_private();
+  for (int i = 0; i < absences_per_seed; ++i)
+    if (step s{c, hanse::seeded_random{plan.next_u64()}}; w.number_fault("absence " + std::to_string(i)))
+      miss_changes(s);
   lived_ms += w.wall_ms() - began_ms;
 }
 

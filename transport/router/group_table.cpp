@@ -70,7 +70,7 @@ bool group_table::may_get_members(const envelope& e, const error& why) const {
   return std::ranges::any_of(directory_.explain(request_of(e)).candidates, is_unknown);
 }
 
-expected<unit> group_table::start(const post& p) {
+expected<unit> group_table::start(const post& p, bool awaits_domain) {
   const auto& e = p.message;
   if (e.kind != message_kind::tell && e.kind != message_kind::ask)
     return error{errc::bad_value, "an answer goes to the one who asked"};
@@ -81,6 +81,8 @@ expected<unit> group_table::start(const post& p) {
   entry g;
   g.original = p;
   g.since_ms = scope_.now();
+  g.awaits_domain = awaits_domain;
+  if (awaits_domain) scope_.out.unknown.insert(e.destination);
   entries_.insert_or_assign(e.id, std::move(g));
   find_members(e.id);
   return ok();
@@ -93,7 +95,7 @@ void group_table::find_members(message_id id) {
   const auto now = scope_.now();
   auto decided = choose(e);
   if (!decided) {
-    const bool soon = may_get_members(e, decided.error());
+    const bool soon = may_get_members(e, decided.error()) || (g.awaits_domain && decided.code() == errc::not_found);
     const bool is_sought = soon && scope_.lookup && scope_.lookup->seek_members(e, g.since_ms);
     if ((is_sought || (soon && now < g.since_ms + route_patience_ms)) && now + resolve_again_ms < e.expires_ms())
       return set_timer(id, g, now + resolve_again_ms);

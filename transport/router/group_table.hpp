@@ -21,8 +21,9 @@ public:
   group_table(router_scope& scope, directory& known, request_table& requests)
       : scope_(scope), directory_(known), requests_(requests), load_(known.load()) {}
 
-  /// Starts a message that has its id. Errors: `bad_value`, `constraint`, `queue_full`.
-  expected<unit> start(const post& p);
+  /// Starts a message that has its id. With `awaits_domain`, its destination is unknown, and it waits for a domain of
+  /// that identity to be found. Errors: `bad_value`, `constraint`, `queue_full`.
+  expected<unit> start(const post& p, bool awaits_domain = false);
 
   /// Returns the next copy to post. Call it after every other function.
   std::optional<post> next_copy();
@@ -58,7 +59,7 @@ private:
     std::optional<group_send> machine;        ///< none until the members are known
     std::map<std::size_t, message_id> copies; ///< under way, by member
     std::map<std::size_t, sent_copy> last;    ///< of each member that was sent a copy
-    bool is_to_domain = false, is_trial = false;
+    bool is_to_domain = false, is_trial = false, awaits_domain = false;
     bool may_be_handled = false; ///< by a member whose copy has ended
     bool is_unhandled = true;    ///< every copy so far was refused
     time_ms since_ms = 0;

@@ -75,6 +75,7 @@ bool identity_lookup::seek(const search_request& request) {
   auto& s = found->second;
   s.request.until_ms = std::max(s.request.until_ms, request.until_ms);
   if (!request.host) s.request.host = {};
+  s.request.may_be_domain |= request.may_be_domain;
   if (s.is == sought::stage::has_failed && flood.publishes() && now() < request.until_ms) s.is = sought::stage::waits;
   return s.is != sought::stage::has_failed || !expected_.empty();
 }
@@ -170,6 +171,7 @@ void identity_lookup::end_round(sought& s) {
   auto& source_debt_ms = debts_[s.request.source];
   source_debt_ms = std::max(source_debt_ms, now()) + 2 * fruitless_round_ms;
   debt_ms_ = std::max(debt_ms_, now()) + fruitless_round_ms;
+  if (s.request.may_be_domain && s.pause_ms == 0) directory_.scope_.out.unknown.insert(s.request.subject);
   auto& m = misses_.at(s.request.subject);
   m = {std::min(m.count + 1, counted_misses_max), now()};
   plan_round(s);

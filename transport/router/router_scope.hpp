@@ -92,11 +92,13 @@ struct router_effects {
   std::vector<receiver> released;                            ///< gateways of engines that have left this node
   std::vector<std::pair<identity, engine_backlog>> backlogs; ///< of engines that are behind, or have just caught up
   std::vector<receiver> resumed;                             ///< links; see pool_effects
+  std::set<identity> unknown; ///< destinations that messages wait for, and that may be domains
 
   bool empty() const noexcept {
     return writes.empty() && adverts.empty() && to_links.empty() && to_carriers.empty() && close.empty() &&
            dial.empty() && not_dialled.empty() && waiting.empty() && peers.empty() && deliveries.empty() &&
-           answers.empty() && gone.empty() && released.empty() && backlogs.empty() && resumed.empty();
+           answers.empty() && gone.empty() && released.empty() && backlogs.empty() && resumed.empty() &&
+           unknown.empty();
   }
 };
 

@@ -17,7 +17,9 @@ bool is_sought(router_parts& r, const envelope& e, const error& why, time_ms sin
     return false;
   }
   const auto rounds_until_ms = std::min(until_ms, since_ms + ttl_default_ms);
-  if (why == errc::no_route) return r.lookup.seek({e.destination, e.source, rounds_until_ms});
+  const bool is_from_program =
+      e.kind == message_kind::ask || (e.kind == message_kind::tell && !e.protocol.name.starts_with("hanse."));
+  if (why == errc::no_route) return r.lookup.seek({e.destination, e.source, rounds_until_ms, {}, is_from_program});
   if (why == errc::no_address && host && !r.known.adverts().node(host))
     return r.lookup.seek({host, e.source, rounds_until_ms});
   // An engine that has ended may run again. Without a flood, only a link to its node would have told us.

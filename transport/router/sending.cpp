@@ -353,10 +353,16 @@ static void start_group(router_parts& r, post p) {
   if (p.message.trace) r.scope.observer.traced_post(p);
   const bool is_to_domain = r.known.domain(p.message.destination) != nullptr;
   const auto* sender = r.engines.find(p.message.source);
+  const bool is_durable_send = p.reliable && sender && sender->is_durable;
+  // A domain that a group owns has the group's identity. Only a node that runs domains can look for it.
+  const bool is_unknown_group = p.message.destination.kind() == identity_kind::composite &&
+                                !r.known.options().groups.contains(p.message.destination);
+  const bool awaits_domain =
+      is_unknown_group && !is_to_domain && !is_durable_send && r.services.of_protocol(value_write_protocol().name);
   // The members of a group must give equal answers, whichever version they run. The one member of a domain gets the
   // header, but must not depend on it: the pieces of a large message would go to different members. A header
   // with a lineage stays in any case, because the members' gates need it.
-  const bool keeps_header = is_to_domain || has_lineage(p.message);
+  const bool keeps_header = is_to_domain || awaits_domain || has_lineage(p.message);
   auto body = p.message.body;
   auto started = remove_call_header(p.message);
   if (!started)
@@ -364,10 +370,10 @@ static void start_group(router_parts& r, post p) {
         started.code(),
         "a group or domain takes only calls that fit one message, through a handle that was made with their interface"};
   if (keeps_header) p.message.body = std::move(body);
-  if (is_to_domain && p.reliable && sender && sender->is_durable)
+  if (is_to_domain && is_durable_send)
     started = error{errc::constraint, "a durable engine repeats its reliable messages after a crash, so it must send "
                                       "them to one engine, not to a domain"};
-  if (started) started = r.groups.start(p);
+  if (started) started = r.groups.start(p, awaits_domain);
   if (started) return send_copies(r);
   r.scope.observer.dropped(&p.message, started.error());
   outcomes::fail_post(r, p, started.error());
@@ -492,7 +498,15 @@ static void forward(router_parts& r, envelope&& e, const route& way) {
   post again; // its destination has become known as a group meanwhile, or its link has closed
   if (const auto* request = r.requests.find(e.id); request && request->group == 0) {
     again.token = request->token; // the group answers the sender
+    again.is_patient = request->is_patient;
+    again.delays_stop = request->delays_stop;
     again.reply_to = r.requests.take(e.id)->reply_to;
+  }
+  if (e.stream && r.known.domain(e.destination)) { // the stream would repeat it, and each copy would be handled
+    const error why{errc::constraint, "its destination is a domain, which has no streams"};
+    with_streams(r, [&](auto& fx) { r.streams.give_up(e.source, e.destination, e.id, why, r.now(), fx); });
+    e.stream.reset();
+    again.reliable = true;
   }
   again.message = std::move(e);
   start_group(r, std::move(again));

@@ -41,12 +41,15 @@ struct domain_node::entry {
   time_ms follows_at = 0;                   ///< next search for the domain's successor
   std::optional<time_ms> removes_at;        ///< when an introducer next looks for silent members
   std::map<identity, time_ms> silent_since; ///< the members that it has found
-  bool is_complete = false;                 ///< at the last view, the membership lacked nothing
-  std::vector<bytes> inherited_adverts;     ///< as in the map
-  std::vector<identity> predecessors;       ///< what these adverts prove, the latest first
-  std::optional<time_ms> carries_at = 0;    ///< when its values next go on to the heir
-  identity witness;                         ///< names the archive that this node fetches, and is no member here yet
-  errc inheritance_refusal = errc::none;    ///< the last one that was logged
+  std::map<identity, time_ms> compares_at;  ///< by link: when adverts may next be compared with that node
+  /// By link: when that member is told of the succession. Empty if it has been told, or has spoken in this domain.
+  std::map<identity, std::optional<time_ms>> reminds_at;
+  bool is_complete = false;              ///< at the last view, the membership lacked nothing
+  std::vector<bytes> inherited_adverts;  ///< as in the map
+  std::vector<identity> predecessors;    ///< what these adverts prove, the latest first
+  std::optional<time_ms> carries_at = 0; ///< when its values next go on to the heir
+  identity witness;                      ///< names the archive that this node fetches, and is no member here yet
+  errc inheritance_refusal = errc::none; ///< the last one that was logged
 
   /// Null if the domain runs another protocol.
   domain_lattice* lattice() const { return dynamic_cast<domain_lattice*>(membership.get()); }

@@ -40,9 +40,10 @@ inline time_ms search_deadline(const envelope& e, time_ms since_ms) {
 /// An identity that has no advert here, or whose advert may be out of date.
 struct search_request {
   identity subject;
-  identity source;      ///< the engine or node here that is charged for the search
-  time_ms until_ms = 0; ///< in a large network, the search is repeated until then
-  identity host = {};   ///< if set, the search begins later, and a link to this node ends it
+  identity source;            ///< the engine or node here that is charged for the search
+  time_ms until_ms = 0;       ///< in a large network, the search is repeated until then
+  identity host = {};         ///< if set, the search begins later, and a link to this node ends it
+  bool may_be_domain = false; ///< if the first round finds nothing, the subject goes into router_effects::unknown
 };
 
 class identity_lookup {
