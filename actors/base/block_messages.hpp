@@ -98,6 +98,7 @@ struct block_domain_report {
   storage_stats stats;
   std::size_t trees = 0; ///< trees of topics that searches follow
   replica_shortfalls shortfalls = {};
+  std::vector<digest> unreplicated = {}; ///< the root blocks of the first few puts of which no member holds a replica
 };
 
 struct block_report {

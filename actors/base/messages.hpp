@@ -101,6 +101,9 @@ struct topic_report {
   std::vector<topic_keeping> keepers = {};    ///< also this node
   std::uint64_t unconfirmed_events = 0;       ///< that this node holds because no keeper has them yet
   std::vector<identity> awaited_keepers = {}; ///< they may have events that are missing here, and do not answer
+  bool is_copying = false;                    ///< this node keeps the topic, and still fetches from other logs
+  bool holds_overdue_events = false;          ///< beyond its retention, because another keeper may need them
+  std::uint64_t forced_drops = 0;             ///< such events that it has dropped since its start, for lack of room
 };
 
 } // namespace hanse

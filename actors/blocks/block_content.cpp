@@ -330,6 +330,8 @@ block_report block_shell::report() {
       d.members = e->members.size() + 1;
       if (e->machine) d.stats = e->machine->stats();
       d.shortfalls = e->repairs.found;
+      constexpr std::size_t unreplicated_max = 8;
+      if (auto roots = checked(disk_->own->unreplicated(domain, unreplicated_max, now()))) d.unreplicated = *roots;
       if (const auto trees = trees_.find(domain); trees != trees_.end()) d.trees = trees->second.size();
     }
     if (const auto u = usage.find(domain); u != usage.end()) d.usage = u->second;

@@ -45,6 +45,7 @@ enum ledger_statement : std::size_t {
   ledger_end_refusal,
   ledger_refusers,
   ledger_forget_refusals,
+  ledger_unreplicated,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -153,7 +154,9 @@ sqlite_format ledger_format() {
         " (SELECT count(*) FROM claim WHERE put = (SELECT id FROM put WHERE root = ?2 AND domain = ?1))"),
        ("SELECT member FROM refusal WHERE domain = ?1 AND until > ?3 AND until <= ?3 + pause"
         " AND blocks <= (SELECT count(*) FROM claim WHERE put = ?2)"),
-       "DELETE FROM refusal WHERE domain = ?1"},
+       "DELETE FROM refusal WHERE domain = ?1",
+       ("SELECT root FROM put WHERE root > x'' AND domain = ?1 AND until > ?2"
+        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = put.root) ORDER BY root LIMIT ?3")},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -344,6 +347,13 @@ expected<std::optional<put_ledger::shortfall>> put_ledger::next_shortfall(const 
 expected<std::vector<digest>> put_ledger::claims_after(const put& p, const digest& after, std::size_t count) {
   sqlite_file::query q{file_, ledger_claims_after};
   q.number(1, p.id).blob(2, after.view()).number(3, count);
+  return digests_of(q);
+}
+
+expected<std::vector<digest>> put_ledger::unreplicated(const identity& domain, std::size_t count,
+                                                       std::uint64_t now_ms) {
+  sqlite_file::query q{file_, ledger_unreplicated};
+  q.blob(1, domain.wire()).number(2, now_ms).number(3, count);
   return digests_of(q);
 }
 

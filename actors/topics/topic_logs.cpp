@@ -591,6 +591,7 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
   for (auto& fault : effects.faults) out.emplace_back(std::move(fault));
   for (const auto& [event, why] : effects.warnings)
     services.log(log_level::warning, event, {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+  if (effects.forced_drops != 0) forced_drops_[topic] += effects.forced_drops;
   if (effects.wakes)
     for (const auto token : log.machine->subscribers()) shell_.readable_.insert(token);
   shell_.perform(std::move(out));
@@ -639,9 +640,12 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
   const auto is_of_keeper = [](const auto& label) { return label.kind != internal::log_kind::tail; };
   if (const auto labels = closed_.find(topic); labels != closed_.end()) // its domain may not be loaded yet
     report.kept |= std::ranges::any_of(labels->second, is_of_keeper);
+  if (const auto drops = forced_drops_.find(topic); drops != forced_drops_.end()) report.forced_drops = drops->second;
   const auto* kept = find(topic);
+  report.is_copying = report.kept && (!kept || !kept->has_caught_up(shell_.now()) || kept->is_healing());
   if (!kept) return;
   const auto& log = kept->log();
+  report.holds_overdue_events = log.is_overdue();
   std::uint64_t lost = 0;
   for (const auto& hole : kept->holes()) lost += hole.range.last - hole.range.first + 1;
   if (report.kept)

@@ -206,6 +206,7 @@ void kept_topic::submit(time_ms now) {
   if (log_->is_overdue() && !was_overdue) look(now);
   if (const auto dropped = now >= warning_ms_ ? log_->take_forced_drops() : 0; dropped != 0) {
     warning_ms_ = now + drop_warning_pause_ms;
+    context_.out.forced_drops += dropped;
     context_.out.warnings.emplace_back(
         "topic_events_dropped",
         error{errc::table_full, "this node has run out of room for " + std::to_string(dropped) +

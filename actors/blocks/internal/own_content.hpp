@@ -72,6 +72,11 @@ public:
                                                                 time_ms now);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
 
+  /// Returns the roots of up to `count` puts that have no holder.
+  expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, time_ms now) {
+    return ledger_ ? ledger_->unreplicated(domain, count, now) : std::vector<digest>{};
+  }
+
   /// Call it before the first block of a copy leaves.
   expected<unit> begin_copy(const put_ledger::copy& c);
 

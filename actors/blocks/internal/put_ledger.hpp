@@ -85,6 +85,7 @@ public:
   expected<std::vector<digest>> held_by(const identity& member, const digest& after, std::size_t count);
   expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, std::uint64_t now_ms);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
+  expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, std::uint64_t now_ms);
 
   // --- copies that have failed ---
 

@@ -371,7 +371,13 @@ expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std:
 expected<signed_domain_advert> read_domain_advert(const std::string& ticket_or_file) {
   HANSE_TRY(const auto read, read_domain(ticket_or_file));
   if (const auto* advert = std::get_if<signed_domain_advert>(&read)) return *advert;
-  return complete(std::get<domain_file>(read));
+  const auto& file = std::get<domain_file>(read);
+  auto advert = complete(file);
+  if (advert.code() != errc::threshold_not_met) return advert;
+  return error{
+      errc::threshold_not_met,
+      "too few owners have signed the file (" + std::to_string(file.signatures.size()) +
+          " so far); `hanse domain show` lists who is missing, and each of them signs with `hanse domain sign`"};
 }
 
 } // namespace hanse::app

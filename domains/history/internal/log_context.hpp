@@ -60,6 +60,7 @@ struct log_effects {
   std::vector<std::pair<publication_done, expected<unit>>> outcomes;
   std::vector<peer_faulted> faults;
   std::vector<std::pair<std::string_view, error>> warnings;
+  std::uint64_t forced_drops = 0;     ///< see topic_log::take_forced_drops
   std::optional<log_label> ended_log; ///< the commit ends it; erase it then
   bool wakes = false;                 ///< subscribers may be able to read on
 };

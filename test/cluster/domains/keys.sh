@@ -13,7 +13,10 @@ done
 "$hanse" id group --threshold 2 "${who[alice]}" "${who[bob]}" "${who[carol]}" --out board.json >/dev/null
 "$hanse" domain psk --out lab.psk >/dev/null
 "$hanse" domain create --owner board.json --name lab --auth psk --introducer "$ticket" --out lab.json >/dev/null
-for p in alice carol; do "$hanse" domain sign lab.json --key $p.key >/dev/null; done
+for p in alice carol; do
+  refused 'hanse domain sign' on a domain publish lab.json --psk-file lab.psk
+  "$hanse" domain sign lab.json --key $p.key >/dev/null
+done
 lab=$(value "$("$hanse" --json domain show lab.json)" ticket)
 on a domain publish lab.json --psk-file lab.psk >/dev/null
 for n in b c; do on $n domain join "$lab" --psk-file lab.psk >/dev/null; done

@@ -26,7 +26,8 @@ using nlohmann::json;
 using std::chrono::milliseconds;
 
 constexpr milliseconds join_poll_interval{100};
-constexpr std::chrono::seconds expel_pause{5};      // at a terminal; a question would stop scripts that have one
+constexpr std::chrono::seconds expel_pause{5}; // at a terminal; a question would stop scripts that have one
+constexpr milliseconds removal_timeout{15'000};
 constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
 
 std::string clock_text(const json& ms) {
@@ -206,45 +207,69 @@ request_command about_domain(CLI::App& domain, command_context& context, std::st
   return r;
 }
 
-struct expel_options {
-  std::string domain, member;
+struct removal_options {
+  std::string domain, member, successor;
+  bool replaces = false;
 };
 
-/// This node cannot know what others hold for that member, so it always warns. It waits only for a person.
-void expel(command_context& c, const expel_options& o) {
-  if (!c.json)
-    c.err << "hanse: expelling " << o.member << " ends all replicas of the content that it has put.\n"
-          << "       To keep a file, `hanse get` it and `hanse put` it at another member first.\n"
-          << "       To keep all of them, use `hanse domain replace` instead.\n";
-  if (!c.json && ::isatty(STDERR_FILENO) == 1 && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp()) {
-    c.err << "Press Ctrl-C within " << expel_pause.count() << " seconds to keep it.\n" << std::flush;
-    std::this_thread::sleep_for(expel_pause);
-  }
-  const auto answer =
-      c.ask("expel the member", {{"command", "domain_expel"}, {"domain", o.domain}, {"member", o.member}});
-  if (answer) c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n'; });
+/// Says what the domain loses with a member. Returns false if it is known to lose nothing.
+bool print_losses(command_context& c, const removal_options& o, const json& answer) {
+  const auto topics = answer.value("last_copies", json::array());
+  for (const auto& topic : topics)
+    c.err << "hanse: " << o.member << " has the only full log of the topic " << field(topic, "name") << ".\n";
+  if (!o.replaces) c.err << "hanse: expelling " << o.member << " ends all replicas of the content that it has put.\n";
+  return !topics.empty() || !o.replaces;
+}
+
+/// Gives a person at a terminal time to stop a removal that loses something. Returns whether it has warned.
+bool warn_of_removal(command_context& c, const removal_options& o, json request) {
+  if (c.json || ::isatty(STDERR_FILENO) != 1 || ::tcgetpgrp(STDIN_FILENO) != ::getpgrp()) return false;
+  request["preview"] = true;
+  const auto preview = ask_node(c.socket(), request, removal_timeout); // the removal itself will report an error
+  if (!preview || !print_losses(c, o, *preview)) return false;
+  if (!o.replaces) c.err << "       To keep that content, use `hanse domain replace` instead.\n";
+  c.err << "Press Ctrl-C within " << expel_pause.count() << " seconds to keep " << o.member << ", and copy its data.\n"
+        << std::flush;
+  std::this_thread::sleep_for(expel_pause);
+  return true;
+}
+
+/// Expels or replaces a member. What it prints afterwards must be advice that can still be followed.
+void remove_member(command_context& c, const removal_options& o) {
+  json request{{"command", o.replaces ? "domain_replace" : "domain_expel"}, {"domain", o.domain}, {"member", o.member}};
+  if (o.replaces) request["successor"] = o.successor;
+  const bool has_warned = warn_of_removal(c, o, request);
+  const auto answer = c.ask(o.replaces ? "replace the member" : "expel the member", request, removal_timeout);
+  if (!answer) return;
+  c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n' << std::flush; });
+  if (c.json) return;
+  if (!has_warned) print_losses(c, o, *answer);
+  c.err << "hanse: keep that node's data_dir for now. `hanse node doctor` there names its puts without a replica.\n"
+           "       If you miss data and still trust the node, admit it again with `hanse domain promote`,\n"
+           "       run `hanse domain join` there, copy the data, and repeat this command.\n";
 }
 
 void add_operations(CLI::App& domain, command_context& context) {
   const auto add = [&](const char* name, const char* about, const std::string& example, const char* doing) {
     return about_domain(domain, context, name, about, example, doing);
   };
-  const auto add_with_member = [&](const char* name, const char* about, const std::string& example, const char* doing) {
-    auto r = add(name, about, " node3" + example, doing);
-    r.add("MEMBER", "member", "The node's identity, or its name")->required();
-    return r;
-  };
   add("leave", "Leave a domain", "", "leave the domain");
-  auto [expelling, e] = add_command(domain, context, "expel", "Expel a member, which then cannot join again by itself",
-                                    expel, "Example:\n  hanse domain expel lab node3");
-  expelling.add_option("DOMAIN", e.domain, "The domain's identity, or its name")->required();
-  expelling.add_option("MEMBER", e.member, "The node's identity, or its name")->required();
-  add_with_member("replace", "Give a member's place to another identity, as its key was lost or stolen", " hk1…",
-                  "replace the member")
-      .add("IDENTITY", "successor", "The identity of the node that takes its place")
-      ->required();
-  add_with_member("promote", "Change a member's level, or admit a node", " --level 5", "change the level")
-      .add<std::uint32_t>("--level", "level", "1 to 254; a smaller number may do more")
+  const auto add_removal = [&](const char* name, const char* about, const char* footer) {
+    auto removal = add_command(domain, context, name, about, remove_member, footer);
+    removal.first.add_option("DOMAIN", removal.second.domain, "The domain's identity, or its name")->required();
+    removal.first.add_option("MEMBER", removal.second.member, "The node's identity, or its name")->required();
+    return removal;
+  };
+  add_removal("expel", "Expel a member, which then cannot join again by itself",
+              "Example:\n  hanse domain expel lab node3");
+  auto [replacing, r] =
+      add_removal("replace", "Give a member's place to another identity, as its key was lost or stolen",
+                  "Example:\n  hanse domain replace lab node3 hk1…");
+  r.replaces = true;
+  replacing.add_option("IDENTITY", r.successor, "The identity of the node that takes its place")->required();
+  auto promote = add("promote", "Change a member's level, or admit a node", " node3 --level 5", "change the level");
+  promote.add("MEMBER", "member", "The node's identity, or its name")->required();
+  promote.add<std::uint32_t>("--level", "level", "1 to 254; a smaller number may do more")
       ->required()
       ->check(CLI::Range(1, 254));
   add("assume-current", "Declare that this node's data is complete, so that it need not wait for other members", "",

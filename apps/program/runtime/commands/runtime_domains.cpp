@@ -1,6 +1,7 @@
 // The control commands behind `hanse domain …`.
 #include "hanse/actors/domain_handle.hpp"
 #include "hanse/common/config/domain_file.hpp"
+#include "hanse/program/runtime/commands/last_copies.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
 #include "hanse/program/watch/lace_picture.hpp"
@@ -200,12 +201,23 @@ control_result domain_leave(const node_parts& n, control_request& r) {
   return domain_done(r, domain);
 }
 
-control_result domain_expel(const node_parts& n, control_request& r) {
+/// Expels a member, or replaces it if there is a `successor`. The answer names the topics whose last copy leaves with
+/// it. With "preview", it only names them.
+control_result remove_member(const node_parts& n, control_request& r, const std::optional<std::string>& successor) {
   const auto name = r.in.required_text("member");
+  const auto is_preview = r.in.flag("preview");
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
-  HANSE_CHECK(n.domains->expel(domain, member));
-  return domain_done(r, domain);
+  HANSE_TRY(const auto next, successor ? identity::parse(*successor) : identity{});
+  HANSE_TRY(auto topics, topics_with_last_copy_at(n, domain, member)); // an expelled member's records no longer count
+  if (!is_preview) HANSE_CHECK(next ? n.domains->replace(domain, member, next) : n.domains->expel(domain, member));
+  auto answer = is_preview ? json{{"domain", domain}} : domain_done(r, domain);
+  answer.update({{"member", member}, {"last_copies", std::move(topics)}});
+  return answer;
+}
+
+control_result domain_expel(const node_parts& n, control_request& r) {
+  return remove_member(n, r, std::nullopt);
 }
 
 control_result domain_promote(const node_parts& n, control_request& r) {
@@ -219,12 +231,7 @@ control_result domain_promote(const node_parts& n, control_request& r) {
 
 /// Gives the place of a member to another identity, because its key was lost or stolen.
 control_result domain_replace(const node_parts& n, control_request& r) {
-  const auto name = r.in.required_text("member"), successor = r.in.required_text("successor");
-  HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_TRY(const auto member, resolve_member(n, domain, name));
-  HANSE_TRY(const auto next, identity::parse(successor));
-  HANSE_CHECK(n.domains->replace(domain, member, next));
-  return domain_done(r, domain);
+  return remove_member(n, r, r.in.required_text("successor"));
 }
 
 /// The owner's key of a domain that `domain_create` has made at this node.

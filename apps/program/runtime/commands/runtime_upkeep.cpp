@@ -9,6 +9,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/command.hpp"
+#include "hanse/program/runtime/commands/last_copies.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
 #include "hanse/program/runtime/hosting/engine_host.hpp"
 #include "hanse/program/runtime/objects/failed_messages.hpp"
@@ -534,9 +535,8 @@ struct topic_waits {
   std::vector<identity> awaited, keepers;
 
   explicit topic_waits(const topic_report& r)
-      : name(r.info.advert.value.name.empty() ? to_short_string(r.info.advert.value.topic) : r.info.advert.value.name),
-        events(r.info.multicast.pending + r.awaiting_content), unconfirmed(r.unconfirmed_events),
-        awaited(r.awaited_keepers) {
+      : name(shown_name_of(r)), events(r.info.multicast.pending + r.awaiting_content),
+        unconfirmed(r.unconfirmed_events), awaited(r.awaited_keepers) {
     for (const auto& keeping : r.keepers) keepers.push_back(keeping.by);
   }
 
@@ -584,9 +584,24 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
         "hanse_topic_unconfirmed_events", w.unconfirmed));
 }
 
+/// Names the puts that only this node is known to have. Every member keeps the archive of a checkpoint as its own put.
+void report_unreplicated_puts(const node_parts& n, const block_domain_report& d, json& findings) {
+  const auto domain = d.unreplicated.empty() || d.members < 2 ? errc::not_found : n.domains->report(d.domain);
+  if (!domain) return;
+  std::string named;
+  for (const auto& root : d.unreplicated)
+    if (root != domain->checkpoint.archive_root) named += (named.empty() ? "" : ", ") + to_hex(root.view());
+  if (named.empty()) return;
+  findings.push_back(as_note(
+      finding("last_copy", false, "puts of this node have no replica, among them those with the root blocks " + named,
+              "Before you give up this node, `hanse get` that content and `hanse put` it at another member.",
+              to_short_string(d.domain))));
+}
+
 expected<unit> examine_replicas(const node_parts& n, json& findings) {
   HANSE_TRY(const auto report, n.blocks->report());
   for (const auto& d : report.domains) {
+    report_unreplicated_puts(n, d, findings);
     if (d.shortfalls.count == 0) continue;
     std::string named;
     for (const auto& c : d.shortfalls.named)
@@ -599,6 +614,49 @@ expected<unit> examine_replicas(const node_parts& n, json& findings) {
                                "Start or add a member that has capacity for them, and this node copies them there. "
                                "Until then, keep its data_dir.",
                                to_short_string(d.domain)));
+  }
+  return ok();
+}
+
+/// Reports the events that this node holds for a log replica, and those that it could not hold.
+void report_held_events(const topic_report& r, json& findings) {
+  const auto name = shown_name_of(r);
+  const auto* advice = "Start the log replica with the longest retention, which `hanse topic show` names.";
+  if (r.holds_overdue_events)
+    findings.push_back(as_note(
+        finding("held_events", false,
+                "this node holds events of " + name + " beyond its retention, until another log replica has them",
+                advice, name)));
+  if (r.forced_drops == 0) return;
+  const auto dropped =
+      with_gauge(finding("dropped_events", false,
+                         "since its start, this node has run out of room for " + std::to_string(r.forced_drops) +
+                             " events of " + name + " that a log replica had not confirmed",
+                         advice, name),
+                 "hanse_topic_dropped_events", r.forced_drops);
+  findings.push_back(r.holds_overdue_events ? dropped : as_note(dropped)); // a fault only while it can go on
+}
+
+/// Names the nodes that have the last copy of a topic. Only its replicas and the introducers do, since they can act.
+expected<unit> examine_logs(const node_parts& n, const std::vector<peer_info>& peers, json& findings) {
+  HANSE_TRY(const auto domains, n.domains->summaries());
+  HANSE_TRY(const auto reports, n.topics->reports());
+  const auto& self = n.node->id();
+  for (const auto& r : reports) {
+    report_held_events(r, findings);
+    const auto introduces = [&r](const domain_report& d) {
+      return d.introduces && d.origin() == r.info.advert.value.domain;
+    };
+    if (!r.kept && std::ranges::none_of(domains, introduces)) continue;
+    for (const auto& keeper : r.keepers) {
+      if (!has_last_copy(r, keeper, self)) continue;
+      const auto who = keeper.by == self ? "this node" : names_of_keepers({keeper.by}, peers);
+      findings.push_back(as_note(
+          finding("last_copy", false, who + " has the only full log of " + shown_name_of(r),
+                  "Before you give up that node, run `hanse topic keep` with the same `--age` and `--bytes` at another "
+                  "member, and wait until `hanse node doctor` there no longer says this.",
+                  shown_name_of(r))));
+    }
   }
   return ok();
 }
@@ -634,6 +692,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_order(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));
+  HANSE_CHECK(examine_logs(n, peers, findings));
   HANSE_CHECK(examine_replicas(n, findings));
   for (const auto& t : n.node->services().troubles())
     findings.push_back(finding(t.event.c_str(), false, t.why.detail, "", t.subject));
