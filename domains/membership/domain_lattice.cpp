@@ -28,10 +28,9 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
 }
 
 /// Returns the members whose levels this node has overridden, with these levels. A new introducer admits members before
-/// it can fetch the history from them, and that admission may prevail over the level that an old introducer has given.
+/// it can fetch the history from them, and that admission may prevail over the level that the member had.
 std::vector<member_view> lost_levels(const membership_map& map, const blocklace& lace) {
-  const auto retired = map.retired_introducers();
-  if (retired.empty()) return {};
+  if (map.retired_introducers().empty()) return {};
   const auto& g = lace.graph();
   std::map<identity, std::vector<block_index>> changes; // of each member, in causal order
   for (const auto b : lace.accepted()) {
@@ -51,8 +50,7 @@ std::vector<member_view> lost_levels(const membership_map& map, const blocklace&
       return !g.in_past(b, admission) && (b == last || g.in_past(b, last));
     };
     const auto op = *decode_map_op(g.payload(last));
-    const bool is_other_level = op.kind == map_op_kind::add && op.level != m.level &&
-                                std::ranges::count(retired, g.creator(last), &member_view::member) != 0;
+    const bool is_other_level = op.kind == map_op_kind::add && op.level != m.level && !map.is_cancelled(last);
     if (is_other_level && std::ranges::all_of(others, was_unknown))
       lost.push_back({m.member, op.level, 0, std::move(m.value)});
   }

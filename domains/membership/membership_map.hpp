@@ -126,6 +126,9 @@ public:
   /// old branch, or keeps what it has granted there. level_none asks for an expulsion. See old_branches.cpp.
   std::vector<member_view> levels_that_close_old_branches() const;
 
+  /// Whether a cut has cancelled an applied operation, or a grant that it rests on.
+  bool is_cancelled(block_index b) const;
+
   /// The last operation that admitted `who` or gave it a level; no_block if no such operation stands.
   block_index last_grant(const identity& who) const noexcept;
 

@@ -380,6 +380,12 @@ std::vector<member_view> membership_map::retired_introducers() const {
   return out;
 }
 
+bool membership_map::is_cancelled(block_index b) const {
+  scope s{*lace_, records_, no_block, false, {}};
+  find_standing(s);
+  return !stands(s, b);
+}
+
 block_index membership_map::last_grant(const identity& who) const noexcept {
   const auto k = find_key(who);
   return k == no_key ? no_block : keys_[k].shown.value;
