@@ -125,7 +125,7 @@ private:
   std::map<identity, std::map<identity, time_ms>> offered_to_;
   std::set<std::pair<time_ms, identity>> timers_;
   std::set<std::pair<time_ms, identity>> expiries_; ///< when closed logs have events to drop
-  std::map<identity, std::uint64_t> forced_drops_; ///< see topic_report
+  std::map<identity, std::uint64_t> forced_drops_;  ///< see topic_report
   /// The receivers of the events that the multicast had before their log was opened.
   const std::shared_ptr<const std::vector<subscriber_token>> of_earlier_ =
       std::make_shared<const std::vector<subscriber_token>>(1, topic_log_token);

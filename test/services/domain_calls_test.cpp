@@ -322,7 +322,7 @@ TEST_CASE("a node refuses the calls of an engine that it has banned, and says so
   const auto caller = s.w.key("b").identity(), server = s.w.key("a").identity();
   REQUIRE(s.w["a"].set_trust(caller, trust_banned));
   for (const bool reliable : {false, true}) {
-    const auto from_banned = s.w["b"].remote<first::worker_actor>(server, {.from = caller, .reliable = reliable});
+    const auto from_banned = s.w["b"].remote<first::worker_actor>(server, {.reliable = reliable}, caller);
     compat::anon_send(from_banned, first::job{});
     const auto answer = s.w.ask<first::receipt>(from_banned, first::job{});
     REQUIRE_FALSE(answer);
