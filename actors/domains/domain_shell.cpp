@@ -16,6 +16,30 @@ namespace {
 constexpr time_ms unready_patience_ms = 3'000; // for a node that has just started, or is joining
 constexpr std::chrono::milliseconds unready_pause{50};
 
+/// Changes a member in the successor that has inherited from `domain`, because only that one decides who is trusted.
+/// The predecessor follows where it can. It decides alone about a node that the successor does not have.
+expected<unit> change_member(const domain_node& node, const identity& domain, const identity& member,
+                             domain_effects& out, const std::function<expected<unit>(const identity&)>& change) {
+  const auto present = node.present_of(domain);
+  if (present != domain) {
+    const auto done = change(present);
+    if (!done && done.code() != errc::not_found) return done;
+    const auto in_predecessor = change(domain);
+    return done ? done : in_predecessor;
+  }
+  const auto report = node.report(domain);
+  if (report && report->heir)
+    return error{errc::in_doubt, "this node is still fetching the domain's successor; try again"};
+  HANSE_CHECK(change(domain));
+  if (report && report->successor)
+    out.push_back(domain_event{"successor_unchanged",
+                               domain,
+                               member,
+                               {errc::stale, "if the successor has inherited already, repeat this change in " +
+                                                 to_string(report->successor)}});
+  return ok();
+}
+
 } // namespace
 
 domain_shell::domain_shell(pointer self, std::shared_ptr<node_core> core, std::shared_ptr<domain_node> restored)
@@ -133,16 +157,22 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         });
       },
       [this](expel_atom, const identity& domain, const identity& member) {
-        return act_when_ready([this, domain, member](auto& out) { return node().expel(domain, member, now(), out); });
+        return act_when_ready([this, domain, member](auto& out) {
+          return change_member(node(), domain, member, out,
+                               [&](const identity& in) { return node().expel(in, member, now(), out); });
+        });
       },
       [this](expel_atom, const identity& domain, const identity& member, const identity& successor) {
         return act_when_ready([this, domain, member, successor](auto& out) {
-          return node().replace(domain, member, successor, now(), out);
+          return change_member(node(), domain, member, out,
+                               [&](const identity& in) { return node().replace(in, member, successor, now(), out); });
         });
       },
       [this](promote_atom, const identity& domain, const identity& member, std::uint8_t level) {
-        return act_when_ready(
-            [this, domain, member, level](auto& out) { return node().promote(domain, member, level, now(), out); });
+        return act_when_ready([this, domain, member, level](auto& out) {
+          return change_member(node(), domain, member, out,
+                               [&](const identity& in) { return node().promote(in, member, level, now(), out); });
+        });
       },
       [this](put_atom, const identity& domain, const std::string& key, const std::vector<bytes>& values) {
         return act_when_ready([this, domain, key, values](auto& out) -> expected<unit> {
@@ -445,7 +475,7 @@ void domain_shell::tell(const std::function<void(const domain_listener_actor&)>&
 
 void domain_shell::log(const domain_event& e) {
   if (e.why.code != errc::none) core_->services->counters.drop(e.why.code);
-  const bool warns = e.name == "forked" || e.name == "domain_started_late";
+  const bool warns = e.name == "forked" || e.name == "domain_started_late" || e.name == "successor_unchanged";
   core_->services->log(warns ? log_level::warning : log_level::info, e.name,
                        {{"domain", to_short_string(e.domain)},
                         {"node", to_short_string(e.node)},
