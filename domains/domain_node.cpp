@@ -36,6 +36,13 @@ std::string instance_of(const domain_config& config, const identity& node) {
   return {};
 }
 
+/// Frees the place of the advert of a domain that this node is not in. The blocks of a plug-in's membership protocol
+/// cannot be restored without the advert that names it.
+void release_if_left(domain_advert_store& adverts, const auto& e) {
+  const bool has_left = e.role == domain_role::outside || e.role == domain_role::expelled;
+  if (has_left && (!e.membership || e.lattice() != nullptr)) adverts.release(e.domain);
+}
+
 expected<unit> check_value_key(const std::string& key) {
   if (key.size() > map_text_max)
     return error{errc::too_long, "a key has at most 256 bytes; this one has " + std::to_string(key.size())};
@@ -137,6 +144,7 @@ void domain_node::set_role(entry& e, domain_role role, error why, domain_effects
   e.role = role;
   e.why = why;
   if (!e.is_active()) end_overlay(e);
+  release_if_left(adverts_, e);
   keep_role(e, out);
   out.push_back(domain_role_changed{e.domain, role, std::move(why)});
   view(e, out);
@@ -147,6 +155,7 @@ void domain_node::start(time_ms now, domain_effects& out) {
   for (auto& [domain, e] : entries_) {
     // without an advert the domain cannot be opened; the operator has to enter it again
     if (!adverts_.find(domain)) continue;
+    release_if_left(adverts_, *e);
     if (e->role == domain_role::member || e->role == domain_role::leaving) {
       e->leaves_at = now + config_.leave_ms;
       if (auto opened = open_membership(*e, true); !opened) {

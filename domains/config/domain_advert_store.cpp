@@ -85,6 +85,10 @@ expected<unit> domain_advert_store::put(signed_domain_advert advert, domain_orig
   return ok();
 }
 
+void domain_advert_store::release(const identity& domain) {
+  if (const auto i = entries_.find(domain); i != entries_.end()) i->second.origin = domain_origin::learned;
+}
+
 const signed_domain_advert* domain_advert_store::find(const identity& domain) const noexcept {
   const auto i = entries_.find(domain);
   return i == entries_.end() ? nullptr : &i->second.advert;

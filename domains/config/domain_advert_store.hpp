@@ -35,7 +35,7 @@ struct domain_store_config {
 /// Where an advert came from. This decides whether it may be evicted.
 enum class domain_origin : std::uint8_t {
   learned = 0, ///< from other nodes; when the table is full, the one that came first is evicted
-  kept = 1,    ///< of a domain that this node is in or owns, or that its operator gave to it; never evicted
+  kept = 1,    ///< of a domain that this node is in or owns, or that its operator gave to it; see `release`
 };
 
 /// Write to table `domain_table`. Nothing has to wait for the commit.
@@ -56,10 +56,13 @@ class domain_advert_store {
 public:
   explicit domain_advert_store(const domain_store_config& config = {}, internal::standings_ptr nodes = {});
 
-  /// Stores a verified advert. `kept` is permanent; it also marks an advert that is already known.
+  /// Stores a verified advert. `kept` also marks an advert that is already known.
   /// Errors: `stale` (older than the known one), `already_exists` (the same version; the first one stays. The detail
   /// says "differs" if the bytes differ, which proves that the owner signed two), `table_full`.
   expected<unit> put(signed_domain_advert advert, domain_origin origin, domain_store_effects& out);
+
+  /// Lets a full table evict a kept advert like a learned one, until it is put as `kept` again. It writes nothing.
+  void release(const identity& domain);
 
   /// Null if unknown. Valid until the next change.
   const signed_domain_advert* find(const identity& domain) const noexcept;
