@@ -81,14 +81,18 @@ void add_subscriber(const operation& op, const subscribe_request& request, const
                     const std::function<void()>& forget, bool is_patient, const finish<subscription>& done) {
   op.ask<std::uint64_t>(op.actors().topics, std::tuple{add_subscriber_atom_v, request},
                         [op, subscriber, done, forget, is_patient, topic = request.topic](auto token) {
-                          const subscription made{[topics = op.actors().topics, token] {
+                          const auto unsubscribe = [topics = op.actors().topics, token] {
                             compat::anon_send(topics, remove_subscriber_atom_v, token);
-                          }};
+                          };
                           const auto has_ended = std::make_shared<std::atomic<bool>>(false);
-                          compat::on_termination(subscriber, [made, has_ended](const caf::error&) {
+                          const auto unwatch = op.parts->subscribers().add(subscriber, token, [unsubscribe, has_ended] {
                             *has_ended = true;
-                            made.cancel();
+                            unsubscribe();
                           });
+                          const subscription made{[unsubscribe, unwatch] {
+                            unwatch();
+                            unsubscribe();
+                          }};
                           auto joining = op;
                           joining.fail = [op, made](const error& why) {
                             made.cancel();

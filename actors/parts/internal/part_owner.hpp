@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/actors/parts/internal/subscriber_ends.hpp"
 #include "hanse/actors/transport/internal/node_transports.hpp"
 
 #include <atomic>
@@ -65,6 +66,7 @@ public:
   std::shared_ptr<node_blocks> blocks() const; ///< null after `release`
 
   bool is_temporary() const noexcept { return is_temporary_; }
+  subscriber_ends& subscribers() const noexcept { return *subscribers_; }
 
 private:
   friend std::shared_ptr<part_owner> parts_of(const node_core& core);
@@ -77,6 +79,7 @@ private:
   node_transports transports_;
   bool is_temporary_ = false;
   std::atomic<bool> has_stopped_ = false, has_domains_ = false;
+  const std::shared_ptr<subscriber_ends> subscribers_ = std::make_shared<subscriber_ends>();
 
   std::mutex start_mutex_; ///< held while the parts start
   std::optional<expected<unit>> started_;
