@@ -16,7 +16,11 @@ using internal::ask;
 namespace {
 
 /// A limit that the node has made smaller holds for its topics, whatever their options say.
-void fit_into(multicast_config& config, const internal::capacity& limits) {
+void fit_into(topics_config& all, const internal::capacity& limits) {
+  constexpr std::size_t all_stores_bytes_min = 8 << 20; // an eighth of the smallest bound on memory
+  if (const auto quarter = limits.all_backlog_bytes.size(); quarter < internal::capacity{}.all_backlog_bytes.size())
+    all.all_stores_bytes_max = std::min(all.all_stores_bytes_max, std::max(all_stores_bytes_min, quarter / 2));
+  auto& config = all.multicast;
   const auto shrink = [&limits](std::size_t& size, internal::limit internal::capacity::*limit) {
     const auto most = (limits.*limit).size();
     if (most < (internal::capacity{}.*limit).size()) size = std::min(size, most);
@@ -90,7 +94,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   HANSE_TRY(memory.unlogged,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
   HANSE_TRY(memory.parcels, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_parcel_table}));
-  fit_into(options.machine.multicast, core->services->capacity());
+  fit_into(options.machine, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);
   auto actor = internal::spawn_on<topic_actor, topic_actor::stateful_impl<topic_shell>>(

@@ -70,6 +70,15 @@ void plumtree::broadcast(const shared_bytes& payload, time_ms now, dissemination
   forward(id, 1, payload, context_.self, now);
 }
 
+void plumtree::trim_cache(std::size_t bytes_max) {
+  while (cached_.size() > config_.cache_max || cached_bytes_ > bytes_max) {
+    auto& oldest = seen_.at(cached_.front()); // seen_max > cache_max: it is still there
+    cached_bytes_ -= oldest.payload.size();
+    oldest.payload = {};
+    cached_.pop_front();
+  }
+}
+
 void plumtree::remember(const digest& id, const seen_entry& seen) {
   if (!seen_.emplace(id, seen).second) return;
   seen_order_.push_back(id);
@@ -77,12 +86,7 @@ void plumtree::remember(const digest& id, const seen_entry& seen) {
     cached_.push_back(id);
     cached_bytes_ += seen.payload.size();
   }
-  while (cached_.size() > config_.cache_max || cached_bytes_ > config_.cache_bytes_max) {
-    auto& oldest = seen_.at(cached_.front()); // seen_max > cache_max: it is still there
-    cached_bytes_ -= oldest.payload.size();
-    oldest.payload = {};
-    cached_.pop_front();
-  }
+  trim_cache(config_.cache_bytes_max);
   while (seen_order_.size() > std::max(config_.seen_max, config_.cache_max)) {
     if (!cached_.empty() && cached_.front() == seen_order_.front()) {
       cached_bytes_ -= seen_.at(cached_.front()).payload.size();

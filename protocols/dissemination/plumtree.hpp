@@ -40,6 +40,11 @@ public:
   /// Keeps no more than so many bytes of payloads for grafts from now on.
   void shrink_cache(std::size_t bytes_max) { config_.cache_bytes_max = std::min(config_.cache_bytes_max, bytes_max); }
 
+  std::size_t cached_bytes() const noexcept { return cached_bytes_; }
+
+  /// Drops the oldest payloads until at most so many bytes are left.
+  void trim_cache(std::size_t bytes_max);
+
   void members_changed(const std::vector<identity>& members, time_ms now, dissemination_effects& out) override;
   void set_reachable(std::optional<std::vector<identity>> nodes) override { overlay_.set_reachable(std::move(nodes)); }
   void peer_up(const identity& peer, time_ms now, dissemination_effects& out) override {

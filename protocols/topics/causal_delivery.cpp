@@ -29,7 +29,7 @@ impl::chain* impl::find_or_make(const chain_key& key, bool verified) {
     return c;
   }
   if (is_over(key) || (!verified && rumours_ >= config_.rumours_max)) return nullptr;
-  if (chains_.size() >= config_.chains_max) return nullptr;
+  has_new_chains_ = true;
   auto& c = chains_[key];
   c.key = key;
   c.verified = verified;
@@ -58,6 +58,18 @@ void impl::evict(chain& c) {
   if (!c.verified) --rumours_;
   last_found_ = nullptr;
   chains_.erase(chain_key{c.key});
+}
+
+// Frees an eighth of the table at once, because it has to look at all chains. The chains of authorised publishers stay,
+// however many they are: without its chain, a publisher would be silenced, and with it all that depend on its events.
+void impl::forget_former_publishers() {
+  if (!std::exchange(has_new_chains_, false) || chains_.size() <= config_.chains_max) return;
+  std::vector<chain*> former;
+  for (auto& [key, c] : chains_)
+    if (!first_waiting(c) && !publishers_.contains(key.publisher) && !may_publish(key.publisher)) former.push_back(&c);
+  std::ranges::stable_sort(former, {}, &chain::changed_ms);
+  for (auto* c : former)
+    if (chains_.size() > config_.chains_max - config_.chains_max / 8) evict(*c);
 }
 
 void impl::set_head(chain& c, bool is_head) {
@@ -341,10 +353,31 @@ void impl::trim_store() {
   while (store_.order.size() > config_.store_events_max || store_.bytes > config_.store_bytes_max) {
     const auto& books = config_.books;
     (store_.bytes > config_.store_bytes_max ? books.kept_event_bytes : books.kept_events).note_reached();
-    auto& c = *store_.order.front();
-    store_.order.pop_front();
-    store_.bytes -= c.stored.front().size();
-    c.stored.pop_front();
+    drop_oldest_stored();
+  }
+}
+
+void impl::drop_oldest_stored() {
+  auto& c = *store_.order.front();
+  store_.order.pop_front();
+  store_.bytes -= c.stored.front().size();
+  c.stored.pop_front();
+}
+
+std::size_t causal_multicast::stored_bytes() const noexcept {
+  return impl_->store_.bytes + impl_->store_.order.size() * internal::message_overhead_bytes;
+}
+
+void causal_multicast::shorten_store(std::size_t bytes_max, bool spares_own) {
+  auto& m = *impl_;
+  const auto has_only_copy = [&m](const impl::chain& c) {
+    const auto own = m.publishers_.find(c.key.publisher);
+    return own != m.publishers_.end() && own->second.key == c.key && c.stored_first() > own->second.confirmed &&
+           c.stored_first() > m.logged(c.key);
+  };
+  while (stored_bytes() > bytes_max && !(spares_own && has_only_copy(*m.store_.order.front()))) {
+    m.config_.books.kept_event_bytes.note_reached();
+    m.drop_oldest_stored();
   }
 }
 

@@ -124,6 +124,7 @@ void causal_multicast::flush(time_ms now, multicast_effects& out) {
     for (std::size_t from = 0; from < p.queue.size();) impl_->publish_parcel(p, from, now, out);
     p.queue.clear();
   }
+  impl_->forget_former_publishers();
 }
 
 void causal_multicast::impl::note_confirmed(const std::vector<chain_mark>& marks) {

@@ -16,6 +16,9 @@
 // A publisher that signs two events for the same place in its chain has forked. Nodes that have the proof deliver none
 // of its events any more.
 //
+// A node with more than `chains_max` chains forgets those of publishers that may no longer publish. If such a publisher
+// is authorised again, its events may come again. The caller recognises them by its subscribers' cursors.
+//
 // A node that joins asks members how far the chains are, and for at most `history` of the latest events. Everything
 // that is published after `multicast_joined` is delivered.
 #pragma once
@@ -28,7 +31,7 @@ namespace hanse {
 
 /// Limits and timers.
 struct multicast_config {
-  std::size_t chains_max = 4096;            ///< chains that are known: one for each epoch of a publisher
+  std::size_t chains_max = 4096;            ///< then those of unauthorised publishers are forgotten
   std::size_t chains_per_publisher_max = 4; ///< the latest epochs; older ones are over
   std::size_t rumours_max = 64;             ///< chains that others mentioned, but of which no event was verified
   std::size_t pending_max = 4096;           ///< received events that wait for others
@@ -199,6 +202,13 @@ public:
   /// The latest delivered events that are still stored, oldest first, at most `count`.
   std::vector<multicast_deliver> history(std::size_t count) const;
   std::vector<multicast_deliver> stored_events() const; ///< all of them, with the join events
+
+  /// How much memory the stored events take, roughly.
+  std::size_t stored_bytes() const noexcept;
+
+  /// Drops the oldest stored events until `stored_bytes` is at most `bytes_max`. With `spares_own`, it stops at an
+  /// event that was published here, unless the log or another node is known to have it.
+  void shorten_store(std::size_t bytes_max, bool spares_own);
 
   bool joined() const noexcept;
   multicast_stats stats() const;

@@ -72,6 +72,7 @@ void topics::impl::remove(const identity& topic) {
   const auto gone = instances_.extract(topic);
   if (!gone) return;
   touched_.erase(gone.key());
+  stored_bytes_ -= gone.mapped()->stored_bytes;
   timers_.erase({gone.mapped()->due, gone.key()});
 }
 
@@ -451,6 +452,9 @@ expected<unit> topics::publish(const identity& topic, const identity& publisher,
                                time_ms now) {
   const auto it = impl_->instances_.find(topic);
   if (it == impl_->instances_.end()) return error{errc::not_found, "no publisher of the topic here"};
+  if (impl_->are_stores_full())
+    return error{errc::queue_full, "this node's memory is full of events that no other node has confirmed; "
+                                   "try again when the subscribers are reachable, or give the topics a log replica"};
   impl_->touched_.insert(topic);
   it->second->published_ms = now;
   return it->second->multicast.publish(publisher, std::move(body), mode, now);
@@ -548,8 +552,10 @@ void topics::flush(time_ms now, topics_effects& out) {
     impl_->perform(*i, now, out);
     impl_->timers_.erase({i->due, topic});
     if (const auto due = impl::next_timer(*i)) impl_->timers_.emplace(i->due = *due, topic);
+    impl_->count_store(*i);
   }
   impl_->touched_.clear();
+  impl_->shorten_stores();
 }
 
 void topics::tick(time_ms now, topics_effects& out) {

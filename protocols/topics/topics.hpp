@@ -47,6 +47,9 @@ struct topics_config {
   std::uint32_t catalogue_ms = 500;       ///< between two requests for the adverts of a domain; doubles after four
   multicast_config multicast;             ///< for every topic
   std::size_t keepings_max = 65'536;      ///< pairs of a topic and a member that keeps it, or has kept it
+  /// The stored events of all topics together. Events that exist only here may take twice as much; then `publish`
+  /// fails.
+  std::size_t all_stores_bytes_max = SIZE_MAX / 2;
 };
 
 /// The levels of members, as their domain has them. A smaller number ranks higher.

@@ -1,4 +1,4 @@
-// All subscribers of a node together stay within an eighth of its bound on memory.
+// All subscribers of a node together stay within an eighth of its bound on memory, and so do the events of its topics.
 #include "long_use/lab.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
@@ -112,6 +112,40 @@ TEST_CASE_FIXTURE(bounded_lab, "a node does not read a log ahead for very many s
     if (const auto fetched = topics_at("a").fetch(token, 1000, 0)) waiting += fetched->events.size();
   CHECK(waiting > 0);
   CHECK(waiting * event_bytes <= memory_bytes / 8);
+}
+
+TEST_CASE_FIXTURE(bounded_lab, "many topics together keep only their latest events") {
+  for (std::size_t i = 0; i < 3 * topic_count; ++i) publish(topic_at("a", std::to_string(i)), 8);
+  std::size_t stored = 0;
+  const auto reports = topics_at("a").reports();
+  for (const auto& report : *reports) {
+    CHECK(report.info.multicast.stored > 0);
+    stored += report.info.multicast.stored;
+  }
+  CHECK(stored * event_bytes <= memory_bytes / 8);
+}
+
+TEST_CASE_FIXTURE(bounded_lab, "a publisher that is cut off refuses new events before it drops those of other topics") {
+  w.start("b");
+  REQUIRE(w["b"].join(domain_at("a").ticket()));
+  for (std::size_t i = 0; i < 3 * topic_count; ++i) {
+    listen_at("b", 0, std::to_string(i));
+    publish(topic_at("a", std::to_string(i)), 1);
+  }
+  w.run_for(5000);
+  heard.clear();
+  w.cut_off("b");
+  const std::string event(event_bytes, 'x');
+  std::size_t confirmed = 0;
+  expected<unit> last = ok();
+  while (confirmed < 8 * 3 * topic_count && (last = topic_at("a", std::to_string(confirmed / 8)).publish(event)))
+    ++confirmed;
+  CHECK(last.code() == errc::queue_full);
+  w.heal();
+  w.run_for(120'000);
+  CHECK(heard.size() == confirmed);
+  CHECK(std::cmp_equal(std::ranges::count(heard, event), confirmed));
+  CHECK(topics.front().publish(event));
 }
 
 } // namespace long_use_test

@@ -4,6 +4,8 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/caf_private/actor_access.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 
 namespace long_use_test {
 namespace {
@@ -14,6 +16,8 @@ node_options with_small_tables() {
   part_options parts;
   parts.topics.machine.instances_max = parts.topics.machine.subscribers_max = places;
   parts.topics.machine.adverts_max = 4 * places;
+  parts.topics.machine.multicast.chains_max = places / 2;
+  parts.domains.machine.adverts.domains_max = places;
   parts.domains.machine.domains_max = parts.domains.machine.finds_max = places;
   parts.domains.machine.introducer.domains_max = parts.domains.machine.requester.attempts_max = places;
   node_tuning tuning;
@@ -33,6 +37,14 @@ struct small_lab : lab {
 std::string job(std::size_t number) {
   return "job-" + std::to_string(number);
 }
+
+/// An actor that can count its monitors.
+struct counting_actor final : compat::proxy {
+  using compat::proxy::proxy;
+  const char* name() const override { return "counting"; }
+  bool enqueue(caf::mailbox_element_ptr, compat::host_type*) override { return true; }
+  void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
+};
 
 } // namespace
 
@@ -136,6 +148,125 @@ TEST_CASE_FIXTURE(small_lab, "a node enters and leaves many domains, and starts 
   }
   restart_cleanly("b");
   CHECK(w["b"].domain("lab"));
+}
+
+TEST_CASE_FIXTURE(small_lab, "a node returns to a domain whose advert it has forgotten") {
+  REQUIRE(domain_at("b").set("wind", "west"));
+  const auto id = domain_at("b").id();
+  REQUIRE(domain_at("b").leave());
+  for (std::size_t i = 0; i < 2 * places; ++i) {
+    w.run_for(20'000);
+    const auto created = w["b"].create_domain(job(i));
+    REQUIRE(created);
+    REQUIRE(created->leave());
+  }
+  restart_cleanly("b");
+  REQUIRE_FALSE(w["b"].parts()->domains->advert(id));
+  REQUIRE(w["b"].join(domain_at("a").ticket()));
+  CHECK(*domain_at("b").get("wind") == "west");
+  REQUIRE(domain_at("b").set("wind", "north"));
+  w.run_for(5000);
+  CHECK(*domain_at("a").get("wind") == "north");
+}
+
+TEST_CASE_FIXTURE(small_lab, "a subscriber hears each of very many publishers once") {
+  bool are_expelled = false;
+  SUBCASE("if they leave") {}
+  SUBCASE("if they are expelled, and then its node forgets them") {
+    are_expelled = true;
+  }
+  listen_at("a");
+  texts published;
+  for (std::size_t i = 0; i < (are_expelled ? rounds / 2 : places); ++i) {
+    const auto name = job(i);
+    w.start(name);
+    REQUIRE(w[name].join(domain_at("a").ticket()));
+    REQUIRE(topic_at(name).publish(published.emplace_back(name)));
+    w.run_for(2000);
+    REQUIRE(
+        (are_expelled ? w["a"].parts()->domains->expel(domain_at("a").id(), w[name].id()) : domain_at(name).leave()));
+    w.run_for(2000);
+    w.crash(name);
+  }
+  w.run_for(40'000);
+  CHECK(heard == published);
+  if (are_expelled) CHECK(topics_at("a").report(topic_at("a").id())->info.multicast.chains <= places / 2);
+}
+
+TEST_CASE_FIXTURE(small_lab, "a subscriber hears no event twice from a forgotten publisher that may publish again") {
+  const auto& key = w.key("weather");
+  const auto topic = key.identity();
+  std::uint64_t version = 0;
+  const auto allow = [&](const std::string& name) {
+    const topic_advert advert{topic, ++version, domain_at("a").id(), "weather", {}, {w[name].id()}};
+    REQUIRE(topics_at("a").add(sign(advert, key)));
+    w.run_for(2000);
+  };
+  texts published;
+  const auto publish_at = [&](const std::string& name) {
+    allow(name);
+    REQUIRE(topics_at(name).publish(topic, shared_bytes{*encode_body(published.emplace_back(job(version)))}));
+    w.run_for(5000);
+  };
+  allow("a");
+  REQUIRE(domain_at("a").topic<news_actor>(topic).subscribe([this](const std::string& s) { heard.push_back(s); }));
+  for (std::size_t i = 0; i < places; ++i) {
+    w.start(job(i));
+    REQUIRE(w[job(i)].join(domain_at("a").ticket()));
+    publish_at(job(i));
+  }
+  REQUIRE(topics_at("a").report(topic)->info.multicast.chains <= places / 2);
+  publish_at(job(0));
+  w.run_for(40'000);
+  CHECK(heard == published);
+}
+
+TEST_CASE_FIXTURE(small_lab, "cancelled subscriptions leave nothing on their actor") {
+  const auto actor = compat::make_proxy<counting_actor>(w.actors(), w.actors().next_actor_id());
+  const auto news = topic_at("a");
+  for (std::size_t i = 0; i < rounds; ++i) news.subscribe(caf::actor_cast<news_actor>(actor))->cancel();
+  CHECK(static_cast<counting_actor*>(actor->get())->attachments().value() <= 1);
+}
+
+TEST_CASE("a node that knows as many topics as it can by default forgets one, and its handle brings it back") {
+  lab t{{"a"}};
+  const auto rare = t.topic_at("a", "rare");
+  t.w.run_for(1000);
+  for (std::size_t i = 1; i < topics_config{}.adverts_max; ++i) t.topic_at("a", job(i));
+  t.w.run_for(topic_advert_lease_ms + 1000);
+  REQUIRE(t.topic_at("a").publish("word"));
+  REQUIRE_FALSE(t.topics_at("a").report(rare.id()));
+  REQUIRE(rare.subscribe([&t](const std::string& text) { t.heard.push_back(text); }));
+  REQUIRE(rare.publish("back"));
+  t.w.run_for(1000);
+  CHECK(t.heard == texts{"back"});
+}
+
+TEST_CASE("a node that has used half of its epochs stores a later one") {
+  lab t{{"a"}};
+  const auto& key = t.w.key("closed");
+  const topic_advert closed{key.identity(), 1, t.domain_at("a").id(), "closed", {}, {key.identity()}};
+  REQUIRE(t.topics_at("a").add(sign(closed, key)));
+  const auto stored_life = [&t] { return t.w.disk_of("a").tables[std::string{topic_life_table}].begin()->second; };
+  const auto first_life = stored_life();
+  const auto epoch_of_new_chain = [&t](const std::string& name) {
+    const auto topic = t.topic_at("a", name);
+    const auto token = t.topics_at("a").open({.topic = topic.id()});
+    REQUIRE(topic.publish("word"));
+    return t.topics_at("a").fetch(*token, 1, 5000)->events.at(0).epoch;
+  };
+  const auto first = epoch_of_new_chain("first");
+  const auto topics = t.topics_at("a").handle();
+  for (std::size_t i = 0; i < topic_epochs_max / 2; ++i) { // each refused publisher uses an epoch
+    compat::anon_send(topics, publish_atom_v, topic_publication{key.identity(), {}, {}});
+    if (i % 4096 == 0) t.w.run_for(1);
+  }
+  const auto renewed = epoch_of_new_chain("second");
+  t.w.run_for(1000);
+  CHECK(renewed == first + topic_epochs_max / 2 + 1);
+  CHECK(stored_life() != first_life);
+  t.restart_cleanly("a");
+  CHECK(epoch_of_new_chain("third") >= renewed - 1 + topic_epochs_max);
 }
 
 TEST_CASE_FIXTURE(small_lab, "searches for domains end") {

@@ -114,10 +114,12 @@ public:
   void drain_all(time_ms now, multicast_effects& out, bool history_only = false);
   void forget_pending(chain& c, std::uint64_t up_to = UINT64_MAX);
   void trim_store();
+  void drop_oldest_stored();
   const slot* stored(const chain& c, std::uint64_t seq) const;
   chain* find(const chain_key& key);
   chain* find_or_make(const chain_key& key, bool verified);
   void evict(chain& c);
+  void forget_former_publishers();
   bool is_over(const chain_key& key) const;
   void refuse_event(chain& c, const slot& next, multicast_effects& out);
   void fork(const slot& a, const slot& b, const identity& publisher, multicast_effects& out);
@@ -172,6 +174,7 @@ public:
   std::map<chain_key, chain> chains_;
   chain* last_found_ = nullptr; ///< most parcels are of the same chain as the one before
   std::size_t rumours_ = 0;
+  bool has_new_chains_ = false; ///< since the last flush
   std::map<chain_key, chain*> heads_;
   std::vector<chain*> touched_; ///< delivered since the last own event
   struct {

@@ -94,8 +94,9 @@ struct topic_instance final : payload_sink {
   std::set<subscriber_token> led_by_name;             ///< subscribers that came while a name or a tag led to the topic
   time_ms published_ms = 0;                           ///< of the last event from here
   time_ms start_by = 0;
-  time_ms due = 0;           ///< its place in `timers_`
-  multicast_effects effects; ///< collected during a call
+  time_ms due = 0;              ///< its place in `timers_`
+  std::size_t stored_bytes = 0; ///< its part of `stored_bytes_`
+  multicast_effects effects;    ///< collected during a call
   dissemination_effects spread_effects;
 };
 
@@ -218,6 +219,11 @@ public:
   bool may_forget(const topic_advert& advert) const;
   bool forget_idlest(const std::optional<identity>& teller, time_ms now);
 
+  // topics_stores.cpp
+  void count_store(instance& i);
+  void shorten_stores();
+  bool are_stores_full() const { return stored_bytes_ > 2 * config_.all_stores_bytes_max; }
+
   // topics_rulings.cpp
   const internal::kept_ruling* ruling_of(const topic_advert& advert) const; ///< null unless it is valid
   bool is_in_force(const topic_domain& view, const topic_ruling& ruling) const;
@@ -283,6 +289,8 @@ public:
   std::map<std::pair<identity, identity>, std::map<identity, signed_replica_record>> replicas_; ///< likewise
   quota<> keeping_shares_, replica_shares_;
   std::map<identity, std::unique_ptr<instance>> instances_;
+  std::size_t stored_bytes_ = 0;                  ///< of the instances, as of the last flush
+  std::size_t shortened_bytes_ = 0;               ///< what `shorten_stores` has left
   std::set<identity> touched_;                    ///< instances that had input since the last flush
   std::set<std::pair<time_ms, identity>> timers_; ///< of the instances, as of the last flush
   std::map<identity, std::map<subscriber_token, internal::subscriber_wish>> waiting_; ///< by topic without an advert

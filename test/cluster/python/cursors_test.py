@@ -80,6 +80,22 @@ class Cursors(NodeTest):
         self.assertEqual(await self.ask(command="topic_create", domain="lab", name="news", renews=True), {"topic": self.news.identity})
         self.assertEqual((await self.ask(command="topic_list"))["topics"], [])
 
+    async def test_a_handle_brings_back_a_topic_that_a_full_node_has_forgotten(self):
+        rare = await self.lab.topic("rare")
+        await rare.publish(0)
+        unused = await self.lab.topic("unused")
+        for i in range(4096 - 3):
+            await self.ask(command="topic_create", domain=self.lab.identity, name=f"job-{i}", renews=True)
+        async with asyncio.timeout(120):
+            while (await self.ask(command="topic_create", domain="lab", name="further")).get("code") == "table_full":
+                await asyncio.sleep(1)
+        self.assertEqual((await self.ask(command="topic_show", topic=unused.identity)).get("code"), "not_found")
+        await asyncio.sleep(2)  # until a further topic has been unused for long enough
+        events = await unused.subscribe()
+        await unused.publish(1)
+        self.assertEqual(await take(events, 1), [1])
+        self.assertEqual(await take(await rare.subscribe(history=1), 1), [0])
+
     async def test_a_wrong_cursor_is_refused(self):
         cursor = (await (await self.lab.topic("other")).subscribe()).cursor
         self.assertIn("another topic", (await self.error_of(self.news.subscribe(cursor=cursor))).detail)
