@@ -187,7 +187,7 @@ private:
   void take_from_object(const inbound& in) {
     set_no_sender();
     trace_context context;
-    if (in.message.trace)
+    if (is_followed(in.message.trace))
       static_cast<void>(with_machine(*engine_, [&context](turn_machine& machine) { // it has begun this turn
         context = machine.trace_of_turn();
         return ok();

@@ -405,7 +405,7 @@ private:
     table_->streams.received(call->content, to.header->position.number, to.receiver->id());
     const auto mid = open_request_for(a, *call, question, host);
     auto element = compat::make_element(to.sender, mid, std::move(call->content));
-    if (const auto& m = a.in.message; m.trace) {
+    if (const auto& m = a.in.message; internal::is_followed(m.trace)) {
       const auto context = table_->services().follow({m.trace, internal::receiver_span(m)});
       const internal::trace_scope traced{nullptr, &context};
       deliver_call(a, element, host);

@@ -5,7 +5,7 @@ namespace hanse::internal {
 namespace {
 
 bool is_traced(const open_turn& turn) {
-  return turn.input && turn.input->in.message.trace;
+  return turn.input && is_followed(turn.input->in.message.trace);
 }
 
 } // namespace

@@ -272,6 +272,7 @@ control_result call(step_work& w, const endpoint& from, const std::string& to, c
   request["destination"] = to;
   request["protocol"] = protocol;
   request["expect_reply"] = true;
+  request["follow_trace"] = false;
   request["timeout_ms"] = w.scope.left().count();
   if (reliable) request["reliable"] = true;
   if (any_security) request["any_security"] = true;

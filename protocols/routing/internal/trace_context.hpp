@@ -17,6 +17,20 @@ namespace hanse::internal {
 /// from the shell slows the stream of messages that it starts for longer.
 inline constexpr std::uint32_t followed_messages_max = 1000;
 
+/// A trace whose id begins with so many zero bytes ends at its first receiver. The calls of a scenario have such
+/// traces, because following them would change the work that the scenario measures.
+inline constexpr std::size_t short_trace_zeros = 4;
+
+inline void end_at_first_receiver(trace_id& id) {
+  std::fill_n(id.bytes.begin(), short_trace_zeros, std::byte{0});
+}
+
+/// Whether there is a trace, and the messages of its receiver's handler belong to it.
+inline bool is_followed(const trace_id& id) {
+  return std::any_of(id.bytes.begin(), id.bytes.begin() + short_trace_zeros,
+                     [](std::byte b) { return b != std::byte{0}; });
+}
+
 /// Reads the last eight bytes as the id of a span.
 inline std::uint64_t span_in(byte_view data) {
   std::uint64_t span = 0;
@@ -61,8 +75,8 @@ struct trace_context {
 
   /// Counts a further message, and returns its place. Returns none after `followed_messages_max`.
   trace_place admit() const noexcept {
-    const bool is_followed = messages && *messages <= followed_messages_max && ++*messages <= followed_messages_max;
-    return is_followed ? place : trace_place{};
+    const bool is_admitted = messages && *messages <= followed_messages_max && ++*messages <= followed_messages_max;
+    return is_admitted ? place : trace_place{};
   }
 };
 

@@ -65,6 +65,12 @@ class TraceTest(NodeTest):
         self.assertRegex(table, r"\n[^\n]* b +send +request +front +sums +c\n")
         self.assertNotIn("hk1", table)
 
+    async def test_a_script_can_end_its_trace_at_the_first_receiver(self):
+        front = await self.spawn("front", "caller", "b")
+        sent = await self.nodes["a"]._link.ask("send", destination=front, protocol="caller/1.0", body=["call", self.sums, 3, 4],
+                                               expect_reply=True, follow_trace=False)
+        self.assertEqual(await self.tree(sent["trace"]), ["a calls", "a calls, front serves"])
+
     async def test_the_calls_of_a_traced_handler_in_python_are_in_its_trace_and_those_of_others_are_not(self):
         node, sums, has_begun, may_go_on = self.nodes["b"], self.sums, [], asyncio.Event()
 

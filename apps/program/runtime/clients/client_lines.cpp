@@ -96,7 +96,7 @@ void add_deadline(json& line, const inbound& call, const node_services& services
 }
 
 void add_trace(json& line, const envelope& call) {
-  if (call.trace)
+  if (internal::is_followed(call.trace))
     line["traceparent"] =
         "00-" + to_string(call.trace) + '-' + internal::span_text(internal::receiver_span(call)) + "-01";
 }

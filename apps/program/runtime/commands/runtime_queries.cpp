@@ -208,6 +208,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   const auto& given = read_body_keys(r.in);
   const auto expect_reply = r.in.flag("expect_reply"), wants_exact_reply = r.in.flag("exact_reply");
   const auto timeout = read_timeout(r.in, 10'000);
+  const auto follows_trace = r.in.flag("follow_trace", true);
   auto wishes = read_constraints(r.in);
   p.reliable = r.in.flag("reliable");
   if (p.reliable && r.in.flag("unreliable"))
@@ -228,11 +229,11 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   m.routing = wishes.routing;
   m.transport = wishes.transport;
   n.node->services().random().fill(m.trace.bytes);
+  if (!follows_trace) internal::end_at_first_receiver(m.trace);
   HANSE_TRY(const auto known, n.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
   if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.domains->handle(), find_domain_atom_v, m.destination);
   json result = HANSE_MEMBERS(m, trace, destination);
-  if (n.node->services().is_simulated()) m.trace = {}; // no step of a scenario can read it, and it would slow the run
   const auto reliable = p.reliable;
   const auto began = steady_now();
   auto outcome = wait_for(*n.node, life, p, timeout);
