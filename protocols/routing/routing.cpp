@@ -94,8 +94,9 @@ public:
     if (!why_ && table_.direct_[static_cast<std::size_t>(kind)] && !table_.policy_of(kind))
       return judge({to, internal::host_of(to, kind, view_), 1}, nullptr);
     has_members_ = is_to_domain_ || kind == destination_kind::group;
-    if (has_members_ && view_.adverts().trust(to) == trust_banned) return excluded(errc::untrusted, "banned");
-    return expand(to, kind, 0);
+    auto found = expand(to, kind, 0);
+    if (found && has_members_ && view_.adverts().trust(to) == trust_banned) return excluded(errc::untrusted, "banned");
+    return found;
   }
 
 private:
