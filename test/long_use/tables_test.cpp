@@ -154,6 +154,7 @@ TEST_CASE_FIXTURE(small_lab, "a node returns to a domain whose advert it has for
   REQUIRE(domain_at("b").set("wind", "west"));
   const auto id = domain_at("b").id();
   REQUIRE(domain_at("b").leave());
+  w.cut_off("b"); // or else an announcement could bring the advert back
   for (std::size_t i = 0; i < 2 * places; ++i) {
     w.run_for(20'000);
     const auto created = w["b"].create_domain(job(i));
@@ -162,6 +163,7 @@ TEST_CASE_FIXTURE(small_lab, "a node returns to a domain whose advert it has for
   }
   restart_cleanly("b");
   REQUIRE_FALSE(w["b"].parts()->domains->advert(id));
+  w.heal();
   REQUIRE(w["b"].join(domain_at("a").ticket()));
   CHECK(*domain_at("b").get("wind") == "west");
   REQUIRE(domain_at("b").set("wind", "north"));
