@@ -41,7 +41,9 @@ void membership_map::apply_one(const scope& s, block_index b) {
     for (const auto& c : configs_) // all of them: an old one may have been the newest until now
       for (const auto& i : c.terms.introducers) mark(find_key(i));
   }
-  if (r.key == no_key) return;
+  // A block without payload counts as an ack, as it does after a restart. A Put would otherwise return with an empty
+  // value once an archive has superseded the operations that replaced it.
+  if (r.key == no_key || s.g[b].bare) return;
   mark(r.key);
   if (std::holds_alternative<std::string>(keys_[r.key].key)) fold_text(s, keys_[r.key].live, b);
 }
