@@ -226,6 +226,7 @@ expected<unit> domain_lattice::receive(const identity& from, byte_view body, tim
     values_->compare(from);
     values_->flush(now, out);
   }
+  compare_with_former_strangers(now, out);
   if (const auto offer = sync_.take_offer()) consider(*offer, now, out);
   return result;
 }
@@ -235,6 +236,8 @@ expected<unit> domain_lattice::receive(const identity& from, byte_view body, tim
 expected<unit> domain_lattice::hear_stranger(const identity& from, byte_view body, time_ms now,
                                              membership_effects& out) {
   const bool knows_only_itself = lace_.graph().creators() == 1 && map_.level_of(lace_.self()) <= level_introducer;
+  if (knows_only_itself && strangers_.size() < internal::value_peers_waiting_max)
+    strangers_.emplace(from, map_.founded_ms());
   if (!knows_only_itself || !sync_.shows_forgotten_block(from, body, send_)) {
     flush(out);
     return error{errc::permission_denied, "not a member of the domain"};
@@ -242,6 +245,19 @@ expected<unit> domain_lattice::hear_stranger(const identity& from, byte_view bod
   witness_ = from;
   peer_up(from, now, out);
   return ok();
+}
+
+/// A new introducer may get the history from a member that is far behind, such as one that has not heard of its own
+/// expulsion. The members that have spoken to it meanwhile are up and may know more. So it takes power from nobody
+/// until it has compared with them, because that would cancel what only they have seen.
+void domain_lattice::compare_with_former_strangers(time_ms now, membership_effects& out) {
+  std::erase_if(strangers_, [&](const auto& stranger) {
+    const auto& [node, founded_ms] = stranger;
+    if (!map_.is_member(node) || map_.founded_ms() >= founded_ms) return false;
+    values_->await(node, now + config_.confirm_ms);
+    peer_up(node, now, out);
+    return true;
+  });
 }
 
 void domain_lattice::peer_up(const identity& peer, time_ms now, membership_effects& out) {
@@ -263,6 +279,7 @@ void domain_lattice::tick(time_ms now, membership_effects& out) {
   values_->tick(now);
   perform(now, out);
   archive_step(now, out);
+  compare_with_former_strangers(now, out);
   keep_archive(now, out);
   erase_again(now, out);
   settle_introducers(now, out);
@@ -323,7 +340,7 @@ bool domain_lattice::takes_power(const map_op& op) const {
 
 /// A peer's word that more follows counts only briefly. The owner's signature proves that a checkpoint exists.
 bool domain_lattice::lacks_history(time_ms now) const {
-  return sync_.is_amid_history(now) || map_.checkpoint_version() < offered_version_;
+  return sync_.is_amid_history(now) || values_->awaits_members(now) || map_.checkpoint_version() < offered_version_;
 }
 
 expected<unit> domain_lattice::check_caught_up(time_ms now) const {

@@ -151,6 +151,7 @@ private:
   void keep_archive(time_ms now, membership_effects& out);
   void use_archive(block_index checkpoint, membership_effects& out);
   expected<unit> hear_stranger(const identity& from, byte_view body, time_ms now, membership_effects& out);
+  void compare_with_former_strangers(time_ms now, membership_effects& out);
   void flush(membership_effects& out);
   void note(map_effects&& changes, membership_effects& out);
   void update_peers();
@@ -177,6 +178,8 @@ private:
   lace_sync sync_;
   std::unique_ptr<internal::shared_values> values_;
   std::set<identity> contacts_;
+  /// The nodes that this introducer has refused while it knew no history, each with the founding date that it knew.
+  std::map<identity, time_ms> strangers_;
   identity witness_;       ///< has shown a block that this node has written and forgotten
   time_ms confirm_by_ = 0; ///< 0: the wait after a start is over
   lattice_config config_;

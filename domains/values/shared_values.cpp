@@ -320,6 +320,16 @@ bool shared_values::is_catching_up(time_ms patience_ms, time_ms now) const {
   return map_.has_entries() && !is_current() && (is_pulling || now < doubted_ms_ + patience_ms);
 }
 
+void shared_values::await(const identity& member, time_ms until) {
+  if (!map_.has_entries()) return;
+  awaited_.insert(member);
+  awaited_until_ = until;
+}
+
+bool shared_values::awaits_members(time_ms now) const {
+  return now < awaited_until_ && std::ranges::any_of(awaited_, [this](const auto& m) { return map_.is_member(m); });
+}
+
 // --- time ---
 
 void shared_values::check_some(time_ms now) {

@@ -15,7 +15,8 @@ constexpr std::size_t unchecked_max = 2'000'000; // beyond that, entries are ver
 /// A node that awaits the values of an older instance claims to have none, so that newcomers wait for them, too.
 void shared_values::send_summary(const identity& to, bool is_reply) {
   const auto since_ms = awaits_older_ && since_ms_ > founded_ms_ ? no_values : since_ms_;
-  out_.emplace_back(peer_message{to, encode(values_summary{root(), since_ms, is_reply, !is_current()})});
+  const bool wants_reply = !is_current() || awaited_.contains(to);
+  out_.emplace_back(peer_message{to, encode(values_summary{root(), since_ms, is_reply, wants_reply})});
 }
 
 void shared_values::send_ask(values_ask ask, time_ms now) {
@@ -77,7 +78,8 @@ void shared_values::on(const identity& from, const values_summary& summary, time
     if (!may_be_stale) caught_up(summary.since_ms);
   }
   if (!summary.is_reply && (!is_equal || summary.wants_reply)) send_summary(from, true);
-  if (is_equal && !may_be_stale) return;
+  // An awaited member may have the same values and more blocks. These arrive while the pull goes on.
+  if (is_equal && !may_be_stale && !awaited_.contains(from)) return;
   if (pull_ && !pull_->is_stuck(now)) return compare_later(from);
   constexpr unsigned asks_bits = 20;
   auto unknown = summary;
@@ -149,7 +151,10 @@ void shared_values::go_on_pulling(time_ms now) {
   const auto peer = pull_->peer;
   const bool is_complete = pull_->is_complete && (has_joined() || pull_->early == 0);
   early_ = pull_->early;
-  if (is_complete) caught_up(pull_->since_ms);
+  if (is_complete) {
+    caught_up(pull_->since_ms);
+    awaited_.erase(peer);
+  }
   waiting_peers_.erase(peer); // or two members that differ for good would never pause
   end_pull();
   if (!is_complete) {

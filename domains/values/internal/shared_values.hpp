@@ -80,6 +80,10 @@ public:
   /// Whether values are missing that may still arrive within `patience_ms`.
   bool is_catching_up(time_ms patience_ms, time_ms now) const;
 
+  /// Waits for a complete pull from `member`, at most until `until`. The old form has no pulls, and does not wait.
+  void await(const identity& member, time_ms until);
+  bool awaits_members(time_ms now) const;
+
   // --- the exchange ---
 
   /// Sends a summary, unless the peer is no member or the domain has the old form.
@@ -170,6 +174,8 @@ private:
   std::size_t early_ = 0;
   value_list refused_; ///< own entries that were too early for the last member that asked
   std::set<identity> waiting_peers_;
+  std::set<identity> awaited_; ///< see `await`
+  time_ms awaited_until_ = 0;
   std::set<identity> newcomers_; ///< members that have said that they have no values, while this node is in doubt
   std::vector<news_item> news_;
   std::size_t news_bytes_ = 0;

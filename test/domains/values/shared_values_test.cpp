@@ -177,6 +177,33 @@ TEST_CASE("a newcomer has not joined while its introducer still fetches the valu
   CHECK(c.get(13, "k") == "old");
 }
 
+TEST_CASE("an introducer that has the history from a stale member expels nobody before it has heard the others") {
+  club c{14};
+  for (const std::uint64_t n : {11U, 12U, 14U}) c.unlink(c.node(n), c.node(13));
+  REQUIRE(c.set(14, "k", "seen"));
+  for (const std::uint64_t n : {11U, 12U}) c.unlink(c.node(n), c.node(14));
+  c.unlink(c.node(11), c.node(12));
+  c.node(11).disk.clear();
+  c.restart(11);
+  REQUIRE(c.enter(11, c.settings));
+  CHECK(c.tell(12, 11, internal::values_news{}).code() == errc::permission_denied);
+  c.link(11, 13);
+  c.run(3'000);
+  const auto expel = [&] { return c.with(11, [&](auto& m, auto& out) { return m.expel(id(1), id(14), c.now, out); }); };
+  CHECK(expel().code() == errc::in_doubt);
+  SUBCASE("the other member answers") {
+    c.link(11, 12);
+    c.run(1'000);
+    REQUIRE(expel());
+    c.run(10'000);
+    for (const std::uint64_t n : {11U, 12U, 13U}) CHECK(c.get(n, "k") == "seen");
+  }
+  SUBCASE("the other member stays away") {
+    c.run(10'000);
+    CHECK(expel());
+  }
+}
+
 TEST_CASE("two members find one difference among many values with few bytes") {
   club c{12};
   for (int i = 0; i < 3000; ++i) REQUIRE(c.set(11, "k" + std::to_string(i), "same"));
