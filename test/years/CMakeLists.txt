@@ -17,6 +17,9 @@ foreach(replay IN ITEMS
     1798993591536:1,5,9,10,11,13,14,15 # a get begins after a sleep, before the holder is linked again
     1798993591648:2,14,16,18 # a member leaves before it has heard of its promotion
     1799041866219:1,2,5,8,9,10,16,19 # an introducer loses its disk, and only an archive admits the one member that is left
+    1799200409:1,2,3,4,5,6,7,8,9 # a new introducer gets the history from a member that has missed its own expulsion
+    1799200617:1,4,5,7,12,14,15,18,20 # a member makes two checkpoints, and between them an archive supersedes an erasure
+    1799201617:1,2,3,4,7,10,11,12,15,16,17,18,19 # the two newest archives are lost, and a newcomer gets the third
     9100025:15,22,23,25,26,27 # a member misses a new introducer and a succession, and all have left the predecessor
     9100030:1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24 # a member misses a succession, and returns to an introducer that was never in the predecessor
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form

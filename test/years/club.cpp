@@ -119,10 +119,12 @@ void club::checkpoint(const person& maker) {
   await("a member makes a checkpoint", [&] {
     auto proposal = parts.domains->propose_checkpoint(domain());
     if (!proposal) return false;
-    if (const auto kept = parts.blocks->put({.domain = domain()}, proposal->archive))
-      proposal->request.archive = encode(kept->content);
+    const auto kept = parts.blocks->put({.domain = domain()}, proposal->archive);
+    if (kept) proposal->request.archive = encode(kept->content);
     const auto signature = sign_single(owner(), checkpoint_statement(domain(), proposal->request));
-    return parts.domains->checkpoint(domain(), proposal->request, {signature}, 3).has_value();
+    if (!parts.domains->checkpoint(domain(), proposal->request, {signature}, 3)) return false;
+    if (kept) archives.push_back(kept->content.root.reference);
+    return true;
   });
 }
 
@@ -147,6 +149,7 @@ void club::change_owner(const std::function<void()>& meanwhile) {
   auto last = config;
   const auto& old_owner = owner();
   ++owners_;
+  archives.clear();
   last.successor = config.domain = owner().identity();
   ++last.version;
   has_old_form = false;
@@ -189,6 +192,13 @@ file club::put(const person& p, std::size_t size, std::uint32_t replicas) {
 bool club::has_block(const person& p, const hanse::digest& name) {
   const auto all = done(at(p).blocks->list({}, 4096), "a node lists its blocks");
   return std::any_of(all.begin(), all.end(), [&name](const auto& block) { return block.info.name == name; });
+}
+
+bool club::lacks_archive(const person& p) {
+  for (auto root = archives.rbegin(); root != archives.rend(); ++root)
+    if (std::ranges::any_of(members(), [&](const person* m) { return has_block(*m, *root); }))
+      return !has_block(p, *root);
+  return false;
 }
 
 hanse::bytes club::write_news(const person& p, const hanse::bytes& answered, const std::vector<file>& content) {

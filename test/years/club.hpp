@@ -71,6 +71,7 @@ public:
   hanse::error write(const person& p, const hanse::value_change& change, values& books);
   file put(const person& p, std::size_t size, std::uint32_t replicas);
   bool has_block(const person& p, const hanse::digest& name);
+  bool lacks_archive(const person& p); ///< the newest one that some member has
 
   hanse::bytes write_news(const person& p, const hanse::bytes& answered, const std::vector<file>& content);
   hanse::expected<hanse::news_read> read_news(const person& p, const hanse::bytes& news);
@@ -89,6 +90,7 @@ public:
   person* introducer = nullptr;
   values book;
   std::vector<file> files;
+  std::vector<hanse::digest> archives; ///< the root blocks of the present domain's archives, the newest last
   std::deque<person> everybody;
 
 private:

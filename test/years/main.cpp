@@ -429,8 +429,8 @@ void quiet_time(step& s) {
   };
   for (const auto* p : c.members()) c.restart(*p); // what is due gets repaired
   c.w.run_for(60'000);
-  const auto downloads = [&c](const person* p) { // such as that of a checkpoint's archive
-    return c.done(c.at(*p).blocks->report(), "a node reports its blocks").gets != 0;
+  const auto downloads = [&c](const person* p) { // a member pauses between its tries to get an archive
+    return c.done(c.at(*p).blocks->report(), "a node reports its blocks").gets != 0 || c.lacks_archive(*p);
   };
   for (int i = 0; i < 20 && std::ranges::any_of(c.members(), downloads); ++i) c.w.run_for(15'000);
   if (others.size() > 1 && s.one_in(2)) {
