@@ -4,6 +4,7 @@
 #include <hanse/actors/carriers/spools.hpp>
 #include <hanse/actors/durable.hpp>
 #include <hanse/actors/plugin.hpp>
+#include <hanse/actors/released/member_load.hpp>
 #include <hanse/actors/released/member_node.hpp>
 #include <hanse/actors/store/database.hpp>
 #include <hanse/actors/turns/durable_engine.hpp>

@@ -109,7 +109,7 @@ expected<route> directory::decide_and_explain(route_request request, route_expla
   request.now = scope_.now();
   const bool is_domain = domains_.contains(request.destination);
   if (is_domain || request.destination.kind() == identity_kind::composite)
-    request.tie = load_.next_tie(service_of(request.destination, request.protocol));
+    request.tie = history_.next_tie(service_of(request.destination, request.protocol));
   auto decided = routing_.decide(request, *this, why);
   const auto may_serve = [&](const route& member) {
     return has_engine({member.destination, member.destination}, request);
@@ -163,7 +163,7 @@ expected<route> directory::route_of(const envelope& message) {
 }
 
 /// A group's engine that hangs does so for all protocols. A domain's member may have an engine for each.
-member_load::service directory::service_of(const identity& destination, const protocol_id& protocol) const {
+member_history::service directory::service_of(const identity& destination, const protocol_id& protocol) const {
   return {destination, domains_.contains(destination) ? protocol.name : std::string{}};
 }
 
@@ -183,7 +183,7 @@ member_status directory::status_of(const route_candidate& member, const route_re
   // Only messages with a key pass the group table on their way to this node's own server.
   auto status = is_served_here && request.routing.key == 0
                     ? member_status{}
-                    : load_.status_of(service_of(request.destination, request.protocol), member.destination);
+                    : history_.status_of(service_of(request.destination, request.protocol), member.destination);
   status.has_engine = has_server;
   status.is_served_here = is_served_here;
   status.is_unreachable = undialable(member.node);

@@ -6,7 +6,7 @@
 #include "hanse/protocols/wire/round_pace.hpp"
 #include "hanse/transport/link/link_metrics.hpp"
 #include "hanse/transport/pool/ways.hpp"
-#include "hanse/transport/router/member_load.hpp"
+#include "hanse/transport/router/member_history.hpp"
 
 #include <deque>
 
@@ -128,8 +128,8 @@ public:
   route_explanation explain(route_request request) const;
 
   /// How the members of groups and domains have answered. The group table keeps it up to date.
-  member_load& load() noexcept { return load_; }
-  member_load::service service_of(const identity& destination, const protocol_id& protocol) const;
+  member_history& history() noexcept { return history_; }
+  member_history::service service_of(const identity& destination, const protocol_id& protocol) const;
 
   /// Tells the directory how to find out whether an engine or a service of this node takes a message to a domain.
   using local_service_test = std::function<bool(const identity& domain, const protocol_id&)>;
@@ -145,6 +145,7 @@ public:
   /// Returns why trust or a constraint has excluded a member of a domain that has a server. None if it has not.
   error exclusion_of_server(const route_request& request) const;
 
+  bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   const directory_options& options() const noexcept { return options_; }
 
@@ -325,7 +326,7 @@ private:
   directory_options options_;
   advert_store store_;
   routing routing_;
-  member_load load_{scope_};
+  member_history history_{scope_};
   local_service_test is_served_here_;
   std::unique_ptr<internal::advert_flood> flood_;
   std::unordered_map<route_key, route, route_key::hash> routes_; ///< decided since the last change

@@ -104,7 +104,7 @@ void group_table::find_members(message_id id) {
   }
   g.is_to_domain = directory_.domain(e.destination) != nullptr;
   g.service = directory_.service_of(e.destination, e.protocol);
-  load_.count_message(g.service);
+  history_.count_message(g.service);
   if (g.is_to_domain) consider_trial(g, id, decided->members.front());
   g.machine.emplace(*decided, e.expires_ms());
   group_effects effects;
@@ -118,7 +118,7 @@ void group_table::consider_trial(entry& g, message_id id, const route& first) {
   g.is_trial = p.message.kind == message_kind::tell && !p.reliable && !p.message.transport.datagrams &&
                first.what == route::kind::remote && first.connected &&
                entries_.size() <= scope_.limits.group_messages.size() / 2 &&
-               !load_.has_served(g.service, first.destination) &&
+               !history_.has_served(g.service, first.destination) &&
                !directory_.servers_at(first.next_hop, p.message.protocol).empty();
   if (!g.is_trial) return;
   answer sent;
@@ -133,7 +133,7 @@ void group_table::perform(message_id id, group_effects effects) {
   for (auto& effect : effects) {
     if (const auto* copy = std::get_if<group_copy>(&effect)) {
       g.last[copy->member] = {copy->destination, copy->node, scope_.now_us};
-      load_.sent(g.service, copy->destination, g.original.message.ttl_ms);
+      history_.sent(g.service, copy->destination, g.original.message.ttl_ms);
       copies_.push_back(copy_of(g, id, *copy));
       continue;
     }
@@ -217,18 +217,18 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
 void group_table::note_outcome(const entry& g, const sent_copy& copy, const answer& a) {
   if (!a.fault) {
     if (copy.node) directory_.note(copy.node, reputation_event::delivered);
-    if (!a.from && !a.acknowledged) return load_.abandoned(g.service, copy.member); // a one-way message has left
-    return is_failure_reply(a) ? load_.failed(g.service, copy.member)
-                               : load_.answered(g.service, copy.member, copy.at_us);
+    if (!a.from && !a.acknowledged) return history_.abandoned(g.service, copy.member); // a one-way message has left
+    return is_failure_reply(a) ? history_.failed(g.service, copy.member)
+                               : history_.answered(g.service, copy.member, copy.at_us);
   }
   if (!a.from && (a.fault->code == errc::timed_out || a.fault->code == errc::in_doubt)) return note_missed(g, copy);
   if (is_lost(a.fault->code)) blame(copy.node);
   const bool is_from_engine = a.from && a.from != (copy.node ? copy.node : scope_.self);
-  is_from_engine ? load_.failed(g.service, copy.member) : load_.refused(g.service, copy.member);
+  is_from_engine ? history_.failed(g.service, copy.member) : history_.refused(g.service, copy.member);
 }
 
 void group_table::note_missed(const entry& g, const sent_copy& copy) {
-  load_.missed(g.service, copy.member, copy.at_us);
+  history_.missed(g.service, copy.member, copy.at_us);
   blame(copy.node);
 }
 
@@ -252,7 +252,7 @@ void group_table::note_unanswered(const entry& g) {
     if (copy.at_us == first_open_us && (is_over || g.machine->is_late(member)))
       note_missed(g, copy);
     else
-      load_.abandoned(g.service, copy.member);
+      history_.abandoned(g.service, copy.member);
   }
 }
 
@@ -328,7 +328,7 @@ void group_table::tick() {
     }
     if (g.waits_for_only_copy()) { // its request may wait much longer, but the next message must not go there
       for (const auto& [member, copy] : g.last)
-        if (copy.is_open) load_.overdue(g.service, copy.member, copy.at_us);
+        if (copy.is_open) history_.overdue(g.service, copy.member, copy.at_us);
       continue;
     }
     group_effects effects;

@@ -19,7 +19,7 @@ class group_table {
 public:
   /// All three must outlive the table.
   group_table(router_scope& scope, directory& known, request_table& requests)
-      : scope_(scope), directory_(known), requests_(requests), load_(known.load()) {}
+      : scope_(scope), directory_(known), requests_(requests), history_(known.history()) {}
 
   /// Starts a message that has its id. With `awaits_domain`, its destination is unknown, and it waits for a domain of
   /// that identity to be found. Errors: `bad_value`, `constraint`, `queue_full`.
@@ -55,7 +55,7 @@ private:
   };
   struct entry {
     post original;
-    member_load::service service;
+    member_history::service service;
     std::optional<group_send> machine;        ///< none until the members are known
     std::map<std::size_t, message_id> copies; ///< under way, by member
     std::map<std::size_t, sent_copy> last;    ///< of each member that was sent a copy
@@ -87,7 +87,7 @@ private:
   router_scope& scope_;
   directory& directory_;
   request_table& requests_;
-  member_load& load_;
+  member_history& history_;
   std::unordered_map<message_id, entry> entries_;
   std::set<std::pair<time_ms, message_id>> timers_;
   std::deque<post> copies_;

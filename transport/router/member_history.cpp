@@ -1,4 +1,4 @@
-#include "hanse/transport/router/member_load.hpp"
+#include "hanse/transport/router/member_history.hpp"
 
 #include "hanse/protocols/routing/key_rank.hpp"
 
@@ -6,27 +6,27 @@
 
 namespace hanse {
 
-void member_load::load::note_answer(time_us now) {
+void member_history::load::note_answer(time_us now) {
   awaited_us = now;
   unanswered = 0;
 }
 
 /// Calls that were under way when the pause began do not make it longer.
-void member_load::load::pause(time_ms now, time_ms at_least_ms) {
+void member_history::load::pause(time_ms now, time_ms at_least_ms) {
   failures = member_failures_max;
   if (now < paused_until) return;
   pause_ms = std::clamp(2 * pause_ms, member_pause_min_ms, member_pause_max_ms);
   paused_until = now + std::max(pause_ms, at_least_ms);
 }
 
-const member_load::load* member_load::find(const service& s, const identity& member) const {
+const member_history::load* member_history::find(const service& s, const identity& member) const {
   const auto known = services_.find(s);
   if (known == services_.end()) return nullptr;
   const auto found = known->second.members.find(member);
   return found == known->second.members.end() ? nullptr : &found->second;
 }
 
-member_load::load& member_load::load_of(const service& s, const identity& member) {
+member_history::load& member_history::load_of(const service& s, const identity& member) {
   if (members_ >= member_loads_max) {
     services_.clear();
     members_ = 0;
@@ -36,14 +36,14 @@ member_load::load& member_load::load_of(const service& s, const identity& member
   return found->second;
 }
 
-member_load::load& member_load::close_copy(const service& s, const identity& member) {
+member_history::load& member_history::close_copy(const service& s, const identity& member) {
   auto& known = load_of(s, member);
   if (known.open > 0) --known.open; // the table may have been cleared
   known.unanswered = std::min(known.unanswered, known.open);
   return known;
 }
 
-member_status member_load::status_of(const service& s, const identity& member) const {
+member_status member_history::status_of(const service& s, const identity& member) const {
   const auto* known = find(s, member);
   if (!known) return {};
   const auto now = scope_.now();
@@ -65,16 +65,16 @@ member_status member_load::status_of(const service& s, const identity& member) c
   return status;
 }
 
-std::uint64_t member_load::next_tie(const service& s) const {
+std::uint64_t member_history::next_tie(const service& s) const {
   const auto known = services_.find(s);
   return routing_key(as_text(scope_.self.wire())) + (known == services_.end() ? 0 : known->second.messages);
 }
 
-void member_load::count_message(const service& s) {
+void member_history::count_message(const service& s) {
   ++services_[s].messages;
 }
 
-void member_load::sent(const service& s, const identity& member, time_ms ttl_ms) {
+void member_history::sent(const service& s, const identity& member, time_ms ttl_ms) {
   auto& known = load_of(s, member);
   if (known.open++ == 0) known.awaited_us = scope_.now_us;
   if (known.unanswered++ == 0) {
@@ -85,7 +85,7 @@ void member_load::sent(const service& s, const identity& member, time_ms ttl_ms)
   known.last_copy = ++copies_;
 }
 
-void member_load::answered(const service& s, const identity& member, time_us sent_us) {
+void member_history::answered(const service& s, const identity& member, time_us sent_us) {
   auto& known = close_copy(s, member);
   known.latest[known.answers++ % known.latest.size()] = scope_.now_us - sent_us;
   known.note_answer(scope_.now_us);
@@ -94,31 +94,31 @@ void member_load::answered(const service& s, const identity& member, time_us sen
   known.pause_ms = known.paused_until = 0;
 }
 
-void member_load::failed(const service& s, const identity& member) {
+void member_history::failed(const service& s, const identity& member) {
   auto& known = close_copy(s, member);
   known.note_answer(scope_.now_us);
   if (++known.failures >= member_failures_max) known.pause(scope_.now(), 0);
 }
 
-void member_load::missed(const service& s, const identity& member, time_us sent_us) {
+void member_history::missed(const service& s, const identity& member, time_us sent_us) {
   close_copy(s, member);
   overdue(s, member, sent_us);
 }
 
-void member_load::overdue(const service& s, const identity& member, time_us sent_us) {
+void member_history::overdue(const service& s, const identity& member, time_us sent_us) {
   const auto waited_ms = (scope_.now_us - sent_us) / 1000;
   load_of(s, member).pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
 }
 
-void member_load::refused(const service& s, const identity& member) {
+void member_history::refused(const service& s, const identity& member) {
   close_copy(s, member).refuses_until = scope_.now() + refusal_memory_ms;
 }
 
-void member_load::abandoned(const service& s, const identity& member) {
+void member_history::abandoned(const service& s, const identity& member) {
   close_copy(s, member);
 }
 
-bool member_load::has_served(const service& s, const identity& member) const {
+bool member_history::has_served(const service& s, const identity& member) const {
   const auto* known = find(s, member);
   return known && scope_.now() < known->serves_until;
 }

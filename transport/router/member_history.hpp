@@ -27,7 +27,7 @@ inline constexpr time_ms served_memory_ms = 5000; ///< how long an answer proves
 /// for one that hangs.
 inline constexpr time_ms stall_margin_ms = 500;
 
-class member_load {
+class member_history {
 public:
   /// A group, or the engines of a domain that speak one protocol.
   struct service {
@@ -37,7 +37,7 @@ public:
   };
 
   /// `scope` must outlive it.
-  explicit member_load(const router_scope& scope) : scope_(scope) {}
+  explicit member_history(const router_scope& scope) : scope_(scope) {}
 
   /// Returns what the member's answers say. The fields about its engines and its node keep their defaults.
   member_status status_of(const service& s, const identity& member) const;
