@@ -58,6 +58,12 @@ expected<unit> check_form(const signed_domain_advert* known, const domain_config
                                  "this version with --protocol membership=blocklace/2"};
 }
 
+/// Adds to a successor's refusal what the operator can do.
+error with_advice(const error& why) {
+  return {why.code, why.detail + ". If the pre-shared key has changed, copy an introducer's key file over this node's. "
+                                 "To try again, restart the node, or run `hanse domain join`"};
+}
+
 } // namespace
 
 domain_node::domain_node(const key_pair& own, random_source& random, domain_protocols protocols,
@@ -145,7 +151,18 @@ void domain_node::set_role(entry& e, domain_role role, error why, domain_effects
   e.why = why;
   if (!e.is_active()) end_overlay(e);
   release_if_left(adverts_, e);
-  keep_role(e, out);
+  const auto names_it = [&](const auto& old) {
+    const auto* advert = adverts_.find(old.first);
+    return advert != nullptr && advert->value.successor == e.domain;
+  };
+  if (why.code != errc::none && !e.membership && std::ranges::any_of(entries_, names_it)) {
+    // A stored `outside` would look like the operator's `leave`. Without a record, `follow` tries again after a
+    // restart, with the keys that the predecessor has then.
+    out.push_back(domain_write{domain_role_table, {{to_bytes(e.domain.wire()), std::nullopt}}, {}, 0});
+    out.push_back(domain_event{"successor_refused", e.domain, self_, with_advice(why)});
+  } else {
+    keep_role(e, out);
+  }
   out.push_back(domain_role_changed{e.domain, role, std::move(why)});
   view(e, out);
 }

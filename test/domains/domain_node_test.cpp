@@ -426,6 +426,55 @@ TEST_CASE("a member that was away follows to the successor, although all others 
   CHECK(w.members(12, id(2)).size() == 2);
 }
 
+TEST_CASE("a member that has missed a new pre-shared key follows to the successor after a restart with that key") {
+  const auto rotated = keys_of("a-key-that-is-newer-than-the-first");
+  domain_world w;
+  auto last = start_office(w, 12), next = last;
+  split(w, {12}, {11});
+  w.restart(11, rotated);
+  last.version = 2;
+  last.successor = next.domain = id(2);
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.enter({sign(next, key(2)), rotated}, w.now, out); }));
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.publish(sign(last, key(1)), w.now, out); }));
+  w.run(30'000);
+  w.link(11, 12);
+  w.run(300'000);
+  REQUIRE(w.report(12, id(2)).why.code == errc::bad_proof);
+  const auto advises_restart = [](const domain_event& e) {
+    return e.name == "successor_refused" && e.why.detail.find("restart") != std::string::npos;
+  };
+  CHECK(std::ranges::count_if(w.node(12).all<domain_event>(), advises_restart) == 1);
+
+  w.restart(12, good);
+  w.run(90'000);
+  CHECK(w.report(12, id(2)).why.code == errc::bad_proof);
+  w.restart(12, rotated);
+  w.run(90'000);
+  CHECK(w.members(12, id(2)).size() == 2);
+}
+
+TEST_CASE("a member that its operator has taken out of the successor stays outside after a restart") {
+  domain_world w;
+  auto last = start_office(w, 12), next = last;
+  last.version = 2;
+  last.successor = next.domain = id(2);
+  auto role = domain_role::member;
+  SUBCASE("as a member") {}
+  SUBCASE("while it is joining") {
+    next.introducers = {introducer_of(13)};
+    role = domain_role::joining;
+  }
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.enter({sign(next, key(2)), good}, w.now, out); }));
+  REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.publish(sign(last, key(1)), w.now, out); }));
+  w.run(90'000);
+  REQUIRE(w.report(12, id(2)).role == role);
+  REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.leave(id(2), w.now, out); }));
+  w.run(30'000);
+  w.restart(12, good);
+  w.run(90'000);
+  CHECK(w.report(12, id(2)).role == domain_role::outside);
+}
+
 TEST_CASE("an introducer closes the old branch of a member that was demoted, and that a lower rank has expelled") {
   constexpr std::uint64_t mia = 12, dave = 13, carl = 14, friend_of_mia = 15, friend_of_friend = 16, late_friend = 17;
   for (const bool has_entries : {true, false})
