@@ -1,4 +1,4 @@
-// Keeps the class `member_load` of 0.5 to 0.8, which ordered the members of a domain. Its successors are
+// Keeps the class `member_load` of 0.4 to 0.8, which ordered the members of a domain. Its successors are
 // transport/router/member_history.hpp, and directory::decide, which returns the members in order.
 #pragma once
 

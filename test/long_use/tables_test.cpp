@@ -164,7 +164,8 @@ TEST_CASE_FIXTURE(small_lab, "a node returns to a domain whose advert it has for
   restart_cleanly("b");
   REQUIRE_FALSE(w["b"].parts()->domains->advert(id));
   w.heal();
-  REQUIRE(w["b"].join(domain_at("a").ticket()));
+  const auto joined = w["b"].join(domain_at("a").ticket());
+  REQUIRE_MESSAGE(joined, to_string(joined ? error{} : joined.error()));
   CHECK(*domain_at("b").get("wind") == "west");
   REQUIRE(domain_at("b").set("wind", "north"));
   w.run_for(5000);

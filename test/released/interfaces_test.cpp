@@ -192,4 +192,30 @@ TEST_CASE("a program asks its node's store for a backup") {
   CHECK(database::open(file)->load("own")->size() == 1);
 }
 
+TEST_CASE("member_load puts a member last that has missed a call") {
+  struct deaf_observer final : router_observer {
+    void dropped(const envelope*, const error&) override {}
+    void traced(const envelope&, std::string_view, const std::string&) override {}
+    void learned(const identity&, std::uint64_t) override {}
+  } observer;
+  seeded_random random{1};
+  const auto new_node = [&random] { return key_pair::generate(random).identity(); };
+  router_scope scope{new_node(), observer};
+  const directory known{scope, {}};
+  member_load load{scope, known};
+  std::vector<route> members(2);
+  for (auto& member : members) {
+    member.what = route::kind::remote;
+    member.destination = member.next_hop = new_node();
+  }
+  const envelope call;
+  CHECK_FALSE(load.order(call, members)); // no engines are advertised
+  const auto [first, second] = std::pair{members[0].next_hop, members[1].next_hop};
+  load.sent(call, first);
+  load.missed(call, first, 0);
+  load.sent(call, second); // so that its turn would be later
+  load.order(call, members);
+  CHECK(members.back().next_hop == first);
+}
+
 } // namespace interfaces_test
