@@ -55,7 +55,8 @@ struct get_request {
   std::vector<identity> providers = {}; ///< members said to have it; may be empty
   std::uint64_t offset = 0;
   std::uint64_t size_max = 1ull << 40;
-  bool is_kept = false; ///< this node keeps it like a put of its own; only for content that is fetched whole
+  bool is_kept = false;     ///< this node keeps it like a put of its own; only for content that is fetched whole
+  identity taken_from = {}; ///< with `is_kept`: a member that is told afterwards that this node has a copy
 };
 
 /// The next bytes of content. Empty and not `done`: nothing came in time.
@@ -98,7 +99,9 @@ struct block_domain_report {
   storage_stats stats;
   std::size_t trees = 0; ///< trees of topics that searches follow
   replica_shortfalls shortfalls = {};
-  std::vector<digest> unreplicated = {}; ///< the root blocks of the first few puts of which no member holds a replica
+  std::vector<digest> unreplicated =
+      {}; ///< the root blocks of the first few puts that no other member is known to have
+  std::map<identity, domain_usage> replicas = {}; ///< what this node holds for each member, present or former
 };
 
 struct block_report {

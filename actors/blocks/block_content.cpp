@@ -142,6 +142,7 @@ expected<std::uint64_t> block_shell::add_get(const get_request& wish) {
   auto& g = gets_[token];
   g.domain = wish.domain;
   if (wish.is_kept) g.kept = wish.content;
+  g.taken_from = wish.taken_from;
   g.get = std::make_unique<content_get>(*e->machine, wish.content, wish.providers,
                                         content_get_config{.offset = wish.offset, .size_max = wish.size_max});
   return token;
@@ -177,8 +178,21 @@ void block_shell::pump(get_under_way& g, block_effects& out) {
         g.ready.insert(g.ready.end(), part.begin(), part.end());
       },
       out));
-  if (pumped && g.kept && g.get->done()) pumped = checked(disk_->own->keep(g.domain, *g.kept, now()));
+  if (pumped && g.kept && g.get->done()) pumped = checked(keep(g, out));
   if (!pumped) g.failed = explain_refusal(g.domain, pumped.error());
+}
+
+/// Only a node that has a put stores blocks of it at others. So the root block alone tells the member of this copy, in
+/// a message that every release knows, and a removal of the put takes that news back.
+expected<unit> block_shell::keep(const get_under_way& g, block_effects& out) {
+  HANSE_CHECK(disk_->own->keep(g.domain, *g.kept, now()));
+  if (!g.taken_from) return ok();
+  HANSE_TRY(auto* const e, open(g.domain));
+  const auto told =
+      e->machine->push(g.taken_from, e->machine->new_token(), {g.kept->root.reference}, lease_forever, now(), out);
+  if (told || told.error() == errc::io_error) return told;
+  return error{told.code(), "this node keeps the content, but cannot tell " + to_short_string(g.taken_from) +
+                                " of that (" + told.error().detail + ")"};
 }
 
 caf::result<content_part> block_shell::fetch(std::uint64_t token, std::uint32_t wait_ms) {
@@ -330,10 +344,13 @@ block_report block_shell::report() {
       d.members = e->members.size() + 1;
       if (e->machine) d.stats = e->machine->stats();
       d.shortfalls = e->repairs.found;
-      constexpr std::size_t unreplicated_max = 8;
-      if (auto roots = checked(disk_->own->unreplicated(domain, unreplicated_max, now()))) d.unreplicated = *roots;
       if (const auto trees = trees_.find(domain); trees != trees_.end()) d.trees = trees->second.size();
     }
+    constexpr std::size_t unreplicated_max = 8;
+    const auto is_member = [e](const identity& node) { return !e || e->members.contains(node); };
+    if (auto roots = checked(disk_->own->unreplicated(domain, unreplicated_max, now(), is_member)))
+      d.unreplicated = *roots;
+    for (const auto& member : store().holders(domain)) d.replicas[member] = store().usage_of({domain, member});
     if (const auto u = usage.find(domain); u != usage.end()) d.usage = u->second;
     d.quota_bytes = quota_of(domain);
     r.domains.push_back(std::move(d));

@@ -105,6 +105,7 @@ private:
     identity domain;
     std::unique_ptr<content_get> get;
     std::optional<eris_capability> kept; ///< set if the node keeps the content afterwards
+    identity taken_from;                 ///< see get_request
     bytes ready;
     std::optional<error> failed;
     std::optional<caf::typed_response_promise<content_part>> waiting;
@@ -206,6 +207,7 @@ private:
   caf::result<std::vector<bytes>> get_whole(get_request wish);
   expected<std::uint64_t> add_get(const get_request& wish);
   void pump(get_under_way& g, block_effects& out);
+  expected<unit> keep(const get_under_way& g, block_effects& out);
   void answer(std::uint64_t token, bool waited_enough);
   expected<std::uint64_t> spread(const replicate_request& wish);
   caf::result<spread_state> spread_progress(std::uint64_t token, std::uint32_t wait_ms);

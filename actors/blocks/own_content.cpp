@@ -168,13 +168,46 @@ expected<std::uint64_t> own_content::remove(const std::vector<identity>& domains
   return released;
 }
 
+/// Returns the entries of a directory whose manifest is here. Any other content has none.
+expected<std::vector<manifest_entry>> own_content::entries_of(const eris_capability& content) {
+  bytes wire;
+  const auto append = [&wire](byte_view part) { wire.insert(wire.end(), part.begin(), part.end()); };
+  for (eris_decoder decoder{content}; !decoder.done();) {
+    const auto name = *decoder.next();
+    HANSE_TRY(const auto block, store_.get(name));
+    if (!block) return error{errc::not_found, "block"};
+    HANSE_CHECK(decoder.provide(name, *block, append, block_check::trusted));
+    if (wire.size() > manifest_size_max || (!wire.empty() && !begins_like_manifest(wire)))
+      return std::vector<manifest_entry>{};
+  }
+  auto manifest = decode_manifest(wire);
+  return manifest ? std::move(manifest->entries) : std::vector<manifest_entry>{};
+}
+
+/// Visits equal entries once, because a few manifests can list millions of copies.
+expected<unit> own_content::claim_tree(const put& p, const eris_capability& root, time_ms now) {
+  const auto claim_block = [&](const digest& name) -> expected<unit> {
+    HANSE_CHECK(ledger_->claim(p, name));
+    HANSE_CHECK(store_.extend(p.domain, name, lease_forever, now));
+    return ok();
+  };
+  HANSE_CHECK(walk(root, claim_block));
+  std::set<std::pair<digest, manifest_kind>> seen;
+  for (std::vector directories{root}; !directories.empty();) {
+    HANSE_TRY(const auto entries, entries_of(directories.back()));
+    directories.pop_back();
+    for (const auto& e : entries) {
+      if (!seen.emplace(e.content.root.reference, e.kind).second) continue;
+      HANSE_CHECK(walk(e.content, claim_block));
+      if (e.kind == manifest_kind::directory) directories.push_back(e.content);
+    }
+  }
+  return ok();
+}
+
 expected<unit> own_content::keep(const identity& domain, const eris_capability& content, time_ms now) {
   HANSE_TRY(const auto p, begin(domain, lease_forever, now));
-  const auto kept = walk(content, [&](const digest& name) -> expected<unit> {
-    HANSE_CHECK(ledger_->claim(p, name));
-    HANSE_CHECK(store_.extend(domain, name, lease_forever, now));
-    return ok();
-  });
+  const auto kept = claim_tree(p, content, now);
   if (kept) return finish(p, content.root.reference);
   HANSE_CHECK(abandon(p, now));
   return kept.error();
@@ -272,6 +305,25 @@ expected<std::optional<put_ledger::shortfall>> own_content::next_shortfall(const
 expected<std::vector<digest>> own_content::claims_after(const put& p, const digest& after, std::size_t count) {
   HANSE_CHECK(open());
   return ledger_->claims_after(p, after, count);
+}
+
+expected<std::vector<digest>> own_content::unreplicated(const identity& domain, std::size_t count, time_ms now,
+                                                        const std::function<bool(const identity&)>& is_member) {
+  if (!ledger_) return std::vector<digest>{};
+  const auto is_put_elsewhere = [&](const block_lease& lease) {
+    return lease.holder.domain == domain && lease.holder.member && lease.until == lease_forever &&
+           is_member(lease.holder.member);
+  };
+  for (auto asked = count;; asked *= 4) {
+    HANSE_TRY(const auto roots, ledger_->unreplicated(domain, asked, now));
+    std::vector<digest> found;
+    for (const auto& root : roots) {
+      HANSE_TRY(const auto leases, store_.leases_of(root));
+      if (std::ranges::none_of(leases, is_put_elsewhere)) found.push_back(root);
+      if (found.size() == count) return found;
+    }
+    if (roots.size() < asked) return found;
+  }
 }
 
 expected<unit> own_content::begin_copy(const put_ledger::copy& c) {

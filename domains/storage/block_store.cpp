@@ -151,6 +151,11 @@ expected<unit> block_store::drop(const lease_holder& holder, time_ms now) {
   return ok();
 }
 
+domain_usage block_store::usage_of(const lease_holder& holder) const {
+  const auto held = held_.find(holder);
+  return held == held_.end() ? domain_usage{} : held->second;
+}
+
 std::vector<identity> block_store::holders(const identity& domain) const {
   std::vector<identity> out;
   for (auto h = held_.upper_bound(lease_holder{domain}); h != held_.end() && h->first.domain == domain; ++h)

@@ -82,6 +82,9 @@ public:
   /// The members that put blocks here for the domain.
   std::vector<identity> holders(const identity& domain) const;
 
+  /// What the leases of one holder hold.
+  domain_usage usage_of(const lease_holder& holder) const;
+
   /// Returns the block, hashed again. Returns nothing if it is not here or damaged; take_lost reports damaged blocks.
   expected<std::optional<bytes>> get(const digest& name);
 

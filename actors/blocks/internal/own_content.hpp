@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/blocks/internal/put_ledger.hpp"
+#include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/storage/block_store.hpp"
 
 #include <filesystem>
@@ -42,7 +43,8 @@ public:
   expected<std::uint64_t> remove(const std::vector<identity>& domains, const eris_capability& content, bool force,
                                  time_ms now);
 
-  /// Records content whose blocks are here as a put without an end. Errors: `not_found`, those of block_store::extend.
+  /// Records content whose blocks are here as a put without an end. The put of a directory includes everything below
+  /// it. Errors: `not_found`, those of block_store::extend.
   expected<unit> keep(const identity& domain, const eris_capability& content, time_ms now);
 
   /// Releases some of the blocks that no put needs and whose leases end by `until`, the earliest first.
@@ -72,10 +74,10 @@ public:
                                                                 time_ms now);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
 
-  /// Returns the roots of up to `count` puts that have no holder.
-  expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, time_ms now) {
-    return ledger_ ? ledger_->unreplicated(domain, count, now) : std::vector<digest>{};
-  }
+  /// Returns the roots of up to `count` puts that have no holder. A member that has stored the root block here without
+  /// an end has a put of the same content, so that content is left out if `is_member` accepts the member.
+  expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, time_ms now,
+                                             const std::function<bool(const identity&)>& is_member);
 
   /// Call it before the first block of a copy leaves.
   expected<unit> begin_copy(const put_ledger::copy& c);
@@ -94,6 +96,8 @@ private:
   expected<unit> claim_earlier_lease(const identity& domain, const digest& block);
   expected<bool> shorten_lease(const identity& domain, const digest& block, time_ms now);
   expected<unit> walk(const eris_capability& content, const std::function<expected<unit>(const digest&)>& visit);
+  expected<std::vector<manifest_entry>> entries_of(const eris_capability& content);
+  expected<unit> claim_tree(const put& p, const eris_capability& root, time_ms now);
   expected<bool> drop_download(const block_lease& lease, time_ms until, time_ms now);
   expected<std::uint64_t> release_unrecorded(const std::vector<identity>& domains, const eris_capability& content,
                                              time_ms now);

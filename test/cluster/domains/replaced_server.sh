@@ -3,6 +3,7 @@
 # no file is lost. Usage: replaced_server.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 has_copied() { [[ $(on new node doctor) != *"log of $1"* ]] && echo copied; } # has_copied TOPIC
+has_copied_files() { [[ $(on old node doctor) != *"have no replica"* ]] && echo copied; }
 new_nodes '' old new ann bob
 ticket=$(value "$(cat old/ready)" ticket) heir=$(value "$(cat new/ready)" identity)
 "$hanse" domain psk --out lab.psk >/dev/null
@@ -18,7 +19,9 @@ on ann topic keep issues --age 1h >/dev/null
 for i in $(seq 10); do for topic in issues notes; do on ann pub $topic --body "[$i]" >/dev/null; done; done
 for topic in issues notes; do until_says '"events": 10' on old --json topic show $topic; done
 echo minutes >minutes.txt
-file=$(value "$(on old --json put minutes.txt)" content)
+file=$(value "$(on old --json put minutes.txt --private)" content)
+mkdir -p photos/may && seq 30000 >photos/may/first && touch photos/empty
+tree=$(value "$(on old --json put photos --private)" content)
 crash bob
 
 # The new server joins.
@@ -29,12 +32,17 @@ until_says '"members": 4' on new --json domain status lab
 
 # The doctor names what only the old server has, and the new server copies it. The operator overlooks one topic.
 for topic in issues notes; do until_says "old has the only full log of $topic" on new node doctor; done
-says 'puts of this node have no replica' on old node doctor
+for content in "$file" "$tree"; do says "${content:13:16}" on old node doctor; done
 on new topic keep issues --age unlimited >/dev/null
 until_says copied has_copied issues
 says '"events": 10' on new --json topic show issues
 on new get "$file" -o copy.txt >/dev/null
-on new put copy.txt --replicas 1 >/dev/null
+says "${file:13:16}" on old node doctor # a download is no copy
+refused 'is required' on new get "$file"
+refused 'is this node' on new get "$file" --keep --from new
+for content in "$file" "$tree"; do says "$content" on new get "$content" --keep --from old; done
+until_says copied has_copied_files
+[[ $(on new block ls) != *until* ]] || fail "the new server has some blocks only for a while"
 said=$(on new domain replace lab old "$heir" 2>&1)
 [[ $said == *"only full log of the topic notes"* && $said != *issues* ]] || fail "replace names the wrong topics: $said"
 
@@ -56,3 +64,9 @@ meets bob new # its port is another one
 until_says red on bob domain get lab colour
 on bob get "$file" -o again.txt >/dev/null
 cmp minutes.txt again.txt
+on bob get "$tree" -o album/ 2>/dev/null
+diff -r photos album
+
+# A directory that was kept is one put.
+for content in "$file" "$tree"; do on new remove "$content" >/dev/null; done
+[[ -z $(on new block ls) ]] || fail "blocks are left: $(on new block ls)"

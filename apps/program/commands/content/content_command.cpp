@@ -31,8 +31,8 @@ struct put_options {
 };
 
 struct get_options {
-  std::string content, domain, output;
-  bool is_raw = false;
+  std::string content, domain, output, from;
+  bool is_raw = false, is_kept = false;
 };
 
 struct remove_options {
@@ -220,7 +220,18 @@ expected<json> get_file(const get_options& o, transfer& t) {
   return answer;
 }
 
+void get_and_keep(command_context& c, const get_options& o) {
+  transfer t{c, o.domain};
+  const auto answer = keep_content(t.client, o.content, o.from);
+  t.meter.clear();
+  if (!answer) return c.fail_to_ask("keep the content", answer.error());
+  c.print({{"content", answer->at("content")}, {"domain", answer->at("domain")}},
+          [&] { c.out << field(*answer, "content") << std::endl; });
+}
+
 void get(command_context& c, const get_options& o) {
+  if (o.is_kept) return get_and_keep(c, o);
+  if (o.output.empty()) return c.usage_error("--output is required, unless you give --keep");
   if (o.output == "-" && c.json)
     return c.usage_error("with --json give a file to -o, since the answer goes to standard output");
   transfer t{c, o.domain};
@@ -377,10 +388,14 @@ void add_content_commands(CLI::App& program, command_context& context) {
                   "An interrupted get continues where it stopped, because the node keeps fetched blocks for a day.\n\n"
                   "Example:\n  hanse get urn:eris:… -o report.pdf\n  hanse get urn:eris:… -o photos/");
   g.add_option("CAPABILITY", get_from.content, "The capability that hanse put printed: urn:eris:…")->required();
-  g.add_option("-o,--output", get_from.output, "A new file, a new or empty directory, or - for standard output")
-      ->required();
+  auto* output =
+      g.add_option("-o,--output", get_from.output, "A new file, a new or empty directory, or - for standard output");
   g.add_option("--domain", get_from.domain, "The domain to fetch it from; needed only if the node is in several");
-  g.add_flag("--raw", get_from.is_raw, "Write the bytes of the content, even if they describe a directory");
+  auto* raw = g.add_flag("--raw", get_from.is_raw, "Write the bytes of the content, even if they describe a directory");
+  auto* keep =
+      g.add_flag("--keep", get_from.is_kept, "Write no file, but store it at this node under the same capability");
+  keep->excludes(output)->excludes(raw);
+  g.add_option("--from", get_from.from, "The member to tell that it no longer has the last copy")->needs(keep);
 
   auto [r, unwanted] = add_command(
       program, context, "remove", "Remove content that was put at this node, and its replicas", remove_content,

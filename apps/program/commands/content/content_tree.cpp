@@ -402,4 +402,14 @@ expected<std::vector<std::string>> parts_of(const content_client& client, const 
   return parts;
 }
 
+control_result keep_content(const content_client& client, const std::string& content, const std::string& from) {
+  HANSE_TRY(const auto nowhere, open_file("/dev/null", O_WRONLY));
+  HANSE_TRY(auto parts, parts_of(client, content));
+  parts.pop_back();
+  for (const auto& part : parts) HANSE_CHECK(client.get(part, nowhere.get()));
+  const json request{
+      {"command", "content_get"}, {"domain", client.domain}, {"content", content}, {"keep", true}, {"from", from}};
+  return ask_node(client.socket, request, transfer_silence, client.cancel, nowhere.get(), client.on_progress);
+}
+
 } // namespace hanse::app

@@ -56,4 +56,8 @@ expected<unit> get_tree(const content_client& client, const std::string& content
 /// Returns the capabilities of everything in a tree, and then `content` itself, which may also be a file.
 expected<std::vector<std::string>> parts_of(const content_client& client, const std::string& content);
 
+/// Fetches a file or a tree, and makes it a put of the node under the same capability. `from` is empty, or names a
+/// member that is told of this copy. Returns the answer to `content_get`.
+control_result keep_content(const content_client& client, const std::string& content, const std::string& from);
+
 } // namespace hanse::app

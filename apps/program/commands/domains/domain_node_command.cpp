@@ -215,8 +215,10 @@ struct removal_options {
 /// Says what the domain loses with a member. Returns false if it is known to lose nothing.
 bool print_losses(command_context& c, const removal_options& o, const json& answer) {
   const auto topics = answer.value("last_copies", json::array());
-  for (const auto& topic : topics)
-    c.err << "hanse: " << o.member << " has the only full log of the topic " << field(topic, "name") << ".\n";
+  for (const auto& topic : topics) c.err << "hanse: " << o.member << ' ' << field(topic, "says") << ".\n";
+  if (const auto held = answer.value("replica_bytes", std::uint64_t{0}); held != 0)
+    c.err << "hanse: this node holds " << size_text(held) << " of replicas for " << o.member
+          << (o.replaces ? ", which nobody repairs once it is replaced.\n" : ".\n");
   if (!o.replaces) c.err << "hanse: expelling " << o.member << " ends all replicas of the content that it has put.\n";
   return !topics.empty() || !o.replaces;
 }
@@ -244,7 +246,8 @@ void remove_member(command_context& c, const removal_options& o) {
   c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n' << std::flush; });
   if (c.json) return;
   if (!has_warned) print_losses(c, o, *answer);
-  c.err << "hanse: keep that node's data_dir for now. `hanse node doctor` there names its puts without a replica.\n"
+  c.err << "hanse: keep that node's data_dir for now. `hanse node doctor` there names the content of which it\n"
+           "       may have the last copy; this node cannot know that.\n"
            "       If you miss data and still trust the node, admit it again with `hanse domain promote`,\n"
            "       run `hanse domain join` there, copy the data, and repeat this command.\n";
 }

@@ -10,11 +10,38 @@ namespace hanse::app {
 /// Returns the name of a topic, or its short identity if it has none.
 std::string shown_name_of(const topic_report& topic);
 
-/// Whether `keeper` may have events that no other replica has. Another replica makes up for it only if it has promised
-/// to keep as much. This node knows the progress only of its own log, which counts when it has caught up.
-bool has_last_copy(const topic_report& topic, const topic_keeping& keeper, const identity& self);
+/// What this node knows about the events that only one log replica has.
+struct log_risk {
+  /// The other replicas that have promised to keep as much. This node does not know that they have caught up.
+  std::vector<identity> others;
+  /// The offline nodes that would have to answer before one of them can catch up. Empty if one needs nobody.
+  std::vector<identity> offline;
+};
 
-/// Returns the topics of a domain of which `member` has the last copy, each with "topic" and "name".
+/// Returns nothing if another replica is known to have all events of `keeper`. This node knows the progress only of its
+/// own log, and only as long as `keeper` is online.
+std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& keeper, const identity& self,
+                                       const std::set<identity>& online);
+
+/// Says in words which log `keeper` has or may have, for example "has the only full log of news".
+std::string describe(const node_parts& n, const log_risk& risk, const std::string& topic);
+
+/// Returns the members of a domain, or of its heir, that this node can reach. This node is among them.
+expected<std::set<identity>> online_members(const node_parts& n, const identity& domain);
+
+/// Returns the topics of a domain of which `member` may have the last copy, each with "topic", "name" and "says".
 expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const identity& domain, const identity& member);
+
+/// Returns the size of the replicas that this node holds for a member.
+expected<std::uint64_t> bytes_held_for(const node_parts& n, const identity& domain, const identity& member);
+
+/// Returns the former members for which this node holds blocks that no present member is known to have put.
+expected<std::set<identity>> former_members_with_replicas(const node_parts& n, const block_domain_report& blocks);
+
+/// Returns a text that every capability with this root block contains. A node does not know the whole capability.
+std::string part_of_capability(const digest& root);
+
+/// Returns the name of a node, or its short identity if it has none.
+std::string shown_name_of(const node_parts& n, const identity& node);
 
 } // namespace hanse::app

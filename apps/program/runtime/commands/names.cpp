@@ -161,6 +161,20 @@ expected<identity> resolve_domain(const node_parts& n, const std::string& text) 
   return choose_namesake(found, text, "domain", "`hanse domain status`");
 }
 
+expected<identity> resolve_member(const node_parts& n, const identity& domain, const std::string& text) {
+  if (is_identity_text(text)) return identity::parse(text);
+  HANSE_TRY(const auto members, n.domains->members(domain));
+  std::vector<std::pair<std::string, identity>> known;
+  for (const auto& m : members) {
+    known.emplace_back(name_of(n, m.view.member), m.view.member);
+    if (const auto joined = decode_node_advert(m.view.value)) known.emplace_back(joined->value.name, m.view.member);
+  }
+  auto found = find_by_name(text, known, "member", "hanse domain members");
+  if (!found && found.code() == errc::not_found)
+    return error{errc::not_found, found.error().detail + "; name a node that is no member by its identity"};
+  return found;
+}
+
 expected<identity> resolve_topic(const node_parts& n, const std::string& text) {
   if (is_identity_text(text)) return identity::parse(text);
   namesakes found;

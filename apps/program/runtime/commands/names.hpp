@@ -27,6 +27,10 @@ expected<identity> resolve_node(const node_parts& n, const std::string& text);
 expected<identity> resolve_domain(const node_parts& n, const std::string& text);
 expected<identity> resolve_topic(const node_parts& n, const std::string& text);
 
+/// The member that `text` names: an identity, or a name that exactly one member has. Any stranger can take a member's
+/// name, so only members count: by the name that they joined with and by the one that they have now.
+expected<identity> resolve_member(const node_parts& n, const identity& domain, const std::string& text);
+
 /// Returns the topics that hold their name in their domain. Several hold the same name if none has a better claim.
 std::set<identity> holders_of_names(const std::vector<topic_report>& topics);
 

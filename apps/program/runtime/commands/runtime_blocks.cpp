@@ -173,7 +173,12 @@ control_result content_get(const node_parts& n, const node_life& life, control_r
   get_request wish;
   wish.content = read_capability(r);
   wish.size_max = r.in.number("size_max", 0, size_max, size_max);
+  wish.is_kept = r.in.flag("keep");
+  const auto from = r.in.text("from");
+  if (!from.empty() && !wish.is_kept) r.in.problem("from", "this argument needs `keep`");
   HANSE_TRY(wish.domain, read_transfer(n, r));
+  HANSE_TRY(wish.taken_from, from.empty() ? identity{} : resolve_member(n, wish.domain, from));
+  if (wish.taken_from == n.node->id()) return error{errc::bad_value, from + " is this node; name another member"};
   struct stat kind {};
   const auto regular = ::fstat(r.file, &kind) == 0 && S_ISREG(kind.st_mode);
   const std::size_t step = regular ? file_write_max : PIPE_BUF;

@@ -42,22 +42,6 @@ json json_of(const domain_report& r, time_ms now) {
   return j;
 }
 
-/// The member that `text` names: an identity, or a name that exactly one member has. Any stranger can take a member's
-/// name, so only members count: by the name that they joined with and by the one that they have now.
-expected<identity> resolve_member(const node_parts& n, const identity& domain, const std::string& text) {
-  if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(const auto members, n.domains->members(domain));
-  std::vector<std::pair<std::string, identity>> known;
-  for (const auto& m : members) {
-    known.emplace_back(name_of(n, m.view.member), m.view.member);
-    if (const auto joined = decode_node_advert(m.view.value)) known.emplace_back(joined->value.name, m.view.member);
-  }
-  auto found = find_by_name(text, known, "member", "hanse domain members");
-  if (!found && found.code() == errc::not_found)
-    return error{errc::not_found, found.error().detail + "; name a node that is no member by its identity"};
-  return found;
-}
-
 expected<enrolment> read_enrolment(control_request& r, const std::string& instance = {}) {
   const auto advert = r.in.required_text("advert");
   const auto key_file = absolute_path(r.in, "key_file");
@@ -201,8 +185,8 @@ control_result domain_leave(const node_parts& n, control_request& r) {
   return domain_done(r, domain);
 }
 
-/// Expels a member, or replaces it if there is a `successor`. The answer names the topics whose last copy leaves with
-/// it. With "preview", it only names them.
+/// Expels a member, or replaces it if there is a `successor`. The answer names the topics whose last copy may leave
+/// with it, and the size of its replicas at this node. With "preview", the member stays.
 control_result remove_member(const node_parts& n, control_request& r, const std::optional<std::string>& successor) {
   const auto name = r.in.required_text("member");
   const auto is_preview = r.in.flag("preview");
@@ -210,9 +194,10 @@ control_result remove_member(const node_parts& n, control_request& r, const std:
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
   HANSE_TRY(const auto next, successor ? identity::parse(*successor) : identity{});
   HANSE_TRY(auto topics, topics_with_last_copy_at(n, domain, member)); // an expelled member's records no longer count
+  HANSE_TRY(const auto replica_bytes, bytes_held_for(n, domain, member));
   if (!is_preview) HANSE_CHECK(next ? n.domains->replace(domain, member, next) : n.domains->expel(domain, member));
   auto answer = is_preview ? json{{"domain", domain}} : domain_done(r, domain);
-  answer.update({{"member", member}, {"last_copies", std::move(topics)}});
+  answer.update({{"member", member}, {"last_copies", std::move(topics)}, {"replica_bytes", replica_bytes}});
   return answer;
 }
 

@@ -586,22 +586,37 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
 
 /// Names the puts that only this node is known to have. Every member keeps the archive of a checkpoint as its own put.
 void report_unreplicated_puts(const node_parts& n, const block_domain_report& d, json& findings) {
-  const auto domain = d.unreplicated.empty() || d.members < 2 ? errc::not_found : n.domains->report(d.domain);
-  if (!domain) return;
+  const auto domain = d.unreplicated.empty() ? errc::not_found : n.domains->report(d.domain);
+  if (!domain || (d.members < 2 && domain->role != domain_role::expelled)) return;
   std::string named;
   for (const auto& root : d.unreplicated)
-    if (root != domain->checkpoint.archive_root) named += (named.empty() ? "" : ", ") + to_hex(root.view());
+    if (root != domain->checkpoint.archive_root) named += (named.empty() ? "" : ", ") + part_of_capability(root);
   if (named.empty()) return;
-  findings.push_back(as_note(
-      finding("last_copy", false, "puts of this node have no replica, among them those with the root blocks " + named,
-              "Before you give up this node, `hanse get` that content and `hanse put` it at another member.",
-              to_short_string(d.domain))));
+  findings.push_back(as_note(finding(
+      "last_copy", false, "puts of this node have no replica, among them those whose capabilities contain " + named,
+      "Before you give up this node, run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.",
+      to_short_string(d.domain))));
+}
+
+/// Names the replicas that nobody repairs, because the member that has put them is gone.
+expected<unit> report_replicas_of_former_members(const node_parts& n, const block_domain_report& d, json& findings) {
+  HANSE_TRY(const auto former, former_members_with_replicas(n, d));
+  for (const auto& member : former)
+    findings.push_back(as_note(
+        finding("last_copy", false,
+                "this node holds " + size_text(d.replicas.at(member).bytes) + " of replicas for the former member " +
+                    shown_name_of(n, member) + ", and may have the last copy",
+                "Before you give up this node, run `hanse get CAPABILITY --keep` here for each file of that member. "
+                "The files then count as puts of this node.",
+                to_short_string(member))));
+  return ok();
 }
 
 expected<unit> examine_replicas(const node_parts& n, json& findings) {
   HANSE_TRY(const auto report, n.blocks->report());
   for (const auto& d : report.domains) {
     report_unreplicated_puts(n, d, findings);
+    HANSE_CHECK(report_replicas_of_former_members(n, d, findings));
     if (d.shortfalls.count == 0) continue;
     std::string named;
     for (const auto& c : d.shortfalls.named)
@@ -642,20 +657,28 @@ expected<unit> examine_logs(const node_parts& n, const std::vector<peer_info>& p
   HANSE_TRY(const auto domains, n.domains->summaries());
   HANSE_TRY(const auto reports, n.topics->reports());
   const auto& self = n.node->id();
+  std::map<identity, std::set<identity>> online; // by domain
   for (const auto& r : reports) {
     report_held_events(r, findings);
     const auto introduces = [&r](const domain_report& d) {
       return d.introduces && d.origin() == r.info.advert.value.domain;
     };
     if (!r.kept && std::ranges::none_of(domains, introduces)) continue;
+    const auto [members, is_new] = online.try_emplace(r.info.advert.value.domain);
+    if (is_new) // a domain that is not loaded yet has nobody online
+      if (auto found = online_members(n, members->first)) members->second = *std::move(found);
     for (const auto& keeper : r.keepers) {
-      if (!has_last_copy(r, keeper, self)) continue;
+      const auto risk = risk_of_losing(r, keeper, self, members->second);
+      if (!risk || (!risk->others.empty() && risk->offline.empty())) continue; // replicas that are online catch up
       const auto who = keeper.by == self ? "this node" : names_of_keepers({keeper.by}, peers);
+      const auto* advice =
+          risk->others.empty()
+              ? "Before you give up that node, run `hanse topic keep` with the same `--age` and `--bytes` at another "
+                "member, and wait until `hanse node doctor` there no longer says this."
+              : "Before you give up that node, start what is offline, and wait until `hanse node doctor` at the other "
+                "log replica no longer names the topic.";
       findings.push_back(as_note(
-          finding("last_copy", false, who + " has the only full log of " + shown_name_of(r),
-                  "Before you give up that node, run `hanse topic keep` with the same `--age` and `--bytes` at another "
-                  "member, and wait until `hanse node doctor` there no longer says this.",
-                  shown_name_of(r))));
+          finding("last_copy", false, who + " " + describe(n, *risk, shown_name_of(r)), advice, shown_name_of(r))));
     }
   }
   return ok();
