@@ -205,6 +205,12 @@ void domain_node::activate(entry& e, time_ms now, domain_effects& out) {
     e.membership->start(now, effects);
   }
   heard(e, now);
+  // An introducer that has not heard of this node's leave accepts it without a new admission, and learns of the leave
+  // only from the exchange that follows. So the node asks again soon, unless `heard` finds it to be a member by then.
+  if (e.membership->was_member(self_) && !e.membership->is_member(self_)) {
+    e.asks_again_ms = ask_again_min_ms;
+    e.asks_again_at = now + e.asks_again_ms;
+  }
   const auto& config = adverts_.find(e.domain)->value;
   for (const auto& i : introducers_of(config))
     if (i.node != self_) e.membership->add_contact(i.node);

@@ -172,6 +172,22 @@ TEST_CASE_FIXTURE(small_lab, "a node returns to a domain whose advert it has for
   CHECK(*domain_at("a").get("wind") == "north");
 }
 
+TEST_CASE_FIXTURE(small_lab, "a node that has left while it was offline joins again") {
+  w.cut_off("b");
+  REQUIRE(domain_at("b").leave());
+  w.run_for(120'000);
+  SUBCASE("in the same run") {}
+  SUBCASE("after a restart") {
+    restart_cleanly("b");
+  }
+  w.heal();
+  const auto joined = w["b"].join(domain_at("a").ticket());
+  REQUIRE_MESSAGE(joined, to_string(joined ? error{} : joined.error()));
+  REQUIRE(joined->set("wind", "north"));
+  w.run_for(5000);
+  CHECK(*domain_at("a").get("wind") == "north");
+}
+
 TEST_CASE_FIXTURE(small_lab, "a subscriber hears each of very many publishers once") {
   bool are_expelled = false;
   SUBCASE("if they leave") {}
