@@ -265,6 +265,16 @@ std::optional<std::vector<log_obstacle>> log_fetch::take_obstacles(const identit
 
 // --- gaps ---
 
+/// Returns until when a gap waits for nodes that are no keepers. A subscriber gives them that time at each new place,
+/// because a slow one takes longer than that to read what they have sent. Precondition: `is_stuck`.
+time_ms log_fetch::patience_end(const topic_cursor& at, time_ms now) {
+  if (reader_ != 0 && halted_at_ != at.marks) {
+    halted_at_ = at.marks;
+    halted_ms_ = now;
+  }
+  return std::max(*stuck_ms_, halted_ms_) + others_patience_ms;
+}
+
 /// Whether all nodes that can be reached have given an answer that fits the cursor. Asks those that have not.
 bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
   const auto is_stale = [&at](const log_obstacle& o) {
@@ -276,6 +286,7 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
     const auto s = sources_.find(node);
     if ((is_new || has_disk) && (s == sources_.end() || s->second.ask_ms == UINT64_MAX)) add(node, now);
   }
+  const auto patience_ms = patience_end(at, now);
   bool are_complete = true;
   for (auto i = sources_.begin(); i != sources_.end();) {
     const auto node = i->first;
@@ -289,11 +300,16 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
       }
     }
     if (s.obstacles && now < s.ask_ms) continue;
-    const auto patience_ms = *stuck_ms_ + others_patience_ms;
     if (!is_awaited(node) && (now >= patience_ms || s.tries > 1)) continue;
     if (s.tries > 1 && std::ranges::count(context_.company.near, node) == 0) continue; // see `absentees`
     if (!is_awaited(node)) verdict_ms_ = patience_ms;
     are_complete = false;
+  }
+  // A node that has just started may have missed a new keeper, so a subscriber first lets one member list the keepers.
+  const bool may_wait = reader_ != 0 && now < *stuck_ms_ + others_patience_ms;
+  if (are_complete && may_wait && context_.host.agreement(0) == keeper_agreement::none) {
+    verdict_ms_ = now + fetch_patience_ms / 4;
+    return false;
   }
   return are_complete;
 }

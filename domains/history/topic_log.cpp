@@ -109,6 +109,10 @@ expected<unit> topic_log::load_row(const key_value_write& row) {
   HANSE_TRY(const auto id, identity::decode_unchecked(rest.subspan(1, identity::size_bytes)));
   msgpack_reader in{*row.value};
   const auto kind = static_cast<char>(rest[0]);
+  if (kind == loss_row) {
+    has_had_losses_ = true;
+    return ok();
+  }
   if (kind != chain_row) {
     read_array(in, (kind == sender_row ? senders_ : tops_.first_epochs)[id]);
     return in.finish();
@@ -210,6 +214,8 @@ void topic_log::put(const chain_key& key, chain& c, const log_entry& entry, time
   const auto first = c.top.last + 1, events = entry.range.last - c.top.last;
   if (!entry.gap) end_ += events;
   have_holes_changed_ |= entry.gap.has_value();
+  if (entry.gap == gap_reason::lost && !std::exchange(has_had_losses_, true))
+    writes_.push_back({key_of(loss_row, label_.topic.wire()), encode_array()});
   const auto stored_ms = std::max(c.top.stored_ms, entry.gap ? std::min(entry.gap_ms, now) : now);
   const bool is_empty = c.floor == c.top.last;
   c.top = {entry.range.last, end_, stored_ms, entry.size()};

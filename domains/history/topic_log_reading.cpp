@@ -121,7 +121,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   };
   // What a missing event depends on is unknown. So an entry that builds on one lets older entries go first, unless it
   // is read at a position from before the loss. A keeper has pieced together what follows a lost event from several
-  // logs.
+  // logs. The entry that built on the lost event may have expired since, and then passes that doubt on.
   const auto hides_order = [this](const chain_mark& event, bool is_out_of_place) {
     const auto found = chains_.find(event.chain);
     if (found == chains_.end() || event.seq == 0) return false;
@@ -129,7 +129,8 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     const auto h = c.holes.lower_bound(event.seq);
     if (event.seq > c.stored_floor && (h == c.holes.end() || h->second.first > event.seq)) return false;
     const auto reason = event.seq <= c.stored_floor ? c.floor_reason : h->second.reason;
-    return is_out_of_place || (label_.kind == log_kind::whole && reason == gap_reason::lost);
+    const bool may_follow_loss = reason == gap_reason::lost || (reason == gap_reason::expired && has_had_losses_);
+    return is_out_of_place || (label_.kind == log_kind::whole && may_follow_loss);
   };
   const auto date_of = [this](lane& l) {
     if (l.date_ms == no_date_ms) l.date_ms = date_in(label_.topic, read_entry(l.key, l.keys.front()));

@@ -48,6 +48,15 @@ foreach(seed IN ITEMS
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endforeach()
+foreach(replay IN ITEMS
+    1799401267:1,2,3,4,5,13,17,21,25,28,29,30,35 # a keeper with a new disk drops the event that follows lost ones
+    1799401519:1,2,3,6,10,22,24,26,28,30,31,32,34 # a restored node reads on before it has heard of a new keeper
+    1799401933:1,3,4,5,6,10,11,17,23,24,31) # a slow reader needs the tails for longer than a gap waits for them
+  string(REGEX MATCH "^[0-9]+" seed ${replay})
+  add_test(NAME sim_lives_seed_${seed} COMMAND lives)
+  set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S}
+    ENVIRONMENT HANSE_SEED=${replay})
+endforeach()
 add_test(NAME cluster_lives_python
   COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../lives/processes.py 2 2)
 set_tests_properties(cluster_lives_python PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)

@@ -69,6 +69,7 @@ private:
   void ask_the_blocked_again(time_ms now);
   bool complete_body(packed_entry& entry, const log_answer& answer);
   expected<unit> verify(const std::vector<entry_ptr>& entries, bool are_stored) const;
+  time_ms patience_end(const topic_cursor& at, time_ms now);
   bool are_answers_complete(const topic_cursor& at, time_ms now);
   absent_keepers absentees(const std::vector<log_obstacle>& here, time_ms now) const;
   std::vector<entry_ptr> refusals(time_ms now);
@@ -86,6 +87,8 @@ private:
   std::optional<std::pair<identity, time_ms>> busy_; ///< no other node is asked until this one answers, or until then
   std::optional<time_ms> stuck_ms_;                  ///< since when an obstacle is known
   time_ms verdict_ms_ = UINT64_MAX;                  ///< when `gaps` may decide without a further answer
+  std::map<chain_key, std::uint64_t> halted_at_;     ///< the marks at which a subscriber has last met an obstacle
+  time_ms halted_ms_ = 0;                            ///< since when
   time_ms free_until_ms_ = no_date_ms;
   std::map<chain_key, chain_range> doubted_; ///< gaps that some keeper has not named, and is asked about again
   time_ms doubted_ms_ = 0;                   ///< since when

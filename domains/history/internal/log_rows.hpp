@@ -8,6 +8,7 @@ namespace hanse::internal {
 /// A start reads all rows before the entries.
 inline constexpr char chain_row = 'c';       ///< publisher, epoch -> topic_log::chain
 inline constexpr char first_epoch_row = 'f'; ///< publisher -> see topic_cursor::first_epochs
+inline constexpr char loss_row = 'm';        ///< topic -> nothing; see topic_log::has_had_losses_
 inline constexpr char sender_row = 'n';      ///< engine -> see topic_log::senders
 inline constexpr char entry_row = 'x';       ///< publisher, epoch, topic_log::entry_key -> the entry
 

@@ -284,6 +284,7 @@ private:
   std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
   bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;
+  bool has_had_losses_ = false; ///< it has gone on without events, so a later entry may precede one of its causes
 
   log_writes writes_;
   std::set<chain_key> changed_;
