@@ -1,4 +1,5 @@
 // The control commands about nodes, engines, routes and traces, and those that send messages.
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/program/runtime/commands/await_disk.hpp"
 #include "hanse/program/runtime/commands/json_body.hpp"
@@ -200,6 +201,16 @@ control_result trust(const node_parts& n, control_request& r) {
   return json{{"identity", id}, {"trust", trust}};
 }
 
+/// Asks for a route first, because that costs much less than an explanation.
+expected<bool> is_unknown_destination(const node_parts& n, const identity& destination) {
+  const auto& core = *n.node->core();
+  route_request request;
+  request.destination = destination;
+  if (internal::ask<route>(core, core.router, resolve_atom_v, request).code() != errc::no_route) return false;
+  HANSE_TRY(const auto why, n.node->why(destination));
+  return why.kind == destination_kind::unknown;
+}
+
 /// Sends a message. Waits for the acknowledgement if it is reliable, and for the reply with `expect_reply`.
 control_result send(const node_parts& n, const node_life& life, control_request& r) {
   post p;
@@ -230,8 +241,8 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   m.transport = wishes.transport;
   n.node->services().random().fill(m.trace.bytes);
   if (!follows_trace) internal::end_at_first_receiver(m.trace);
-  HANSE_TRY(const auto known, n.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
-  if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
+  HANSE_TRY(const auto is_unknown, is_unknown_destination(n, m.destination));
+  if (is_unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.domains->handle(), find_domain_atom_v, m.destination);
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
