@@ -51,7 +51,8 @@ class Raft(Case):
         self.assertGreater(summary["checked"]["events"], 100)
 
     def test_a_search_shrinks_a_failure_and_its_file_repeats_it(self):
-        failure = self.search({"name": "the leader stays", "event": "leader", "same": ["term"]}, status=1)["failure"]
+        check = {"name": "the leader stays", "event": "leader", "same": ["term"]}
+        failure = self.search(check, "--from-seed", "3", status=1)["failure"]  # the failure of an earlier seed needs four faults
         self.assertRegex(failure["problem"], r'the leader stays: .*reported term="\d+", and later .* reported term=')
         self.assertLessEqual(len(failure["schedule"]), 2)
         shrunk = json.loads(Path(failure["file"]).read_text())
