@@ -366,8 +366,10 @@ void topic_shell::logs::close(const identity& topic) {
 bool topic_shell::logs::is_settled(const identity& topic) const {
   const auto& log = open_.at(topic);
   const auto& rows = log.machine->log();
-  const bool awaits_keeper =
-      rows.unsafe_own_events() != 0 || log.machine->is_offering() || shell_.now() < log.offers_until_ms;
+  // A closed log asks for no receipts, so it would hold overdue events for the whole of the longest retention.
+  const bool needs_receipt = !log.is_used && rows.is_overdue();
+  const bool awaits_keeper = rows.unsafe_own_events() != 0 || needs_receipt || log.machine->is_offering() ||
+                             shell_.now() < log.offers_until_ms;
   const bool has_work = awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
   return (!log.is_kept || !has_work) && log.machine->is_idle() && !log.run;
 }
