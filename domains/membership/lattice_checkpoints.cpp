@@ -91,6 +91,9 @@ void domain_lattice::follow_checkpoint() {
         }));
   const auto archived = map_.archived_checkpoint();
   if (std::exchange(archived_, archived) == archived) return;
+  // Members delete an archive once they have a newer one, so waiting for the earlier archive may be in vain. A newcomer
+  // may be waiting for one, because the newest archive contains the earlier checkpoints but not its own.
+  if (arrival_ && arrival_->kept_for != no_block) arrival_.reset();
   keeps_at_ = keep_tries_ = 0;
   if (kept_ == no_block) sync_.set_archive(archived, archived == no_block ? bytes{} : to_bytes(g.payload(archived)));
 }

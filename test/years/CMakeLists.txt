@@ -20,6 +20,7 @@ foreach(replay IN ITEMS
     1799200409:1,2,3,4,5,6,7,8,9 # a new introducer gets the history from a member that has missed its own expulsion
     1799200617:1,4,5,7,12,14,15,18,20 # a member makes two checkpoints, and between them an archive supersedes an erasure
     1799201617:1,2,3,4,7,10,11,12,15,16,17,18,19 # the two newest archives are lost, and a newcomer gets the third
+    1799601773:1,11,12,18,19,21,22,23,24,25,26,27 # newcomers wait for a replaced archive while the holders of the newest go
     9100025:15,22,23,25,26,27 # a member misses a new introducer and a succession, and all have left the predecessor
     9100030:1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24 # a member misses a succession, and returns to an introducer that was never in the predecessor
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
