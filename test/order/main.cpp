@@ -104,8 +104,17 @@ private:
     w_.crash(node);
     w_.run_for(below(2'000));
     w_.restart(node);
-    for (std::size_t i = 0; i < courier_count; ++i)
-      if (node_of(i) == node) spawn(i);
+    for (std::size_t i = 0; i < courier_count; ++i) {
+      if (node_of(i) != node) continue;
+      if (!plan_.posts[i].is_durable) forgot_at_[i].push_back(plan_.ticks);
+      spawn(i);
+    }
+  }
+
+  /// A plain engine begins each life without a past. Its counts go on, but they order only the messages of one life.
+  std::pair<std::size_t, std::ptrdiff_t> life_of(std::size_t courier, std::uint64_t count) {
+    const auto& ends = forgot_at_[courier];
+    return {courier, std::ranges::lower_bound(ends, count) - ends.begin()};
   }
 
   void move(std::size_t i, const std::string& to) {
@@ -199,15 +208,18 @@ private:
     note_given_up_orders();
     if (has_given_up_ && !has_stranger_) w_.number_fault("order given up"); // so that the search says how often
     for (std::size_t i = 0; i < courier_count; ++i) {
-      vector_clock seen(courier_count);
+      std::map<std::pair<std::size_t, std::ptrdiff_t>, std::uint64_t> seen; // the highest count of each life
       for (const auto& [number, clock] : log_of(i)) {
         const auto& leg = plan_.legs[number];
         if (!is_reliable(leg.by)) continue;
         // A helper runs beside its engine, so the later messages of that engine do not follow from its message.
-        const bool was_overtaken = leg.by != way::helper && clock[leg.from] <= seen[leg.from];
+        const bool was_overtaken = leg.by != way::helper && clock[leg.from] <= seen[life_of(leg.from, clock[leg.from])];
         if (was_overtaken) w_.note(plan_.describe(number) + " was overtaken");
         w_.expect(!was_overtaken || has_given_up_, "a message comes after its causes, or a node says why not");
-        merge(seen, clock);
+        for (std::size_t from = 0; from < courier_count; ++from) {
+          auto& highest = seen[life_of(from, clock[from])];
+          highest = std::max(highest, clock[from]);
+        }
       }
       if (cast_ != cast::durable) continue;
       stop(i);
@@ -223,6 +235,7 @@ private:
   const cast cast_ = static_cast<cast>(below(3));
   plan plan_{w_};
   bool has_stranger_ = false, has_given_up_ = false;
+  std::map<std::size_t, std::vector<std::uint64_t>> forgot_at_; ///< by plain engine: the counts at its restarts
   bool may_outlast_plain_engine_ = false; ///< a plain engine keeps a cause only for the cause's first try
 };
 
