@@ -110,7 +110,8 @@ private:
   expected<way> check(const route_candidate& c, std::uint8_t trust, bool local, candidate_report* report);
   expected<unit> check_group(const identity& to);
   usable_list usable_candidates(const candidate_set& set, std::size_t depth);
-  candidate_order rank(usable_list& list, destination_kind kind);
+  candidate_order rank(const usable_list& list, const route_request& request, destination_kind kind);
+  candidate_order rank_for_domain_policy(const usable_list& list);
   expected<unit> apply(const routing_policy& policy, usable_list& list, candidate_order& order);
   expected<route> choose(const identity& to, const candidate_set& set, usable_list list, const candidate_order& order);
   void explain(const usable_list& list, std::size_t index, const error& why);
@@ -244,7 +245,7 @@ expected<route> routing::decider::route_to(const identity& to, destination_kind 
   auto list = usable_candidates(set, depth);
   if (list.routes.empty())
     return list.first_exclusion.code == errc::none ? error{errc::no_route, "no candidate"} : list.first_exclusion;
-  auto order = rank(list, kind);
+  auto order = policy && kind == destination_kind::domain ? rank_for_domain_policy(list) : rank(list, request_, kind);
   // The router hands such a message over without a decision, so only `why` comes here, and must say the same.
   const bool stays_here = list.facts[order.front()].status.is_served_here && request_.routing.key == 0;
   if (policy && !stays_here) {
@@ -302,14 +303,22 @@ void routing::decider::explain(const usable_list& list, std::size_t index, const
 }
 
 /// The result is never empty, because the best candidate is not hopeless.
-candidate_order routing::decider::rank(usable_list& list, destination_kind kind) {
+candidate_order routing::decider::rank(const usable_list& list, const route_request& request, destination_kind kind) {
   candidate_order order;
   order.reserve(list.facts.size());
-  for (const auto& [index, setback, hopeless] : internal::rank_candidates(list.facts, request_, kind)) {
+  for (const auto& [index, setback, hopeless] : internal::rank_candidates(list.facts, request, kind)) {
     if (why_) explain(list, index, {hopeless, std::string{setback}});
     if (hopeless == errc::none) order.push_back(index);
   }
   return order;
+}
+
+/// A domain's policy takes the place of load balancing and of routing by key. Policies rely on getting all members in
+/// the order of a group, with the nearest member first.
+candidate_order routing::decider::rank_for_domain_policy(const usable_list& list) {
+  auto without_key = request_;
+  without_key.routing.key = 0;
+  return rank(list, without_key, destination_kind::group);
 }
 
 /// Lets a policy reorder and shorten the list. It does not get engines without an advert, because it has nothing to

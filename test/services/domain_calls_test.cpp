@@ -338,7 +338,7 @@ TEST_CASE("a banned domain gets no calls") {
   CHECK(s.refusal().code == errc::untrusted);
 }
 
-TEST_CASE("the members that a policy puts first share the load") {
+TEST_CASE("a domain's policy gets the nearest member first, also for a call with a key") {
   identity a;
   node_options options;
   options.routing.domain = {"not-a", [&a](auto& candidates, const auto&, const auto&) {
@@ -346,12 +346,13 @@ TEST_CASE("the members that a policy puts first share the load") {
                             }};
   job_service s{options};
   a = s.w["a"].id();
-  for (int i = 0; i < 20; ++i) {
-    const auto foretold = s.foretell();
-    CHECK(s.ask() == foretold);
+  for (const auto& [name, latency_ms] : {std::pair{"b", time_ms{9}}, {"c", time_ms{5}}})
+    s.w.network().set_path("front", name, {.latency_min = latency_ms, .latency_max = latency_ms});
+  s.w.run_for(300'000); // the measured round trips follow
+  for (std::uint64_t key = 0; key < 20; ++key) {
+    CHECK(s.foretell({.key = key}) == "c");
+    CHECK(s.ask({.routing = {.key = key}}) == "c");
   }
-  CHECK(s.done["b"].size() == 10);
-  CHECK(s.done["c"].size() == 10);
 }
 
 TEST_CASE("a node logs a call that trust keeps from all servers") {
