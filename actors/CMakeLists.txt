@@ -16,7 +16,7 @@ endif()
 file(GLOB_RECURSE hanse_public_headers RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
   ${PROJECT_SOURCE_DIR}/crypto/*.hpp ${PROJECT_SOURCE_DIR}/protocols/*.hpp ${PROJECT_SOURCE_DIR}/transport/*.hpp
   ${PROJECT_SOURCE_DIR}/domains/*.hpp ${PROJECT_SOURCE_DIR}/actors/*.hpp)
-list(FILTER hanse_public_headers EXCLUDE REGEX "/internal/|_shell.hpp$|_0_1.hpp$")
+list(FILTER hanse_public_headers EXCLUDE REGEX "/internal/|/actors/engine/[a-z]+/|_shell.hpp$|_0_1.hpp$")
 list(TRANSFORM hanse_public_headers PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE hanse_header_paths)
 list(JOIN hanse_public_headers "," hanse_header_list)
 set(hanse_stamp ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp)

@@ -5,19 +5,21 @@
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/caf_module.hpp"
+#include "hanse/actors/caf_private/internal/hidden_fields.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
-#include "hanse/actors/engine/internal/calls.hpp"
-#include "hanse/actors/engine/internal/capability_type.hpp"
-#include "hanse/actors/engine/internal/engine_rules.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
-#include "hanse/actors/engine/internal/own_system.hpp"
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/capability_type.hpp"
+#include "hanse/actors/engine/bodies/handler_lookup.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/engine/sessions/own_system.hpp"
 #include "hanse/actors/lan/internal/lan_beacon.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
@@ -134,7 +136,7 @@ void node_core::set_levels(const identity& domain, std::map<identity, std::uint8
 void node_core::own(const caf::strong_actor_ptr& actor) const {
   std::lock_guard guard{mutex_};
   if (owned_.size() == owned_.capacity()) {
-    std::erase_if(owned_, [](const auto& a) { return a->strong_refs == 0; });
+    std::erase_if(owned_, [](const auto& a) { return compat::handle_count(a) == 0; });
     owned_.reserve(2 * owned_.size() + 16);
   }
   owned_.push_back(caf::actor_cast<caf::weak_actor_ptr>(actor));
@@ -142,7 +144,7 @@ void node_core::own(const caf::strong_actor_ptr& actor) const {
 
 void node_core::end_owned() {
   if (durable) durable->close_all();
-  if (handles) handles->close();
+  if (proxies) proxies->close();
   std::unique_lock guard{mutex_};
   const auto all = std::exchange(owned_, {});
   guard.unlock();
@@ -297,6 +299,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   (void)until_node_exists.release();
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
+  core->catalog = std::make_shared<internal::engine_catalog>();
   HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes));
   if (loaded) loaded->add_node(core);
 
@@ -396,7 +399,7 @@ expected<identity> internal::dial_engine(const node_core& core, std::string_view
   HANSE_TRY(auto where, parse_engine_address(address));
   core.handles->note_host(where.engine, where.node);
   if (where.node == core.services->self) return where.engine;
-  core.handles->dials.begin(where.engine, where.node);
+  core.proxies->dials.begin(where.engine, where.node);
   compat::anon_send(core.router, keep_link_atom_v, where.node, where.at);
   return where.engine;
 }
@@ -487,7 +490,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
-  core.handles->names.add(core, options.name, id);
+  core.catalog->add_name(core, options.name, id);
   if (auto* turn = durable_engine::current(); turn && how == hosting::returns_at_once)
     adopt_child(*turn, shared, id, options.name, engine, durable);
   else if (durable)

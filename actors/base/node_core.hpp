@@ -30,8 +30,13 @@ class record_store;
 namespace internal {
 class change_signal;
 class durable_engines;
+class engine_catalog;
 class handle_table;
+class proxy_context;
+class session_table;
 } // namespace internal
+
+inline constexpr std::size_t proxy_pending_max = 65'536; ///< unanswered requests of one handle
 
 /// The outcome of a post that a program has sent itself.
 struct answer_future : std::future<answer> {
@@ -66,8 +71,11 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::optional<key_pair> key;
   store_actor store;
   router_actor router;
-  std::shared_ptr<post_queue> posts;               ///< from engines to the router
-  std::shared_ptr<internal::handle_table> handles; ///< of remote actors, and of local ones that other nodes know
+  std::shared_ptr<post_queue> posts;                 ///< from engines to the router
+  std::shared_ptr<internal::handle_table> handles;   ///< of remote actors, and of local ones that other nodes know
+  std::shared_ptr<internal::proxy_context> proxies;  ///< owns `handles` and `sessions`
+  std::shared_ptr<internal::session_table> sessions; ///< null without hanse::remoting
+  std::shared_ptr<internal::engine_catalog> catalog;
   std::shared_ptr<internal::durable_engines> durable;
   transport_actor transport;
   signed_node_advert advert;

@@ -90,6 +90,11 @@ public:
   }
 
 protected:
+  /// The reason with which it has ended.
+  caf::error exit_reason() {
+    return exclusive_critical_section([this] { return fail_state_; });
+  }
+
   /// Removes the link to `other` on this side only. Returns whether there was one.
   bool forget_link(const caf::actor_addr& other) {
     return detach(caf::default_attachable::observe_token{other, caf::default_attachable::link}) > 0;

@@ -1,7 +1,7 @@
 // See ../durable.hpp.
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
-#include "hanse/actors/engine/internal/body_loader.hpp"
+#include "hanse/actors/engine/bodies/body_loader.hpp"
 #include "hanse/actors/engine/vote_shares.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 

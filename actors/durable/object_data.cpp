@@ -3,8 +3,8 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/object_checks.hpp"
-#include "hanse/actors/engine/internal/body_loader.hpp"
-#include "hanse/actors/engine/internal/description.hpp"
+#include "hanse/actors/engine/bodies/body_loader.hpp"
+#include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"

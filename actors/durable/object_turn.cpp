@@ -1,6 +1,6 @@
 // See object_turn.hpp, `conversation` in ../objects.hpp, and `hold_failed_objects` in ../durable.hpp.
-#include "hanse/actors/engine/internal/body_loader.hpp"
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/body_loader.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/objects.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"

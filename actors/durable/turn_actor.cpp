@@ -3,7 +3,7 @@
 #include "hanse/actors/caf_private/sliced_actor.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
-#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"

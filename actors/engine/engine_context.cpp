@@ -2,8 +2,8 @@
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
-#include "hanse/actors/engine/internal/engine_rules.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -88,7 +88,7 @@ struct engine_context::profile {
 
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
-  auto rules = core_->handles->earlier_rules.complete(self_, {options.callers, options.handler_callers});
+  auto rules = core_->catalog->complete_rules(self_, {options.callers, options.handler_callers});
   auto peers = options.shared_peers ? options.shared_peers : list_of_peers(options.peers);
   profile_ = std::make_shared<profile>(profile{options.name, std::move(peers), *options.key, std::move(rules)});
 }
@@ -137,7 +137,7 @@ expected<identity> engine_context::peer_called(const std::string& name) const {
 }
 
 expected<identity> engine_context::local_called(const std::string& name) const {
-  return core_->handles->names.find(*core_, name);
+  return core_->catalog->find(*core_, name);
 }
 
 time_ms engine_context::now_ms() const {

@@ -1,6 +1,6 @@
 #include "hanse/actors/engine/plugin_description.hpp"
 
-#include "hanse/actors/engine/internal/description.hpp"
+#include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 
 #include <caf/actor_system.hpp>

@@ -1,5 +1,5 @@
 // The gateways through which messages of other nodes reach local actors. Like the handles of remote actors
-// (internal/remote_actor.hpp), they are CAF actor proxies without a mailbox or thread. They encode and decode in the
+// (handles/remote_actor.hpp), they are CAF actor proxies without a mailbox or thread. They encode and decode in the
 // thread of the actor that sends to them, so an `inspect` must not block.
 #pragma once
 
@@ -8,8 +8,6 @@
 #include "hanse/protocols/routing/open_calls.hpp"
 
 namespace hanse {
-
-inline constexpr std::size_t proxy_pending_max = 65'536; ///< unanswered requests of one handle
 
 struct gateway_options {
   std::vector<identity> supervisors = {};       ///< as in engine_options
@@ -40,15 +38,14 @@ std::size_t open_requests(const caf::strong_actor_ptr& gateway);
 namespace internal {
 
 class own_system;
-class session;
 
 /// Prepares the rules of an engine of this node. Without `handlers`, the engine is in another program.
 /// Errors: `bad_config` (an unknown handler or group).
 expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
                                                          std::span<const handler_types> handlers = {});
 
-/// Gives a starting node its handle_table, and registers the service for actors_protocol. With hanse::remoting, it also
-/// starts the sessions.
+/// Gives a starting node its proxy_context, and registers the service for actors_protocol. With hanse::remoting, it
+/// also starts the sessions.
 expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes);
 
 /// Calls `done` when a local actor has handled the messages that it has now, or has ended before.
@@ -61,17 +58,7 @@ void check_events(const caf::strong_actor_ptr& gateway, const identity& topic, b
 /// Closes a request that came through `gateway` without an answer, because its turn is undone.
 void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request);
 
-/// Returns how long the caller of a request that came through `gateway` still waits. None if it has not said.
-std::optional<time_ms> time_left_ms(const caf::weak_actor_ptr& gateway, caf::message_id request);
-
-/// Delivers messages that have come through a session, in the router's thread.
-void deliver_in_session(const caf::strong_actor_ptr& gateway, std::vector<inbound>& messages, session& through,
-                        compat::host_type* host);
-
 identity engine_behind(const caf::strong_actor_ptr& gateway); ///< none unless `make_gateway` has made it
-
-/// An actor has answered a request that came through `gateway`.
-void answer_through(const caf::weak_actor_ptr& gateway, caf::mailbox_element& response, compat::host_type* host);
 
 } // namespace internal
 } // namespace hanse

@@ -1,7 +1,7 @@
 #include "hanse/actors/engine/signed_bodies.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/bodies/handle_scope.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 
 namespace hanse::internal {

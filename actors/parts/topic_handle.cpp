@@ -1,7 +1,7 @@
 // The operations of a topic's handle.
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"
-#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"

@@ -1,8 +1,7 @@
 // See internal/first_contact.hpp.
 #include "hanse/actors/remoting/internal/first_contact.hpp"
 
-#include "hanse/actors/engine/internal/handle_table.hpp"
-#include "hanse/actors/engine/internal/session_table.hpp"
+#include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/remoting/internal/blocking_socket.hpp"
 
 namespace hanse::internal {
@@ -28,13 +27,13 @@ expected<identity> identity_at(const node_core& core, const std::string& host, s
 }
 
 expected<caf::actor> desk_of(const node_core& core, const identity& peer, const std::string& address) {
-  const auto s = core.handles->sessions->open(peer);
+  const auto s = core.sessions->open(peer);
   if (!s) return error{errc::cancelled, "the node has stopped"};
   if (!address.empty()) {
     s->keeps_link = true;
     compat::anon_send(core.router, keep_link_atom_v, peer, address);
   }
-  const auto desk = s->await_desk(first_contact_timeout);
+  const auto desk = s->await_spawn_server(first_contact_timeout);
   if (desk.code() == errc::timed_out) s->break_off(desk.error());
   if (!desk) return desk.error();
   if (*desk) return caf::actor_cast<caf::actor>(*desk);

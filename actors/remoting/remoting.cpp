@@ -3,8 +3,9 @@
 #include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
-#include "hanse/actors/engine/internal/session_table.hpp"
+#include "hanse/actors/engine/handles/handle_table.hpp"
+#include "hanse/actors/engine/handles/remote_actor.hpp"
+#include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/remoting/internal/desk.hpp"
 #include "hanse/actors/remoting/internal/first_contact.hpp"
 #include "hanse/actors/remoting/internal/metrics_page.hpp"
@@ -90,7 +91,7 @@ struct remoting::state {
   /// Returns the representative of a remote node, and the local node that has it. Both are empty if it has gone.
   std::pair<served_node, caf::strong_actor_ptr> representative_of(const caf::node_id& node) {
     for (const auto& own : running())
-      if (auto handle = own.core->handles->representative_of(node)) return {own, std::move(handle)};
+      if (auto handle = own.core->handles->proxy_of_node(node)) return {own, std::move(handle)};
     return {};
   }
 
@@ -246,9 +247,9 @@ expected<unit> remoting::prepare(node_tuning& tuning) {
 
 void remoting::add_node(const std::shared_ptr<node_core>& core) {
   auto ports = std::make_shared<internal::port_table>();
-  auto& sessions = *core->handles->sessions;
+  auto& sessions = *core->sessions;
   const auto desk = sessions.has_own_system() ? internal::spawn_desk(*core, ports) : caf::actor{};
-  sessions.set_desk(caf::actor_cast<caf::strong_actor_ptr>(desk));
+  sessions.set_spawn_server(caf::actor_cast<caf::strong_actor_ptr>(desk));
   const std::lock_guard guard{state_->mutex};
   state_->nodes.push_back({core, std::move(ports), desk.address()});
 }

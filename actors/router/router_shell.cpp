@@ -7,10 +7,10 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
-#include "hanse/actors/engine/internal/calls.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
-#include "hanse/actors/engine/internal/session_table.hpp"
+#include "hanse/actors/engine/bodies/error_encoding.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -142,7 +142,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         }
         follow(e);
         if (e.is_durable) engines_with_records_.push_back(e.id);
-        if (sessions_ && !e.is_durable) sessions_->commons->add_key(*e.key);
+        if (sessions_ && !e.is_durable) sessions_->resources->add_key(*e.key);
         run([&] { router_.add_engine(std::move(e)); });
         return {};
       },
@@ -174,8 +174,8 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](add_service_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
         if (const auto core = protocol == internal::session_protocol().name ? core_.lock() : nullptr;
-            core && core->handles->sessions) {
-          sessions_ = {core->handles, core->handles->sessions.get()};
+            core && core->sessions) {
+          sessions_ = core->sessions;
           sessions_->attach(router_);
         }
         return add_service(service, [&] { return router_.serve(protocol, service); });
@@ -569,7 +569,7 @@ void router_shell::report(const identity& engine, const engine_backlog& backlog)
 void router_shell::report(const pool_effects::dial_failure& failure) {
   const auto& [peer, address, why] = failure;
   const auto core = core_.lock();
-  const bool is_news = core && core->handles && core->handles->dials.note_failure(peer, address, why);
+  const bool is_news = core && core->proxies && core->proxies->dials.note_failure(peer, address, why);
   const auto level = why.code == errc::wrong_peer ? log_level::error : is_news ? log_level::warning : log_level::info;
   services_->log(level, "dial_failed",
                  {{"peer", to_short_string(peer)}, {"address", address}, {"reason", to_string(why)}});

@@ -3,7 +3,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/domain_news.hpp"
-#include "hanse/actors/engine/internal/description.hpp"
+#include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/hanse.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"

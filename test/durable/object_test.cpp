@@ -4,7 +4,7 @@
 
 #include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/durable/internal/object_checks.hpp"
-#include "hanse/actors/engine/internal/description.hpp"
+#include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"

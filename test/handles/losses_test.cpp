@@ -2,7 +2,7 @@
 #include "handles/subject.hpp"
 
 #include "hanse/actors/caf_module.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/handles/handle_table.hpp"
 
 #include <caf/scoped_actor.hpp>
 
@@ -63,7 +63,7 @@ struct watched_list : two_sides {
 
   /// Returns a flag that is set when the node of a handle is down. Simulated nodes have no hanse::remoting to ask.
   std::shared_ptr<bool> monitor_node_of(const list_actor& handle) {
-    const auto node = w["near"].core()->handles->representative_of(handle.node());
+    const auto node = w["near"].core()->handles->proxy_of_node(handle.node());
     auto has_fired = std::make_shared<bool>(!node);
     if (node) compat::on_termination(node, [has_fired](const caf::error&) { *has_fired = true; });
     return has_fired;

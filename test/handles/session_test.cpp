@@ -1,8 +1,8 @@
 // How sessions end, and what the peers of an own system may do that others may not.
 #include "handles/load.hpp"
 
-#include "hanse/actors/engine/internal/own_system.hpp"
-#include "hanse/actors/engine/internal/remote_actor.hpp"
+#include "hanse/actors/engine/handles/remote_actor.hpp"
+#include "hanse/actors/engine/sessions/own_system.hpp"
 
 namespace handles_test {
 namespace {
@@ -137,8 +137,8 @@ TEST_CASE("when_sent waits for the handler of an engine, in a session as outside
       when_sent(&self, hub, [&is_sent](const caf::error& why) { is_sent = !why; });
     });
     c.w.run_for(3000);
-    CHECK((internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(hub))->in_session() != nullptr) ==
-          is_in_session);
+    CHECK((internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(hub))->own_channel().connected() !=
+           nullptr) == is_in_session);
     CHECK_FALSE(is_sent);
     c.w.run_for(5000);
     CHECK(is_sent);
@@ -208,9 +208,9 @@ TEST_CASE("the peers of an own system talk through their server, without a limit
          }}};
   chat_behind_nats(c);
   CHECK((*c.seen)["b from chat"].size() == 301);
-  const auto* const way = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("a").known["b"]));
-  REQUIRE(way->in_session());
-  CHECK(way->in_session()->carrier);
+  const auto* const proxy = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("a").known["b"]));
+  REQUIRE(proxy->own_channel().connected());
+  CHECK(proxy->own_channel().connected()->is_forwarded);
   SUBCASE("the other one") {
     c.w.crash("b");
   }
@@ -235,8 +235,8 @@ TEST_CASE("peers that a server of another system has introduced neither talk thr
   c.w.run_for(200'000);
   CHECK((*c.seen)["a from chat"].size() > 100);
   CHECK((*c.seen)["a from chat"].size() <= 130);
-  const auto* const way = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("b").known["a"]));
-  CHECK((!way || !way->in_session() || !way->in_session()->carrier));
+  const auto* const proxy = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("b").known["a"]));
+  CHECK((!proxy || !proxy->own_channel().connected() || !proxy->own_channel().connected()->is_forwarded));
 }
 
 TEST_CASE("a peer of the own system may end a hosted actor, whether its key or a secret says so, and no other may") {

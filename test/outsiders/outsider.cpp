@@ -1,7 +1,8 @@
 // What the outsider does. It knows the formats and all names, and draws every field. It knows of no weakness.
 #include "outsiders/town.hpp"
 
-#include <hanse/actors/engine/internal/calls.hpp>
+#include <hanse/actors/engine/bodies/error_encoding.hpp>
+#include <hanse/actors/engine/bodies/handler_lookup.hpp>
 #include <hanse/protocols/routing/engine_address.hpp>
 #include <hanse/transport/router/watch_table.hpp>
 

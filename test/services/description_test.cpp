@@ -2,7 +2,7 @@
 #include "kit/seeds.hpp"
 #include "services/jobs.hpp"
 
-#include "hanse/actors/engine/internal/description.hpp"
+#include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>

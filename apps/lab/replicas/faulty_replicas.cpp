@@ -1,8 +1,8 @@
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/engine/internal/local_engines.hpp"
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/plan/internal/adversary.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"

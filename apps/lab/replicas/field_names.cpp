@@ -1,7 +1,7 @@
-// Follows the layout that actors/engine/body_saver.cpp writes.
+// Follows the layout that actors/engine/bodies/body_saver.cpp writes.
 #include "hanse/lab/replicas/internal/field_names.hpp"
 
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 
 namespace hanse::test {

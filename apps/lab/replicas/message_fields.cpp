@@ -1,7 +1,7 @@
 // See internal/message_fields.hpp.
 #include "hanse/lab/replicas/internal/message_fields.hpp"
 
-#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/bodies/handler_lookup.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
 

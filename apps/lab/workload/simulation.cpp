@@ -2,7 +2,7 @@
 // converged.
 #include "hanse/lab/simulation.hpp"
 
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 
 namespace hanse::sim {

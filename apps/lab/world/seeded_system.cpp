@@ -2,7 +2,7 @@
 
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/caf_private/internal/stepped_system.hpp"
-#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/node.hpp"
 
 #include <caf/system_messages.hpp>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/engine/internal/sender_numbers.hpp"
+#include "hanse/actors/engine/gateways/sender_numbers.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 
 #include <nlohmann/json_fwd.hpp>

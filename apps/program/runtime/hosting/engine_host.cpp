@@ -1,7 +1,7 @@
 #include "hanse/program/runtime/hosting/engine_host.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
-#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/json_members.hpp"
@@ -38,7 +38,7 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.callers = e.access.callers;
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
-  node_->core()->handles->earlier_rules.keep(e.id, {}); // the record has all rules that still hold
+  node_->core()->catalog->keep_rules(e.id, {}); // the record has all rules that still hold
   if (simulated && e.is_configured && simulated->peers.contains(e.name))
     options.shared_peers = simulated->peers.at(e.name);
   if (simulated) simulated->starting = e.name;

@@ -1,6 +1,6 @@
 #include "hanse/program/runtime/hosting/engine_start.hpp"
 
-#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/moves/runtime_moves.hpp"
 #include "hanse/program/runtime/moves/staged_restore.hpp"
@@ -52,7 +52,7 @@ expected<unit> record_configured_engines(engine_host& h, const std::vector<engin
     static_cast<engine_config&>(e) = configured;
     e.access = h.keep_rules(id, configured);
     e.id = id;
-    h.node().core()->handles->names.reserve(e.name, id);
+    h.node().core()->catalog->reserve_name(e.name, id);
     if (key)
       keys.emplace(id, *key);
     else if (e.place == engine_place::here)

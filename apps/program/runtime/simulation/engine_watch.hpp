@@ -2,7 +2,7 @@
 // engines have and use.
 #pragma once
 
-#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/lab/record/run_journal.hpp"
 
 #include <set>

@@ -1,7 +1,7 @@
 #include "hanse/program/runtime/simulation/picture_recorder.hpp"
 
-#include "hanse/actors/engine/internal/calls.hpp"
-#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/bodies/handler_lookup.hpp"
+#include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/common/base/text_table.hpp"

@@ -1,0 +1,17 @@
+// How a caf::error travels whole, with its category and its context.
+#pragma once
+
+#include "hanse/protocols/wire/envelope.hpp"
+
+#include <caf/error.hpp>
+
+namespace hanse::internal {
+
+/// Whether a fault_body says all that a caller needs to know of this error.
+bool fits_fault(const caf::error& e);
+
+/// An error with its category and context, and a fault_body for a program that lacks one of their types.
+bytes encode_error(const caf::error& e);
+caf::error decode_error(byte_view wire);
+
+} // namespace hanse::internal

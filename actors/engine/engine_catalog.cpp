@@ -1,0 +1,80 @@
+// See internal/engine_catalog.hpp.
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
+
+#include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+#include <cassert>
+
+namespace hanse::internal {
+
+void engine_catalog::reserve_name(const std::string& name, const identity& engine) {
+  const std::lock_guard guard{mutex_};
+  reserved_.insert_or_assign(name, engine);
+}
+
+void engine_catalog::add_name(const node_core& core, const std::string& name, const identity& engine) {
+  if (name.empty()) return;
+  const std::lock_guard guard{mutex_};
+  hosted_.insert_or_assign(engine, name);
+  if (hosted_.size() <= 2 * swept_at_) return;
+  std::erase_if(hosted_, [&core](const auto& entry) { return !core.local(entry.first); });
+  swept_at_ = hosted_.size();
+}
+
+expected<identity> engine_catalog::find(const node_core& core, const std::string& name) const {
+  const std::lock_guard guard{mutex_};
+  if (const auto reserved = reserved_.find(name); reserved != reserved_.end()) return reserved->second;
+  identity found;
+  for (const auto& [engine, its_name] : hosted_)
+    if (its_name == name && core.local(engine) && std::exchange(found, engine))
+      return error{errc::bad_value, "several engines of this node are called \"" + name + "\"; rename one"};
+  if (found) return found;
+  return error{errc::not_found,
+               "no engine of this node is called \"" + name + "\"; add it to the configuration, or start it first"};
+}
+
+access_rules engine_catalog::complete_rules(const identity& engine, access_rules given) const {
+  const std::lock_guard guard{mutex_};
+  const auto earlier = rules_.find(engine);
+  if (earlier == rules_.end()) return given;
+  if (!given.callers) given.callers = earlier->second.callers;
+  given.handler_callers.insert(earlier->second.handler_callers.begin(), earlier->second.handler_callers.end());
+  return given;
+}
+
+void engine_catalog::keep_rules(const identity& engine, const access_rules& rules) {
+  const std::lock_guard guard{mutex_};
+  if (rules == access_rules{} && !rules_.contains(engine)) return;
+  if (rules_.insert_or_assign(engine, rules).second) order_.push_back(engine);
+  if (order_.size() > kept_rules_max) {
+    rules_.erase(order_.front());
+    order_.pop_front();
+  }
+  assert(rules_.size() == order_.size());
+}
+
+expected<std::shared_ptr<const engine_access>> access_with_earlier_rules(const node_core& core,
+                                                                         const engine_options& options,
+                                                                         std::span<const handler_types> handlers) {
+  const auto id = options.key->identity();
+  const access_rules given{options.callers, options.handler_callers};
+  auto rules = core.catalog->complete_rules(id, given);
+  const auto earlier = core.catalog->complete_rules(id, {});
+  const auto is_ended = [&](const auto& rule) { // the engine may have lost that handler
+    return rule.second.is_anybody && earlier.handler_callers.contains(rule.first) &&
+           std::ranges::count(handlers, rule.first, rule_name_of) == 0;
+  };
+  const bool has_kept = rules != given;
+  std::erase_if(rules.handler_callers, is_ended);
+  HANSE_TRY(auto access, access_of(core, rules, handlers));
+  if (has_kept)
+    core.services->log(
+        log_level::warning, "rules_kept",
+        {{"engine", options.name},
+         {"reason", "it was spawned without rules that it had before; caller_set::anybody() ends a rule"}});
+  core.catalog->keep_rules(id, rules);
+  return access;
+}
+
+} // namespace hanse::internal

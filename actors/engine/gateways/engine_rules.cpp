@@ -1,0 +1,47 @@
+// See engine_rules.hpp.
+#include "hanse/actors/engine/gateways/engine_rules.hpp"
+
+#include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+namespace hanse::internal {
+
+std::string_view rule_name_of(const handler_types& handler) {
+  return handler.arguments.empty() ? "" : short_name(compat::type_name(handler.arguments[0]));
+}
+
+open_handlers::open_handlers(std::span<const handler_types> all, const verdict& admitted) : all_(all) {
+  if (admitted.closed.empty()) return;
+  std::vector<handler_types> open;
+  for (const auto& h : all)
+    if (std::ranges::count(admitted.closed, rule_name_of(h)) == 0) open.push_back(h);
+  if (open.size() < all.size()) fewer_ = std::move(open);
+}
+
+expected<decoded_call> open_handlers::decode(byte_view body, std::uint64_t name) const {
+  auto call = decode_call(list(), body, name);
+  if (call || !fewer_) return call;
+  return error{errc::permission_denied,
+               "some handlers are closed to this caller, and of the others: " + call.error().detail};
+}
+
+verdict verdict_on_events(const node_core& core, const gate& subscriber, const identity& publisher) {
+  return subscriber.decide_event(publisher, core.hosts_of(publisher));
+}
+
+expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
+                                                         std::span<const handler_types> handlers) {
+  for (const auto& [name, callers] : rules.handler_callers) {
+    if (handlers.empty() || std::ranges::count(handlers, name, rule_name_of) > 0) continue;
+    auto why = "handler_callers names \"" + name + "\", but the engine's handlers are:";
+    for (const auto& h : handlers) why.append(" ").append(rule_name_of(h));
+    return error{errc::bad_config, std::move(why)};
+  }
+  const auto level_of = [weak = core.weak_from_this()](const identity& domain, const identity& node) {
+    const auto alive = weak.lock();
+    return alive ? alive->level_of(domain, node) : level_none;
+  };
+  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of);
+}
+
+} // namespace hanse::internal

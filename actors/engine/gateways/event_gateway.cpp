@@ -1,0 +1,91 @@
+// Decodes the events of a topic for one subscriber. See proxies.hpp.
+#include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+namespace hanse {
+namespace {
+
+class event_gateway final : public compat::proxy {
+public:
+  event_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr subscriber,
+                std::span<const handler_types> handlers, std::shared_ptr<const internal::gate> rules,
+                std::function<void(const topic_delivery&)> after_each)
+      : compat::proxy(config), core_(core.weak_from_this()), context_(core.proxies), subscriber_(std::move(subscriber)),
+        handlers_(handlers), rules_(std::move(rules)), after_each_(std::move(after_each)) {}
+
+  const char* name() const override { return "hanse.event-gateway"; }
+
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    if (!what->payload.match_elements<std::vector<topic_delivery>>()) return false;
+    caf::strong_actor_ptr sender;
+    identity publisher;
+    for (const auto& e : what->payload.get_as<std::vector<topic_delivery>>(0)) {
+      if (e.notice) {
+        if (after_each_) after_each_(e);
+      } else if (auto call = decode(e)) {
+        if (std::exchange(publisher, e.publisher) != e.publisher)
+          sender = context_->handles.sender_of(std::nullopt, {e.publisher, {}}, context_->services->self, nullptr);
+        compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
+        if (after_each_) after_each_(e);
+      } else if (call.code() != errc::cancelled) { // the node has stopped
+        skip(e, call.error());
+      }
+    }
+    if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
+    return true;
+  }
+
+  void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
+
+private:
+  /// The gap does not count as missed, because a subscriber may handle only some of a topic's events on purpose.
+  void skip(topic_delivery e, const error& why) const {
+    const bool is_refused = why.code == errc::permission_denied;
+    context_->services->counters.drop(is_refused ? why.code : errc::schema_mismatch);
+    context_->warn("event_refused", e.publisher, to_string(why));
+    if (!after_each_ || !e.is_causal) return;
+    const topic_gap gap{
+        e.topic, {{e.publisher, e.epoch}, e.seq, e.seq}, is_refused ? gap_reason::refused : gap_reason::no_handler};
+    e.body = {};
+    e.notice = std::make_shared<const topic_notice>(topic_notice{.gap = gap});
+    after_each_(e);
+  }
+
+  /// The events of a log come as requests, and the subscription goes on only with the answer.
+  void answer_after_subscriber(caf::mailbox_element_ptr what, compat::host_type* host) {
+    auto done = [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)),
+                 self = caf::strong_actor_ptr{ctrl()}](bool) {
+      compat::respond(std::move(*request), self, {}, nullptr);
+    };
+    internal::after_mailbox(subscriber_, std::move(done), host);
+  }
+
+  expected<internal::decoded_call> decode(const topic_delivery& e) const {
+    if (!rules_) return internal::decode_call(handlers_, e.body.view());
+    const auto core = core_.lock();
+    if (!core) return errc::cancelled;
+    const auto decided = internal::verdict_on_events(*core, *rules_, e.publisher);
+    if (!decided) return decided.why;
+    return internal::open_handlers{handlers_, decided}.decode(e.body.view());
+  }
+
+  const std::weak_ptr<const node_core> core_;
+  const std::shared_ptr<internal::proxy_context> context_;
+  const caf::strong_actor_ptr subscriber_;
+  const std::span<const handler_types> handlers_;
+  const std::shared_ptr<const internal::gate> rules_;
+  const std::function<void(const topic_delivery&)> after_each_;
+};
+
+} // namespace
+
+caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
+                                         std::span<const handler_types> handlers,
+                                         std::shared_ptr<const internal::gate> rules,
+                                         std::function<void(const topic_delivery&)> after_each) {
+  return compat::make_proxy<event_gateway>(core.system, core.system.next_actor_id(), core, std::move(subscriber),
+                                           handlers, std::move(rules), std::move(after_each));
+}
+
+} // namespace hanse

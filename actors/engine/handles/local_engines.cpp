@@ -1,0 +1,42 @@
+// See local_engines.hpp.
+#include "hanse/actors/engine/handles/local_engines.hpp"
+
+#include "hanse/actors/engine/handles/remote_actor.hpp"
+
+namespace hanse::internal {
+namespace {
+
+struct {
+  std::mutex mutex;
+  std::map<caf::weak_actor_ptr, local_engine_info> all;
+} engines_here;
+
+} // namespace
+
+void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& info) {
+  if (engine_watcher::current) engine_watcher::current->is_listed(info);
+  const std::lock_guard guard{engines_here.mutex};
+  engines_here.all[caf::weak_actor_ptr{actor.get()}] = info;
+}
+
+void unlist_engine(const caf::strong_actor_ptr& actor, const identity& id) {
+  const std::lock_guard guard{engines_here.mutex};
+  const auto i = engines_here.all.find(caf::weak_actor_ptr{actor.get()});
+  if (i != engines_here.all.end() && i->second.who.id == id) engines_here.all.erase(i);
+}
+
+local_engine_info engine_info_of(const caf::strong_actor_ptr& actor) {
+  const std::lock_guard guard{engines_here.mutex};
+  const auto i = engines_here.all.find(caf::weak_actor_ptr{actor.get()});
+  return i == engines_here.all.end() ? local_engine_info{} : i->second;
+}
+
+caller_info caller_of(const caf::strong_actor_ptr& sender, const caf::strong_actor_ptr& self) {
+  if (!sender) return {};
+  if (auto* remote = remote_actor::of(sender)) return remote->caller();
+  if (const auto here = engine_info_of(sender).who; here.id) return here;
+  const auto node = engine_info_of(self).who.node;
+  return {node, node};
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,49 @@
+// What a node remembers of the engines that its program has spawned: their names, for engine_context::local, and
+// their access rules. An engine that is spawned again with the same key keeps the rules that its new options do not
+// set, so that no engine is opened by an omission.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/protocols/routing/engine_access.hpp"
+
+#include <deque>
+#include <mutex>
+
+namespace hanse::internal {
+
+inline constexpr std::size_t kept_rules_max = 65'536; ///< engines; beyond that, the oldest one's rules are forgotten
+
+/// Thread-safe.
+class engine_catalog {
+public:
+  /// Gives the name to an engine of the configuration, which may start later. No other engine can take it away.
+  void reserve_name(const std::string& name, const identity& engine);
+
+  /// Notes the name of an engine that `core` has begun to host.
+  void add_name(const node_core& core, const std::string& name, const identity& engine);
+
+  /// Errors: `not_found`, `bad_value` (several running engines have this name).
+  expected<identity> find(const node_core& core, const std::string& name) const;
+
+  /// Returns `given`, with the engine's earlier rules in place of those that it does not set.
+  access_rules complete_rules(const identity& engine, access_rules given) const;
+
+  /// Replaces the engine's rules.
+  void keep_rules(const identity& engine, const access_rules& rules);
+
+private:
+  mutable std::mutex mutex_; ///< guards the members below
+  std::map<std::string, identity> reserved_;
+  std::map<identity, std::string> hosted_; ///< also some that have ended
+  std::size_t swept_at_ = 0;               ///< the size of `hosted_` after the last sweep
+  std::map<identity, access_rules> rules_;
+  std::deque<identity> order_; ///< of `rules_`, the oldest first
+};
+
+/// Prepares the rules of an engine that the node's program spawns, with the earlier rules that it keeps.
+/// Errors: those of access_of.
+expected<std::shared_ptr<const engine_access>> access_with_earlier_rules(const node_core& core,
+                                                                         const engine_options& options,
+                                                                         std::span<const handler_types> handlers);
+
+} // namespace hanse::internal

@@ -1,0 +1,31 @@
+// The gateway of a durable engine. Each message passes it twice. The router's thread only queues the message with the
+// durable_engine. When the message's turn begins, the engine's thread enqueues it here again, and it is admitted,
+// decoded and delivered like any other. Its answer and its result are part of that turn's commit.
+#pragma once
+
+#include "hanse/actors/engine/gateways/engine_gateway.hpp"
+
+namespace hanse::internal {
+
+class durable_gateway final : public engine_gateway {
+public:
+  durable_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr engine,
+                  std::span<const handler_types> handlers, const identity& id, const gateway_options& options);
+
+  /// Says whether the events of a topic count as calls of their publishers, to which the engine's rules apply.
+  void check_events(const identity& topic, bool is_checked);
+
+private:
+  void receive(std::vector<inbound>& messages, compat::host_type* host) override;
+  void close(compat::host_type* host) override;
+  verdict admit_event(const identity& publisher, const identity& topic) override;
+  void note_unreadable(const arrival& a, const error& why) override;
+
+  void queue_for_turns(std::vector<inbound> messages, compat::host_type* host);
+  void join_pieces(inbound& in, call_header header);
+
+  const std::shared_ptr<durable_engine> durable_;
+  std::set<identity> checked_topics_; ///< only the thread of the open turn uses it
+};
+
+} // namespace hanse::internal
