@@ -27,3 +27,13 @@ foreach(file IN LISTS files)
     list(APPEND failures "${file} uses what only released programs may (see actors/released/README.md): ${line}")
   endforeach()
 endforeach()
+
+# The router changes a request only through the transitions of its table.
+file(GLOB_RECURSE files RELATIVE ${SOURCE_DIR} ${SOURCE_DIR}/transport/router/*.[ch]pp)
+list(FILTER files EXCLUDE REGEX "/request_table\\.")
+foreach(file IN LISTS files)
+  file(STRINGS ${SOURCE_DIR}/${file} lines ENCODING UTF-8 REGEX "requests_?\\.find\\(")
+  foreach(line IN LISTS lines)
+    list(APPEND failures "${file} uses request_table::find, which only released programs may; use `get`: ${line}")
+  endforeach()
+endforeach()

@@ -267,7 +267,7 @@ std::vector<message_id> group_table::copies_at(const identity& node) const {
   std::vector<message_id> lost;
   for (const auto& [id, g] : entries_)
     for (const auto& [member, copy] : g.copies) {
-      const auto* r = requests_.find(copy);
+      const auto* r = requests_.get(copy);
       // The only copy of a message stays while it waits for a link, because the next link would send it.
       if (r && r->handed_to == node && !r->reliable && (r->may_be_handled || !g.is_for_one_member()))
         lost.push_back(copy);

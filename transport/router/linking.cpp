@@ -100,7 +100,7 @@ static void use_link(router_parts& r, link_id id, const receiver& link, link_pee
   with_monitors(r, [&](auto& effects) { has_restarted = r.watched.link_up(peer, effects); });
   const auto forgotten = r.requests.link_up(peer, incarnation_id);
   for (const auto message : forgotten)
-    if (r.requests.find(message))
+    if (r.requests.get(message))
       outcomes::give_up(r, message,
                         {errc::in_doubt, "its node was restored, and the replaced machine may have handled it"});
   if (!has_restarted && forgotten.empty() && !r.replaces_middleman()) return;
@@ -119,7 +119,7 @@ static void drop_repeats(router_parts& r, const identity& peer) {
       if (m.message.stream) ++copies[m.message.id];
     std::erase_if(batch.messages, [&](const outbound& m) {
       if (!m.message.stream || --copies[m.message.id] == 0) return false;
-      if (auto* request = r.requests.find(m.message.id); request && request->copies > 1) --request->copies;
+      r.requests.duplicate_dropped(m.message.id);
       return true;
     });
     for (auto& m : batch.messages) m.posted_ms = r.now();
@@ -208,10 +208,8 @@ static bool renew_id(router_parts& r, outbound& out, message_id floor) {
   if (e.id > floor || e.stream || out.count > 1) return true;
   const auto id = r.ids.next(r.scope.now_us);
   if (!id) return false;
-  if (auto request = r.requests.take(e.id)) {
-    if (request->group) r.groups.sent(request->group, request->member, *id);
-    r.requests.add(*id, *std::move(request));
-  }
+  if (const auto* request = r.requests.renumbered(e.id, *id); request && request->group)
+    r.groups.sent(request->group, request->member, *id);
   e.id = *id;
   return true;
 }

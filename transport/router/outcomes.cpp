@@ -1,5 +1,5 @@
 // How a message of this node ends. Its stream, its node's links and its destination each know a part of whether it was
-// handled. This file combines that, and tells the sender once.
+// handled. The request table combines that into an outcome, and this file tells the sender once.
 #include "hanse/transport/router/internal/steps.hpp"
 
 namespace hanse::internal::outcomes {
@@ -7,13 +7,8 @@ namespace hanse::internal::outcomes {
 // --- the sender is told ---
 
 void settle(router_parts& r, message_id id, answer&& a) {
-  const auto request = r.requests.take(id);
+  const auto request = r.requests.settle(id, a);
   if (!request) return;
-  a.token = request->token;
-  a.id = id;
-  // A fault of this node says nothing about a copy that has left. The stream of a reliable message knows better.
-  if (a.fault && !a.from && !request->reliable && (request->may_be_handled || request->copies > 0))
-    a.fault->outcome = request_outcome::in_doubt;
   if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
   r.groups.ended(request->group, request->member, std::move(a), request->may_be_handled);
   sending::send_copies(r); // the group may try its next member
@@ -21,18 +16,12 @@ void settle(router_parts& r, message_id id, answer&& a) {
 
 /// Ends a message that got no answer. A reliable one may have been handled if it has left this node.
 void settle_unheard(router_parts& r, message_id id, error why) {
-  const auto* request = r.requests.find(id);
-  const bool is_reliable = request && request->reliable;
-  if (is_reliable && request->may_be_handled) why = {errc::in_doubt, why.detail + "; it may have been handled"};
-  auto fault = fault_of(why);
-  if (is_reliable && request->copies > 0) fault.outcome = request_outcome::in_doubt;
-  if (is_reliable && request->copies == 0 && !request->may_be_handled) fault.outcome = request_outcome::unhandled;
-  settle(r, id, failed(0, std::move(fault)));
+  settle(r, id, failed(0, r.requests.fault_without_answer(id, std::move(why))));
 }
 
 /// Ends a reliable message through its stream, so that the stream does not send it again.
 void give_up(router_parts& r, message_id id, const error& why) {
-  const auto* request = r.requests.find(id);
+  const auto* request = r.requests.get(id);
   with_streams(r, [&](auto& fx) { r.streams.give_up(request->source, request->destination, id, why, r.now(), fx); });
 }
 
@@ -54,8 +43,8 @@ void drop_post(router_parts& r, post p, const error& why) {
 /// An unreliable request to a durable engine waits while the engine's node is away, unless a copy may have arrived.
 static bool waits_for_return(router_parts& r, const envelope& e, const error& why) {
   if (e.stream || (why.code != errc::unreachable && why.code != errc::no_address)) return false;
-  const auto* request = r.requests.find(e.id);
-  return request && request->retry && !request->ends_with_link && !request->may_be_handled && request->copies == 0 &&
+  const auto* request = r.requests.get(e.id);
+  return request && request->retry && !request->ends_with_link && request->is_unsent() &&
          is_durable(r.known.adverts(), e.destination) && r.now() + 2 * resolve_again_ms < request->expires_ms;
 }
 
@@ -67,8 +56,8 @@ void refuse(router_parts& r, const envelope& e, const error& why) {
   if (!e.stream) return settle(r, e.id, failed(0, fault_of(why)));
   const bool is_temporary =
       why.code == errc::no_address || why.code == errc::unreachable || why.code == errc::queue_full;
-  const auto* request = r.requests.find(e.id);
-  if (request && request->copies == 0 && !request->may_be_handled && !is_temporary) give_up(r, e.id, why);
+  const auto* request = r.requests.get(e.id);
+  if (request && request->is_unsent() && !is_temporary) give_up(r, e.id, why);
 }
 
 /// Whether a message for which no datagram session could be made has another way now, such as a relay or a spool.
@@ -102,8 +91,7 @@ void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
       continue;
     }
     const bool wished = std::exchange(e.transport.datagrams, false);
-    auto* request = r.requests.find(e.id);
-    if (request && request->copies > 0 && --request->copies == 0) request->may_be_handled = false;
+    const auto* request = r.requests.copy_returned(e.id);
     if (!request && e.kind == message_kind::ask && !e.stream)
       r.scope.drop(errc::cancelled);              // nobody waits for its answer any more
     else if (wished && request && request->group) // the group has chosen this member
@@ -122,31 +110,24 @@ void unsent(router_parts& r, std::vector<outbound> messages, const error& why) {
 
 // --- the destination answers ---
 
-/// The destination's node reports that no engine there got a reliable message. That ends the message if there was only
-/// one copy. Otherwise, the engine may have handled an earlier copy before it ended.
+/// The destination's node reports that no engine there got a reliable message.
 static void refused_there(router_parts& r, message_id id, const fault_body& fault) {
-  const auto* request = r.requests.find(id);
+  const auto* request = r.requests.get(id);
   if (request->is_confirmed && fault.code == errc::in_doubt) return settle(r, id, failed(0, fault));
   const bool no_engine = fault.code == errc::engine_down || fault.code == errc::wrong_recipient;
   if (no_engine && is_durable(r.known.adverts(), request->destination))
     return; // it is moving or starting, with its marks
-  if (request->copies <= 1)
-    give_up(r, id, no_engine ? error{errc::engine_down, "the engine is not running"} : error{fault.code, fault.detail});
-  else if (no_engine) // the stream reports other refusals
-    give_up(r, id, {errc::in_doubt, "the engine has ended, and may have handled this before"});
+  if (const auto why = request_table::error_after_refusal(*request, fault)) give_up(r, id, *why);
 }
 
 void take_answer(router_parts& r, const inbound& in) {
   const auto& m = in.message;
-  auto* request = r.requests.find(m.in_reply_to);
+  const auto* request = r.requests.get(m.in_reply_to);
   if (!request || request->source != m.destination) return r.scope.drop(errc::not_found); // it has ended, or never was
   const bool from_asked =
       request->destination == m.source || (request->any_at_node && in.peer && in.peer == request->handed_to);
   const bool fault = m.kind == message_kind::fault;
-  if (from_asked && is_working_notice(m)) {
-    if (request->is_patient) request->expires_ms = r.now() + m.ttl_ms;
-    return;
-  }
+  if (from_asked && is_working_notice(m)) return r.requests.engine_progressed(m.in_reply_to, r.now() + m.ttl_ms);
   answer a;
   if (fault) {
     auto body = decode_fault(m.body.view());
@@ -197,12 +178,8 @@ void retry(router_parts& r) {
 
 /// Gives an overdue request more time if it is patient, and its link is slowly carrying it or its answer.
 static bool waits_for_link(router_parts& r, message_id id) {
-  auto* request = r.requests.find(id);
-  if (!request || request->patience_ms == 0 || r.now() >= id / 1000 + ttl_max_ms) return false;
-  const auto until_ms = path_to(r, request->handed_to).progress_ms + request->patience_ms;
-  if (until_ms <= r.now()) return false;
-  request->expires_ms = until_ms;
-  return true;
+  const auto* request = r.requests.get(id);
+  return request && r.requests.link_progressed(id, path_to(r, request->handed_to).progress_ms, r.now());
 }
 
 void end_overdue(router_parts& r) {
@@ -225,7 +202,7 @@ void give_up_calls_to(router_parts& r, const identity& engine, const char* why) 
     for (const auto& m : left)
       with_streams(r, [&](auto& fx) { r.streams.give_up(m->source, engine, m->id, doubt, r.now(), fx); });
   for (const auto id : r.requests.all()) {
-    const auto* request = r.requests.find(id);
+    const auto* request = r.requests.get(id);
     if (!request || !request->reliable || request->destination != engine || is_durable(adverts, request->source) ||
         (is_node && !request->delays_stop))
       continue;

@@ -130,14 +130,13 @@ static bool withdraw_unsent_calls(router_parts& r, const identity& engine) {
   if (!r.replaces_middleman() || !r.watched.is_watched(engine) || r.watched.was_reached(engine)) return false;
   auto calls = r.requests.all();
   std::erase_if(calls, [&](message_id id) {
-    const auto* request = r.requests.find(id);
+    const auto* request = r.requests.get(id);
     return !request->reliable || request->destination != engine;
   });
-  if (std::ranges::any_of(calls, [&r](message_id id) { return r.requests.find(id)->may_be_handled; })) return false;
+  if (std::ranges::any_of(calls, [&r](message_id id) { return r.requests.get(id)->may_be_handled; })) return false;
   for (const auto id : calls) {
-    auto* request = r.requests.find(id);
-    r.connections.withdraw(request->handed_to, id);
-    request->copies = 0;
+    r.connections.withdraw(r.requests.get(id)->handed_to, id);
+    r.requests.copies_withdrawn(id);
   }
   return true;
 }

@@ -62,7 +62,7 @@ void take_messages(router_parts& r, const identity& peer, std::vector<inbound> m
 
 /// Whether something on this node takes messages to that destination, or waits for that answer.
 static bool may_be_taken(router_parts& r, const envelope& e) {
-  if (e.kind == message_kind::reply || e.kind == message_kind::fault) return r.requests.find(e.in_reply_to) != nullptr;
+  if (e.kind == message_kind::reply || e.kind == message_kind::fault) return r.requests.get(e.in_reply_to) != nullptr;
   return e.destination == r.self() || r.engines.contains(e.destination) || r.services.claimant(e) ||
          r.known.domain(e.destination);
 }
@@ -379,7 +379,7 @@ static void to_node(router_parts& r, inbound&& in) {
 /// Such a request has no stream if it stays on this node.
 static bool is_own_reliable_request(router_parts& r, const inbound& in) {
   if (in.peer != r.self() || in.message.kind != message_kind::ask) return false;
-  const auto* own = r.requests.find(in.message.id);
+  const auto* own = r.requests.get(in.message.id);
   return own && own->reliable;
 }
 

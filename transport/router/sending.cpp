@@ -38,7 +38,7 @@ static bool waits_for_route(router_parts& r, const envelope& e, const expected<r
 static void forward(router_parts& r, envelope&& e, const route& way);
 static void hand_over(router_parts& r, envelope&& e, const route& way);
 static link_batch& batch_for(router_parts& r, const identity& node, const envelope& e);
-static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool leaves);
+static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool by_carrier);
 static outbound& add_outbound(std::vector<outbound>& batch, envelope&& e, const key_pair& signer, time_ms now);
 
 // --- what must go first ---
@@ -331,7 +331,7 @@ static void name_causes(const router_parts& r, post& p) {
 static void enter_stream(router_parts& r, envelope&& e, const account& asker, const account& charged) {
   streaming::note_stream(r, e.source, e);
   const auto id = e.id;
-  const bool is_only_copy = asker.node && e.kind != message_kind::tell && !r.requests.find(id);
+  const bool is_only_copy = asker.node && e.kind != message_kind::tell && !r.requests.get(id);
   auto instead = is_only_copy ? std::optional{e} : std::nullopt;
   unicast_effects effects;
   const auto taken = r.streams.send(std::move(e), r.now(), effects, asker, charged);
@@ -423,25 +423,22 @@ void resolve(router_parts& r, envelope&& e, time_ms since_ms) {
 /// Deals with the message if its destination is on this node. Returns whether it did.
 static bool deliver_here(router_parts& r, envelope& e) {
   if (e.destination != r.self() && !is_here(r, e)) return false;
-  const bool acknowledge = e.kind != message_kind::ask;
+  const bool is_for_engine = r.engines.contains(e.destination);
   const auto id = e.id;
   // A service knows no streams, so it would take each copy.
-  if (e.stream && !r.engines.contains(e.destination) && r.services.claimant(e)) {
-    if (r.requests.find(id))
+  if (e.stream && !is_for_engine && r.services.claimant(e)) {
+    if (r.requests.get(id))
       outcomes::give_up(r, id, {errc::no_route, "its destination was not known here yet; send it again"});
     return true;
   }
-  if (auto* request = r.requests.find(id)) {
-    request->handed_to = r.self();
-    request->may_be_handled = true;
-    request->any_at_node = e.destination != r.self() && !r.engines.contains(e.destination);
-  }
-  if (e.stream && r.engines.contains(e.destination)) { // it has moved here, or must get an earlier message first
+  const auto* request = r.requests.delivered_locally(id, r.self(), !is_for_engine && e.destination != r.self());
+  const bool acknowledge = request && e.kind != message_kind::ask && request->acknowledgement;
+  if (e.stream && is_for_engine) { // it has moved here, or must get an earlier message first
     receiving::screen(r, inbound{std::move(e), nullptr, std::nullopt, r.self()});
     return true;
   }
   receiving::dispatch(r, inbound{std::move(e), nullptr, std::nullopt, r.self()});
-  if (const auto* request = acknowledge ? r.requests.find(id) : nullptr; request && request->acknowledgement) {
+  if (acknowledge) { // this does nothing if the dispatch has ended the request
     answer done;
     done.acknowledged = true;
     outcomes::settle(r, id, std::move(done));
@@ -496,7 +493,7 @@ void resolve_overdue(router_parts& r) {
 static void forward(router_parts& r, envelope&& e, const route& way) {
   if (way.what == route::kind::remote) return hand_over(r, std::move(e), way);
   post again; // its destination has become known as a group meanwhile, or its link has closed
-  if (const auto* request = r.requests.find(e.id); request && request->group == 0) {
+  if (const auto* request = r.requests.get(e.id); request && request->group == 0) {
     again.token = request->token; // the group answers the sender
     again.is_patient = request->is_patient;
     again.delays_stop = request->delays_stop;
@@ -542,7 +539,7 @@ static void hand_over(router_parts& r, envelope&& e, const route& way) {
 
 void hand_to_link(router_parts& r, const identity& node, envelope&& e, bool dials, std::size_t count) {
   r.scope.trace(e, "send", [&] { return to_short_string(node); });
-  const auto* key = prepare_to_leave(r, node, e, r.links.contains(node));
+  const auto* key = prepare_to_leave(r, node, e, false);
   if (!key) return;
   auto& batch = batch_for(r, node, e);
   auto& out = add_outbound(batch.messages, std::move(e), *key, r.now());
@@ -565,8 +562,8 @@ static link_batch& batch_for(router_parts& r, const identity& node, const envelo
 }
 
 /// Puts a message into the form that `node` reads, and counts the copy. Returns the key that signs it, or null if the
-/// message was refused. `leaves`: false if it waits for a link.
-static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool leaves) {
+/// message was refused. Without a carrier or a link, the copy will wait in the pool.
+static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool by_carrier) {
   const auto* key = key_of(r, e.source);
   if (!key) {
     outcomes::refuse(r, e, {errc::engine_down, "the sending engine is not on this node"});
@@ -580,16 +577,13 @@ static const key_pair* prepare_to_leave(router_parts& r, const identity& node, e
   }
   if (e.kind == message_kind::fault && !reads_outcomes(r.known.adverts(), node))
     if (const auto fault = decode_fault(e.body.view()); fault && fault->outcome) e.body = shared_bytes{encode(*fault)};
-  if (auto* request = r.requests.find(e.id)) {
-    if (std::exchange(request->handed_to, node) != node) request->incarnation.reset();
-    const auto* link = r.links.find(node);
-    if (link) request->incarnation = link->far.incarnation.id;
-    request->may_be_handled |= leaves;
-    ++request->copies;
-    if (request->group && !link) r.groups.unlinked(request->group, request->member);
-    if (e.kind == message_kind::tell && !e.stream)
-      outcomes::settle(r, e.id, answer{}); // its sender will not learn more
-  }
+  const auto* link = r.links.find(node);
+  const auto* request = link         ? r.requests.copy_sent(e.id, node, link->far.incarnation.id)
+                        : by_carrier ? r.requests.copy_sent(e.id, node, std::nullopt)
+                                     : r.requests.copy_queued(e.id, node);
+  if (!request) return key;
+  if (request->group && !link) r.groups.unlinked(request->group, request->member);
+  if (e.kind == message_kind::tell && !e.stream) outcomes::settle(r, e.id, answer{}); // its sender will not learn more
   return key;
 }
 

@@ -32,10 +32,8 @@ static void persist(router_parts& r, unicast_persist& write) {
 }
 
 static void confirm(router_parts& r, message_id id) {
-  auto* request = r.requests.find(id);
-  if (!request) return;
-  request->is_confirmed = true;
-  if (!request->acknowledgement) return; // its answer follows
+  const auto* request = r.requests.confirmed(id);
+  if (!request || !request->acknowledgement) return; // an ask waits for its answer
   answer done;
   done.acknowledged = true;
   outcomes::settle(r, id, std::move(done));
@@ -43,7 +41,7 @@ static void confirm(router_parts& r, message_id id) {
 
 static void fail(router_parts& r, const unicast_failed& lost) {
   r.scope.drop(lost.why);
-  const auto* request = r.requests.find(lost.id);
+  const auto* request = r.requests.get(lost.id);
   if (request && lost.is_early && request->copies > 0) r.connections.withdraw(request->handed_to, lost.id);
   if (lost.why.code != errc::timed_out) return outcomes::settle(r, lost.id, failed(0, fault_of(lost.why)));
   // Otherwise, only the acknowledgement may be lost, and an answer may still come.
