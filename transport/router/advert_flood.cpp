@@ -37,8 +37,8 @@ identity advert_flood::node_of(const identity& subject) const {
 /// Returns whether `node` is this node, was added or trusted by the operator, or shares a domain with this node.
 bool advert_flood::is_close(const identity& node) const {
   const auto has_it = [&node](const auto& d) { return d.second.contains(node); };
-  return node == directory_.self() || directory_.pinned_.contains(node) ||
-         directory_.store_.trust(node) > trust_default || std::ranges::any_of(directory_.domains_, has_it);
+  return node == scope_.self || peers_.pinned.contains(node) || store_.trust(node) > trust_default ||
+         std::ranges::any_of(peers_.domains, has_it);
 }
 
 bool advert_flood::is_current(const identity& host) const {
@@ -46,47 +46,49 @@ bool advert_flood::is_current(const identity& host) const {
 }
 
 bool advert_flood::knows_too_many() const {
-  const auto known = directory_.store_.node_count(), most = directory_.options_.flooded_nodes;
+  const auto known = store_.node_count(), most = directory_.options().flooded_nodes;
   if (known <= most) return false;
   std::size_t members = 0;
-  for (const auto& [id, domain] : directory_.domains_) members = std::max(members, domain.members.size());
-  return known > most + members + directory_.pinned_.size();
+  for (const auto& [id, domain] : peers_.domains) members = std::max(members, domain.members.size());
+  return known > most + members + peers_.pinned.size();
 }
 
 void advert_flood::set_crowded(bool is_crowded) {
   if (std::exchange(is_crowded_, is_crowded) == is_crowded) return;
-  followed_.clear();
-  if (!is_crowded) return passing_.clear();
-  for (const auto& engine : directory_.store_.engines()) followed_.insert(engine.advert->value.node);
+  early_hosts_.clear();
+  if (!is_crowded) return transient_.clear();
+  for (const auto& engine : store_.engines()) early_hosts_.insert(engine.advert->value.node);
 }
 
 /// A large node stays so down to half of the limit, because estimates and links vary.
 void advert_flood::set_estimate(double live_nodes) {
-  const auto most = static_cast<double>(directory_.options_.flooded_nodes);
+  const auto most = static_cast<double>(directory_.options().flooded_nodes);
   has_many_nodes_ = live_nodes > (has_many_nodes_ ? most / 2 : most);
   update();
 }
 
 void advert_flood::update() {
   if (!takes_part_) return;
-  const auto most = directory_.options_.flooded_nodes;
-  has_many_links_ = directory_.connected_.size() > (has_many_links_ ? most / 2 : most);
+  const auto most = directory_.options().flooded_nodes;
+  has_many_links_ = peers_.connected.size() > (has_many_links_ ? most / 2 : most);
   const bool is_large = has_many_nodes_ || has_many_links_;
   const auto renew = [this](time_ms& until_ms) {
     if (until_ms < now() + flood_note_ms / 2) until_ms = now() + flood_note_ms;
   };
   if (is_large) renew(note_.publish_until_ms);
   publishes_ = now() < note_.publish_until_ms;
-  if (publishes_ && !dependants_.empty()) renew(note_.flood_until_ms);
+  if (publishes_ && !peers_without_lookup_.empty()) renew(note_.flood_until_ms);
   set_crowded(publishes_ || knows_too_many());
 
   const bool was_on = std::exchange(is_on_, !is_large || now() < note_.flood_until_ms);
   const bool resumes = is_on_ && !was_on;
-  const bool is_news = note_.publish_until_ms > std::max(now(), told_.publish_until_ms + flood_note_ms / 4) ||
-                       note_.flood_until_ms > std::max(now(), told_.flood_until_ms + flood_note_ms / 4);
-  if (is_news) told_ = note_;
-  if (is_news || resumes || (!is_on_ && !directory_.domains_.empty()))
+  // Each node that hears a later time passes it on. Small steps would keep the whole network sending notes.
+  const bool is_news = note_.publish_until_ms > std::max(now(), sent_note_.publish_until_ms + flood_note_ms / 4) ||
+                       note_.flood_until_ms > std::max(now(), sent_note_.flood_until_ms + flood_note_ms / 4);
+  if (is_news) sent_note_ = note_;
+  if (is_news || resumes || (!is_on_ && !peers_.domains.empty()))
     for (auto& [peer, is_asked] : greeted_) {
+      // Without a flood, the adverts of a domain's members come only from its neighbours in the overlay.
       const bool asks = !is_on_ && !is_asked && directory_.is_overlay_neighbour(peer);
       is_asked |= asks;
       if (is_news || resumes || asks) send_to(peer, resumes || asks);
@@ -102,47 +104,47 @@ void advert_flood::update() {
 // --- links ---
 
 std::optional<bytes> advert_flood::note_for(const identity& peer) const {
-  if (!publishes_ || !looks_up(directory_.store_.node(peer))) return std::nullopt;
+  if (!publishes_ || !looks_up(store_.node(peer))) return std::nullopt;
   return encode_array(flood_note_kind, flood_note_format, note_.publish_until_ms, note_.flood_until_ms);
 }
 
 void advert_flood::send_to(const identity& peer, bool with_summary) {
   std::vector<bytes> wires;
-  if (auto told = note_for(peer)) wires.push_back(*std::move(told));
-  if (with_summary) wires.push_back(directory_.store_.summary().encode());
-  if (!wires.empty()) directory_.scope_.out.adverts.push_back({std::move(wires), {}, peer});
+  if (auto encoded = note_for(peer)) wires.push_back(*std::move(encoded));
+  if (with_summary) wires.push_back(store_.summary().encode());
+  if (!wires.empty()) scope_.out.adverts.push_back({std::move(wires), {}, peer});
 }
 
 /// Without a flood, the note takes the place of the summary, because this node wants no adverts of others.
 std::vector<bytes> advert_flood::greet(const identity& peer) {
   greeted_[peer] = false;
   auto wires = directory_.greeting();
-  auto told = note_for(peer);
-  if (!told) return wires;
-  wires.insert(wires.end() - 1, *std::move(told));
+  auto encoded = note_for(peer);
+  if (!encoded) return wires;
+  wires.insert(wires.end() - 1, *std::move(encoded));
   if (!is_on_) wires.pop_back();
   return wires;
 }
 
 void advert_flood::ask_again(const identity& peer) {
-  if (is_greeted(peer)) directory_.scope_.out.adverts.push_back({greet(peer), {}, peer});
+  if (is_greeted(peer)) scope_.out.adverts.push_back({greet(peer), {}, peer});
 }
 
 void advert_flood::link_down(const identity& peer) {
   greeted_.erase(peer);
-  dependants_.erase(peer);
+  peers_without_lookup_.erase(peer);
 }
 
 /// A minimal peer has no streams. It cannot look up either, but calls only what its own node has greeted it with.
-void advert_flood::heard(const identity& peer, bool has_own, bool is_brief) {
-  const auto* advert = directory_.store_.node(peer);
+void advert_flood::adverts_received(const identity& peer, bool has_own, bool is_brief) {
+  const auto* advert = store_.node(peer);
   if (!is_greeted(peer) && !(is_brief && (!advert || looks_up(advert)))) to_greet.push_back(peer);
   if (!has_own) return;
   to_meet.push_back(peer);
   if (looks_up(advert))
-    dependants_.erase(peer);
+    peers_without_lookup_.erase(peer);
   else if (lists_protocol(advert, unicast_protocol()) && directory_.account_of(peer).established &&
-           dependants_.insert(peer).second)
+           peers_without_lookup_.insert(peer).second)
     update();
 }
 
@@ -162,34 +164,30 @@ bool advert_flood::take_note(byte_view wire, const identity& from) {
 }
 
 /// Without a flood, a peer gets only the adverts of the members of its domains.
-std::vector<bytes> advert_flood::completion(const advert_summary& theirs, const identity& peer) const {
+std::vector<bytes> advert_flood::adverts_missing_in(const advert_summary& theirs, const identity& peer) const {
   std::vector<const domain_members*> common;
-  for (const auto& [id, domain] : directory_.domains_)
+  for (const auto& [id, domain] : peers_.domains)
     if (domain.contains(peer)) common.push_back(&domain);
-  auto wires = is_on_ || !common.empty() ? directory_.store_.missing_in(theirs) : std::vector<bytes>{};
+  auto wires = is_on_ || !common.empty() ? store_.missing_in(theirs) : std::vector<bytes>{};
   if (!is_on_)
     std::erase_if(wires, [&](const bytes& wire) {
       const auto node = node_of(read_claim(wire).value_or(advert_claim{}).subject);
       return std::ranges::none_of(common, [&node](const auto* domain) { return domain->contains(node); });
     });
-  if (auto told = note_for(peer)) wires.insert(wires.begin(), *std::move(told));
+  if (auto encoded = note_for(peer)) wires.insert(wires.begin(), *std::move(encoded));
   return wires;
 }
 
 // --- adverts ---
 
 void advert_flood::stored(const identity& subject, advert_origin origin, bool was_known, advert_effects& effects) {
-  if (origin == advert_origin::own && subject == directory_.self())
-    takes_part_ = directory_.options_.share_adverts && looks_up(directory_.store_.node(subject));
+  if (origin == advert_origin::own && subject == scope_.self)
+    takes_part_ = directory_.options().share_adverts && looks_up(store_.node(subject));
   if (!is_crowded_) return set_crowded(takes_part_ && knows_too_many());
-  if (const auto last = directory_.forgotten_.find(subject); !was_known && last != directory_.forgotten_.end())
-    for (auto& effect : effects) // its streams must learn of a move, although the old advert is gone
-      if (auto* moved = std::get_if<engine_moved>(&effect); moved && moved->to != last->second.node)
-        moved->from = last->second.node;
   const auto node = node_of(subject);
-  if (origin != advert_origin::learned || followed_.contains(node) || is_close(node)) return removed(subject);
-  if (was_known && !passing_.contains(subject)) return;
-  passing_[subject] = now();
+  if (origin != advert_origin::learned || early_hosts_.contains(node) || is_close(node)) return removed(subject);
+  if (was_known && !transient_.contains(subject)) return; // a new version does not demote an advert
+  transient_[subject] = now();
   if (!is_on_)
     std::erase_if(effects, [](const advert_effect& effect) {
       const auto* write = std::get_if<advert_persist>(&effect);
@@ -198,56 +196,50 @@ void advert_flood::stored(const identity& subject, advert_origin origin, bool wa
 }
 
 bool advert_flood::passes_on(byte_view wire) const {
-  return is_on_ || !passing_.contains(read_claim(wire).value_or(advert_claim{}).subject);
+  return is_on_ || !transient_.contains(read_claim(wire).value_or(advert_claim{}).subject);
 }
 
 void advert_flood::note_use(const identity& subject) {
-  if (passing_.empty()) return;
+  if (transient_.empty()) return;
   for (const auto& id : {subject, node_of(subject)})
-    if (const auto used = passing_.find(id); used != passing_.end()) used->second = now();
+    if (const auto used = transient_.find(id); used != transient_.end()) used->second = now();
 }
 
-/// The adverts of a new member may have come before the news that it is one. They are passed on now.
-void advert_flood::members_changed(const domain_members& domain) {
-  if (passing_.empty()) return;
-  const auto& store = directory_.store_;
+/// The adverts of a new member may have come before the news that it is one.
+std::vector<advert_news> advert_flood::members_changed(const domain_members& domain) {
+  std::vector<advert_news> held_back;
+  if (transient_.empty()) return held_back;
   for (const auto& member : domain.members) {
-    if (store.node(member) && passing_.erase(member) > 0 && !is_on_)
-      directory_.pass_on(store.node(member)->wire, member);
-    for (const auto& engine : store.engines_of(member))
-      if (passing_.erase(engine) > 0 && !is_on_) directory_.pass_on(store.engine(engine)->wire, member);
+    std::vector<bytes> wires;
+    if (store_.node(member) && transient_.erase(member) > 0 && !is_on_) wires.push_back(store_.node(member)->wire);
+    for (const auto& engine : store_.engines_of(member))
+      if (transient_.erase(engine) > 0 && !is_on_) wires.push_back(store_.engine(engine)->wire);
+    if (!wires.empty()) held_back.push_back({std::move(wires), member});
   }
+  return held_back;
 }
 
 void advert_flood::forget_unused() {
-  const auto* lookup = directory_.scope_.lookup;
+  const auto* lookup = scope_.lookup;
   std::vector<identity> unused;
-  for (auto& [subject, used_ms] : passing_) {
+  for (auto& [subject, used_ms] : transient_) {
     const auto node = node_of(subject);
-    if (now() >= used_ms + passing_advert_ms && !directory_.connected(node) && !is_close(node) &&
+    if (now() >= used_ms + transient_advert_ms && !directory_.connected(node) && !is_close(node) &&
         !(lookup && lookup->keeps(subject)))
       unused.push_back(subject);
   }
   if (unused.empty()) return;
   std::ranges::sort(unused); // the order of the table must not be seen
-  advert_effects effects;
-  for (const auto& subject : unused) {
-    directory_.shown_.erase(subject);
-    directory_.undialable_.erase(subject);
-    directory_.without_datagrams_.erase(subject);
-    directory_.forget_advert(subject, effects);
-  }
-  directory_.perform(std::move(effects));
-  directory_.change();
+  forget_(unused);
 }
 
 void advert_flood::audit() const {
   assert_that(is_on_ || publishes_, "a node whose flood is off publishes its adverts");
-  assert_that(is_crowded_ || passing_.empty(), "only a crowded node has passing adverts");
-  if (!is_audit_due(passing_.size() + greeted_.size())) return;
+  assert_that(is_crowded_ || transient_.empty(), "only a crowded node has transient adverts");
+  if (!is_audit_due(transient_.size() + greeted_.size())) return;
   for (const auto& [peer, is_asked] : greeted_) assert_that(directory_.connected(peer), "a greeted peer has a link");
-  for (const auto& [subject, used_ms] : passing_)
-    assert_that(directory_.store_.node(subject) || directory_.store_.engine(subject), "a passing advert is stored");
+  for (const auto& [subject, used_ms] : transient_)
+    assert_that(store_.node(subject) || store_.engine(subject), "a transient advert is stored");
 }
 
 } // namespace hanse::internal

@@ -68,8 +68,10 @@ const bytes& wire_of(const any_signed_advert& advert) {
 }
 
 directory::directory(router_scope& scope, directory_options options)
-    : scope_(scope), options_(std::move(options)), store_(scope.limits),
-      flood_(std::make_unique<internal::advert_flood>(*this)) {
+    : scope_(scope), options_(std::move(options)), store_(scope.limits) {
+  flood_ = std::make_unique<internal::advert_flood>(
+      scope_, *this, internal::known_peers{connected_, pinned_, domains_},
+      [this](const std::vector<identity>& subjects) { forget_unused(subjects); });
   if (scope_.limits.nodes) scope_.limits.nodes->set_default(trust_default >= options_.established_trust);
   publish_standing(scope_.self);
   routing_.set_policies(options_.policies);
@@ -411,16 +413,15 @@ void directory::change() {
 std::size_t directory::learn(const std::vector<bytes>& wires, const identity& from) {
   const auto first = wires.empty() || !connected(from) ? std::nullopt : read_claim(wires.front());
   if (!first || first->subject != from) {
-    if (connected(from)) flood_->heard(from, false, false);
-    return take(wires, from);
+    if (connected(from)) flood_->adverts_received(from, false, false);
+    return ingest(wires, from);
   }
-  const auto count = take({wires.front()}, from); // the peer's own advert says how to answer the rest
-  flood_->heard(from, true, wires.size() == 1);
-  return count + take({wires.begin() + 1, wires.end()}, from);
+  const auto count = ingest({wires.front()}, from); // the peer's own advert says how to answer the rest
+  flood_->adverts_received(from, true, wires.size() == 1);
+  return count + ingest({wires.begin() + 1, wires.end()}, from);
 }
 
-/// Like `learn`, for adverts that need not have come in a frame of a link.
-std::size_t directory::take(const std::vector<bytes>& wires, const identity& from) {
+std::size_t directory::ingest(const std::vector<bytes>& wires, const identity& from) {
   std::size_t count = 0;
   for (const auto& wire : wires) {
     if (from && is_known(wire)) {
@@ -580,7 +581,7 @@ void directory::tick() {
 /// Sends a peer the adverts that it lacks. Our own come first, because our greeting may arrive later than this.
 void directory::complete(const advert_summary& theirs, const identity& peer) {
   if (!peer || !options_.share_adverts) return;
-  auto others = flood_->completion(theirs, peer);
+  auto others = flood_->adverts_missing_in(theirs, peer);
   if (others.empty()) return;
   auto wires = store_.own(scope_.self);
   std::ranges::move(others, std::back_inserter(wires));
@@ -665,6 +666,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     done = store_.put(std::move(engine), origin, effects, from);
     if (done) shown_.erase(subject);
   }
+  if (done && !was_known && flood_->is_crowded()) recall_former_host(subject, effects);
   if (done) flood_->stored(subject, origin, was_known, effects);
   perform(std::move(effects));
   if (done) {
@@ -674,6 +676,15 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
   } else if (done.code() != errc::stale && done.code() != errc::already_exists)
     scope_.observer.dropped(nullptr, done.error());
   return done.has_value();
+}
+
+/// A crowded node forgets unused adverts. The streams to an engine must learn of its move all the same.
+void directory::recall_former_host(const identity& engine, advert_effects& effects) const {
+  const auto last = forgotten_.find(engine);
+  if (last == forgotten_.end()) return;
+  for (auto& effect : effects)
+    if (auto* moved = std::get_if<engine_moved>(&effect); moved && moved->to != last->second.node)
+      moved->from = last->second.node;
 }
 
 void directory::perform(advert_effects effects) {
@@ -788,6 +799,18 @@ void directory::forget_advert(const identity& subject, advert_effects& out) {
   flood_->removed(subject);
 }
 
+void directory::forget_unused(const std::vector<identity>& subjects) {
+  run([&](auto& fx) {
+    for (const auto& subject : subjects) {
+      shown_.erase(subject);
+      undialable_.erase(subject);
+      without_datagrams_.erase(subject);
+      forget_advert(subject, fx);
+    }
+  });
+  change();
+}
+
 std::vector<identity> directory::linked() const {
   std::vector<identity> nodes;
   for (const auto& [node, load] : connected_) nodes.push_back(node);
@@ -879,7 +902,8 @@ expected<unit> directory::set_domain(domain_members d) {
     std::ranges::set_union(known.members, d.members, std::back_inserter(affected));
   known = std::move(d);
   for (const auto& node : affected) publish_standing(node);
-  flood_->members_changed(known);
+  for (const auto& news : flood_->members_changed(known))
+    for (const auto& wire : news.wires) pass_on(wire, news.except);
   for (const auto& node : removed) forget_if_gone(node);
   change();
   return ok();

@@ -157,6 +157,7 @@ public:
   /// the operator knows `node` by a ticket or by trust, or if both nodes are members of a common domain.
   account account_of(const identity& node) const;
   const domain_members* domain(const identity& id) const override;
+  const composite_descriptor* group(const identity& id) const override;
 
   /// Whether the overlays of all common domains reach `node` through others, so that none of them needs a link to it.
   bool is_distant(const identity& node) const;
@@ -183,6 +184,12 @@ public:
   /// check_waiting_ms.
   std::size_t learn(const std::vector<bytes>& wires, const identity& from);
 
+  /// Like `learn`, for adverts that are no part of a link's greeting, such as the result of a lookup.
+  std::size_t ingest(const std::vector<bytes>& wires, const identity& from);
+
+  /// Marks an advert as recently used, so that a full store evicts others first.
+  void note_use(const identity& subject) { store_.note_use(subject); }
+
   /// Adds what directory_options::find_advert knows of `subject` and its node, if that is news.
   void consult(const identity& subject) {
     if (options_.find_advert) take_found(subject);
@@ -191,6 +198,7 @@ public:
   /// Advertises this node, or an engine on it.
   void add_own(any_signed_advert advert);
   void remove_own(const identity& engine);
+  const std::set<identity>& own_engines() const noexcept { return local_; } ///< those that were added and not removed
 
   /// Advertises an engine by its public part. Connected nodes that may call it get `whole`, which has the same version.
   /// They do not pass that on, because it is not newer than what they have.
@@ -248,9 +256,6 @@ public:
   std::vector<engine_info> engines() const;
 
 private:
-  friend class internal::advert_flood;
-  friend class internal::identity_lookup;
-
   // routing_view and way_view
   const identity& self() const override { return scope_.self; }
   bool is_local_engine(const identity& engine) const override { return local_.contains(engine); }
@@ -260,7 +265,6 @@ private:
   bool is_away(const identity& node) const override;
   member_status status_of(const route_candidate& member, const route_request& request) const override;
   bool takes_bundles(const identity& node) const override;
-  const composite_descriptor* group(const identity& id) const override;
 
   expected<route> decide_and_explain(route_request request, route_explanation* why) const;
   bool has_engine(const route_candidate& member, const route_request& request) const;
@@ -295,7 +299,6 @@ private:
     };
   };
 
-  std::size_t take(const std::vector<bytes>& wires, const identity& from);
   void complete(const advert_summary& theirs, const identity& peer);
   bool is_stranger(const identity& from) const {
     return from == scope_.self || (from && !account_of(from).established);
@@ -321,6 +324,8 @@ private:
   void forget_if_gone(const identity& node);
   void note_forgotten(const advert_claim& last);
   void forget_advert(const identity& subject, advert_effects& out);
+  void forget_unused(const std::vector<identity>& subjects);
+  void recall_former_host(const identity& engine, advert_effects& effects) const;
 
   router_scope& scope_;
   directory_options options_;

@@ -142,7 +142,7 @@ void take_answer(router_parts& r, const inbound& in) {
     if (!fault || request->handed_to != m.source) return r.scope.drop(errc::wrong_signer);
     const bool elsewhere = a.fault->code == errc::wrong_recipient;
     if (elsewhere || a.fault->code == errc::engine_down)
-      r.lookup.doubt({request->destination, request->source, request->expires_ms});
+      r.lookup.revalidate({request->destination, request->source, request->expires_ms});
     if (request->reliable && request->handed_to != r.self()) return refused_there(r, m.in_reply_to, *a.fault);
     if (elsewhere && request->retry && r.now() + resolve_again_ms < request->expires_ms)
       return r.requests.retry_later(m.in_reply_to, r.now());

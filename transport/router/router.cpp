@@ -245,7 +245,7 @@ bool router::is_within_reach(const identity& destination) {
 }
 
 void router::look_up(const identity& subject) {
-  parts_->lookup.doubt({subject, parts_->self()});
+  parts_->lookup.revalidate({subject, parts_->self()});
 }
 
 void router::release_handle(const identity& engine) {

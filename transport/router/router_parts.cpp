@@ -18,7 +18,7 @@ bool has_come(const engine_table& engines, const lasting_cause& cause) {
 router_parts::router_parts(const key_pair& node_key, directory_options options, pool_config dialling,
                            random_source& source, router_observer& observer, time_us now_us, const capacity& limits)
     : random(source), scope{node_key.identity(), observer, now_us, limits}, key(node_key), started_ms(now_us / 1000),
-      known(scope, std::move(options)), lookup(known, source), copies(scope.self, known.adverts(), source),
+      known(scope, std::move(options)), lookup(scope, known, source), copies(scope.self, known.adverts(), source),
       services(known), watchers(limits.watches), watched(scope.self, known, links, limits.watches),
       connections(std::move(dialling), source), ids(scope.limits), waiting(scope.limits),
       flow(known, links, scope.own_receiver(), limits), backlogs(limits), requests(limits.requests),

@@ -13,7 +13,7 @@ bool is_sought(router_parts& r, const envelope& e, const error& why, time_ms sin
   const auto until_ms = search_deadline(e, since_ms);
   if (r.now() >= until_ms || e.destination.kind() != identity_kind::individual) return false;
   if (e.protocol.name == unicast_protocol().name) { // streams repeat these; a probe may name any engine
-    if (why == errc::no_route) r.lookup.doubt({e.destination, e.source});
+    if (why == errc::no_route) r.lookup.revalidate({e.destination, e.source});
     return false;
   }
   const auto rounds_until_ms = std::min(until_ms, since_ms + ttl_default_ms);
@@ -34,7 +34,7 @@ void doubt_host(router_parts& r, const identity& node, const envelope& e) {
   const bool is_call = e.protocol.name == actors_protocol().name || e.kind == message_kind::ask;
   if (e.destination == node ? !is_call : r.known.host_of(e.destination) != node) return;
   const auto until_ms = std::min(e.expires_ms(), r.now() + ttl_default_ms);
-  for (const auto& id : {node, e.destination}) r.lookup.doubt({id, e.source, until_ms, node});
+  for (const auto& id : {node, e.destination}) r.lookup.revalidate({id, e.source, until_ms, node});
 }
 
 void take_lookup(router_parts& r, const inbound& in) {

@@ -2,13 +2,16 @@
 // (protocols/routing/place_search.hpp). Part of router.hpp.
 //
 // In a small network, the flood has brought an advert to nearly every node, and any of them answers. In a large one
-// (advert_flood.hpp), a node *publishes* each of its adverts at the nodes that are nearest to it, its *keepers*. A
+// (advert_flood.hpp), a node *publishes* each of its adverts at the nodes that are nearest to it, its *replicas*. A
 // search names only the alias of an identity, so the nodes that it asks learn of no private domain or topic.
 //
 // Bodies of "hanse.lookup/1.0", besides `seek` and `near` of the search:
 //   keep  [1, 1, life ms, [advert, …]]  asks the receiver to keep a record for so long
 //   tell  [2, 1, 0, [advert, …]]        a record: the answer to a `seek`, or the news that an engine has moved
 // A *record* has the adverts that a caller needs: those of the relays, of the node, and last of the engine.
+//
+// Invariants: each search is charged to its source, and each record of another node to the node that has sent it. A
+// round that runs has a search under way. Each advert that this node publishes is either planned or being announced.
 #pragma once
 
 #include "hanse/protocols/routing/place_search.hpp"
@@ -23,7 +26,7 @@ inline constexpr place_search_config identity_search_config{
 
 inline constexpr std::size_t lookup_rounds_max = 64;     ///< under way; an engine has a share
 inline constexpr std::size_t publications_max = 8;       ///< under way; larger: more links at once
-inline constexpr std::uint32_t republish_ms = 3'600'000; ///< shorter: more traffic, and fewer keepers have gone
+inline constexpr std::uint32_t republish_ms = 3'600'000; ///< shorter: more traffic, and fewer replicas have gone
 inline constexpr std::uint32_t kept_advert_ms = 3 * republish_ms;
 
 /// Each round that finds nothing adds this time to the debt of its node, and twice as much to that of its engine. Debts
@@ -48,14 +51,14 @@ struct search_request {
 
 class identity_lookup {
 public:
-  /// Both arguments must outlive the lookup.
-  identity_lookup(directory& known, random_source& random);
+  /// All arguments must outlive the lookup.
+  identity_lookup(router_scope& scope, directory& known, random_source& random);
 
   // --- searches of this node ---
 
   /// Searches for a newer advert than the directory has. Returns whether one may still come.
   bool seek(const search_request& request);
-  void doubt(const search_request& request);              ///< the same, but only where no flood would bring it
+  void revalidate(const search_request& request);         ///< the same, but only where no flood would bring it
   bool seek_members(const envelope& e, time_ms since_ms); ///< the same for the unknown members of a group
 
   // --- from the directory and the router ---
@@ -79,7 +82,7 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
-  struct sought {
+  struct pending_lookup {
     search_request request;
     std::uint64_t version = 0; ///< of the advert that the directory had
     enum class stage : std::uint8_t { waits, runs, has_failed } is = stage::waits;
@@ -95,20 +98,20 @@ private:
   struct publication {
     bytes wire;
     time_ms due_ms = 0, pause_ms = 0;
-    bool has_keepers = false;
+    bool has_replicas = false;
   };
   struct kept_advert {
-    identity teller;
+    identity publisher;
     search_place place = 0; ///< of its alias
     time_ms until_ms = 0;
     bool is_subject = false; ///< of a record; otherwise, it only belongs to one
   };
 
-  time_ms now() const noexcept { return directory_.scope_.now(); }
-  const identity& self() const noexcept { return directory_.scope_.self; }
+  time_ms now() const noexcept { return scope_.now(); }
+  const identity& self() const noexcept { return scope_.self; }
   const bytes* advert_of(const identity& subject) const;
   std::uint64_t known_version(const identity& subject) const;
-  bool may_keep(const identity& node) const;
+  bool can_be_replica(const identity& node) const;
   std::vector<bytes> record_of(const bytes& wire) const;
   void send(const identity& to, bytes body, bool dials);
   void tell(const identity& to, const identity& subject, bool dials);
@@ -118,36 +121,38 @@ private:
   void follow_searches();
   std::pair<unsigned, time_ms> place_in_queue(const identity& subject) const;
   time_ms earliest_round_ms(const identity& source) const;
-  void begin_round(sought& s);
-  void end_round(sought& s);
-  void plan_round(sought& s);
-  void survey();
-  void surveyed(std::vector<identity> nearest);
+  void begin_round(pending_lookup& s);
+  void end_round(pending_lookup& s);
+  void plan_round(pending_lookup& s);
+  void look_up_self();
+  void self_lookup_ended(std::vector<identity> nearest);
 
   // identity_records.cpp: publishing and keeping
   void publish();
   void plan(const identity& subject, publication& p, time_ms due_ms);
-  void published(const identity& subject, const std::vector<identity>& keepers);
+  void published(const identity& subject, const std::vector<identity>& replicas);
   expected<unit> keep(const identity& from, const std::vector<bytes>& record, time_ms life_ms);
   void forget_expired();
   void answer(const search_asked& asked);
   identity subject_at(search_place place);
   void hand_over(const identity& node);
 
+  router_scope& scope_;
   directory& directory_;
+  const advert_store& store_;
   random_source& random_;
   place_search search_;
   search_effects effects_;
   std::vector<post> posts_;
 
-  std::map<identity, sought> sought_;
-  quota<> sources_, rounds_{lookup_rounds_max};
-  std::map<identity, misses> misses_;    ///< for all of `sought_`, and for some earlier searches
-  std::map<identity, time_ms> debts_;    ///< when that of a source ends; see fruitless_round_ms
-  time_ms debt_ms_ = 0;                  ///< when that of the node ends
-  std::map<identity, time_ms> expected_; ///< until when
-  time_ms search_ms_ = UINT64_MAX;       ///< when `follow_searches` has work
-  std::uint64_t changes_ = 0;            ///< of the directory, when it last ran
+  std::map<identity, pending_lookup> lookups_;
+  quota<> search_quota_, round_quota_{lookup_rounds_max};
+  std::map<identity, misses> misses_;         ///< for all of `lookups_`, and for some earlier searches
+  std::map<identity, time_ms> debts_;         ///< when that of a source ends; see fruitless_round_ms
+  time_ms debt_ms_ = 0;                       ///< when that of the node ends
+  std::map<identity, time_ms> awaited_peers_; ///< until when
+  time_ms search_ms_ = UINT64_MAX;            ///< when `follow_searches` has work
+  std::uint64_t changes_ = 0;                 ///< of the directory, when it last ran
 
   struct {
     time_ms due_ms = 0, pause_ms = 0;
@@ -155,7 +160,7 @@ private:
     bool runs = false, is_settled = false;
     bool is_for_publishing = false;
     std::vector<identity> nearest;
-  } survey_;
+  } self_lookup_;
 
   bool is_publishing_ = false;
   std::map<identity, publication> own_;
@@ -163,7 +168,7 @@ private:
   std::set<identity> announcing_;
 
   std::map<identity, kept_advert> kept_;
-  quota<> tellers_;
+  quota<> publisher_quota_;
   time_ms expire_ms_ = 0;
   std::unordered_map<search_place, identity> by_alias_; ///< of the directory's adverts; empty until somebody asks
   rate_limiter hand_overs_{{1, 600, 600'000}}, redirects_{{60, 1200, 60'000}};
