@@ -1,6 +1,6 @@
 // Measures in the simulator how well nodes find engines by their identities, and what that costs each node.
 // Usage: lookup [NODES[:FLOODED_NODES]…]. bench/lookup.md has the method and the figures.
-#include "scale/open_network.hpp"
+#include "actors/scale/open_network.hpp"
 
 #include <cstdio>
 #include <malloc.h>

@@ -1,7 +1,7 @@
 // Compares each kind of transfer with a plain stream on slow, long and lossy paths, in the simulator. The figures do
 // not depend on the machine. A lost segment holds a simulated stream up, but does not lower its rate as it does TCP's.
 // Usage: paths [KIND [PATH]], where both are numbers from 0.
-#include "services/transfers.hpp"
+#include "actors/services/transfers.hpp"
 
 #include <cstdio>
 #include <cstdlib>

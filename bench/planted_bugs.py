@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the runs and the processor time that `hanse sim search` needs to find the bugs of test/consensus and test/search.
+"""Counts the runs and the processor time that `hanse sim search` needs to find the bugs of test/sim/consensus and test/sim/search.
 
 No scenario has a hint. The correct variants have to pass. Exit status 1 if a search ends otherwise."""
 
@@ -12,7 +12,7 @@ from searches import search_until_failure
 
 ROOT = Path(__file__).resolve().parents[1]
 JOLTEON = ROOT / "apps/scenarios/jolteon.json"
-FAST_HOTSTUFF = ROOT / "test/consensus/fast_hotstuff.json"
+FAST_HOTSTUFF = ROOT / "test/sim/consensus/fast_hotstuff.json"
 JOLTEON_BUGS = ["small_quorum", "two_votes", "ignored_lock", "unstored_vote", "unchecked_round"]  # see plant_bugs.cmake
 OTHER_BUGS = {"chain": ["value_is_stored_late", "old_tail_reads", "new_head_is_behind", "view_is_not_stored"],
               "two_phase": ["commit_is_not_stored", "votes_count_twice", "gives_up_in_doubt", "refusal_is_not_stored"]}
@@ -31,7 +31,7 @@ SEARCHES = {bug: Search(JOLTEON, "jolteon_bugs.so", "faulty=1") for bug in JOLTE
     "correct": Search(JOLTEON, "jolteon.so", "faulty=1", fails=False),
     "fast_hotstuff": Search(FAST_HOTSTUFF, "fast_hotstuff.so", "consecutive=false"),
     "fast_hotstuff_mended": Search(FAST_HOTSTUFF, "fast_hotstuff.so", "consecutive=true", fails=False),
-} | {bug: Search(ROOT / f"test/search/{protocol}.json", "planted.so", f"bug={bug}")
+} | {bug: Search(ROOT / f"test/sim/search/{protocol}.json", "planted.so", f"bug={bug}")
      for protocol, bugs in OTHER_BUGS.items() for bug in bugs}
 
 

@@ -33,7 +33,17 @@ function(hanse_vectors_test name program case label)
     FAIL_REGULAR_EXPRESSION "test cases: +0 ")
 endfunction()
 
-foreach(dir IN ITEMS crypto protocols transport domains formats fuzz sim scale actors durable swarm lives years restores order routes outsiders handles services long_use apps cluster plugins search consensus contract compile package released tidy users)
+# hanse_add_suites(SOURCES FOLDERS…) adds subfolders that define their own programs, and removes their files from the list SOURCES.
+function(hanse_add_suites variable)
+  foreach(folder IN LISTS ARGN)
+    add_subdirectory(${folder})
+    hanse_sources(of_suite ${CMAKE_CURRENT_SOURCE_DIR}/${folder})
+    list(REMOVE_ITEM ${variable} ${of_suite})
+  endforeach()
+  set(${variable} ${${variable}} PARENT_SCOPE)
+endfunction()
+
+foreach(dir IN ITEMS crypto protocols transport domains formats fuzz sim actors generated apps cluster compile package released tidy users)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
     add_subdirectory(${dir})
   endif()

@@ -35,3 +35,5 @@ hanse_test(apps_cluster_test LABEL cluster USES fake_node httplib::httplib nlohm
 target_compile_definitions(apps_cluster_test PRIVATE
   HANSE_FAKE_PROGRAM="$<TARGET_FILE:hanse_fake>")
 add_dependencies(apps_cluster_test hanse_fake)
+
+add_subdirectory(plugins)

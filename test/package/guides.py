@@ -18,7 +18,7 @@ PAGES = Path(__file__).resolve().parents[2] / "docs/guide"
 ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring", "backups", "group-domains", "keys"],
         ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"],
         ["routing"], ["theory"]]
-# tutorial.sh, test/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
+# tutorial.sh, test/sim/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hengine1", "urn:eris:", "hk1", "hg1"
 SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port "}  # and what they print when they serve

@@ -1,4 +1,5 @@
 hanse_sources(sources ${CMAKE_CURRENT_SOURCE_DIR})
+hanse_add_suites(sources consensus search)
 set(multicast_sources ${sources})
 list(FILTER multicast_sources INCLUDE REGEX "multicast|overlay")
 list(REMOVE_ITEM sources ${multicast_sources})

@@ -1,5 +1,5 @@
-// The logs of a few nodes, whose messages and commits arrive at once. test/lives has whole nodes under faults. These
-// tests are about liars, costs and limits.
+// The logs of a few nodes, whose messages and commits arrive at once. test/generated/topics has whole nodes under
+// faults. These tests are about liars, costs and limits.
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

@@ -1,4 +1,4 @@
-// Two storage protocols as one. test/plugins/parts_test.py lets content cross between whole instances.
+// Two storage protocols as one. test/apps/plugins/parts_test.py lets content cross between whole instances.
 #include "domains/storage/block_exchange_fixture.hpp"
 
 #include "hanse/domains/storage/bridged_storage.hpp"

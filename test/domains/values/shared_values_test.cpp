@@ -1,4 +1,5 @@
-// The values of a domain of the new form, among members that are slow, numerous or dishonest. test/years has the rest.
+// The values of a domain of the new form, among members that are slow, numerous or dishonest. test/generated/domains
+// has the rest.
 #include "domains/domain_world.hpp"
 
 #include "hanse/domains/values/internal/shared_values.hpp"

@@ -1,5 +1,5 @@
-// Reliable unicast: how the streams to a durable engine hold a message for a lasting cause. test/order/recovery.cpp
-// checks the effect with whole nodes.
+// Reliable unicast: how the streams to a durable engine hold a message for a lasting cause.
+// test/generated/outages/generator.cpp checks the effect with whole nodes.
 #include "protocols/unicast/reliable_unicast_script.hpp"
 
 #include "hanse/protocols/wire/call_header.hpp"

@@ -1,0 +1,47 @@
+#include "generated/access_control/plan.hpp"
+
+namespace outsiders {
+
+plan::plan(std::uint64_t from_seed) : seed(from_seed) {
+  hanse::seeded_random random{seed};
+  is_member = one_in(random, 2);
+  may_publish = is_member && one_in(random, 2);
+  has_client = one_in(random, 3);
+  lures = one_in(random, 2);
+  restarts = one_in(random, 3);
+  respawns = one_in(random, 5);
+  engines = {{"hub", "host"}, {"far-hub", "friend"}};
+  for (const auto* name : {"a", "b", "c"}) {
+    auto& e = engines.emplace_back(engine_plan{name, one_in(random, 4) ? "friend" : "host"});
+    e.has_rules = true;
+    e.is_durable = one_in(random, 3);
+    e.has_supervisors = one_in(random, 2);
+    if (one_in(random, 2)) e.callers = any_of(random, {rule::members, rule::high_members, rule::listed});
+    e.of_handlers = any_of(random, {rule::members, rule::high_members, rule::listed});
+    for (const auto* handler : handler_names)
+      if (one_in(random, 3)) e.ruled_handlers.insert(handler);
+  }
+  for (auto& e : engines) e.subscribes = one_in(random, 4);
+  engines.at(random.below(engines.size())).serves_domain = true;
+  for (std::size_t i = 0; i < action_count; ++i) actions.insert(i);
+}
+
+bool plan::is_closed(const engine_plan& e, const std::string& handler) const {
+  return is_closed(e) || handler == "quit" || (e.ruled_handlers.contains(handler) && !admits(e.of_handlers));
+}
+
+std::string plan::in_words() const {
+  std::string text = !is_member ? "a stranger" : may_publish ? "a member that may publish" : "a member without rights";
+  text = "  the outsider is " + text + (restarts ? "; the host restarts" : "") +
+         (respawns ? "; the operator spawns \"managed\" twice\n" : "\n");
+  for (const auto& e : engines) {
+    text += "  " + e.name + " at the " + e.node + (e.is_durable ? ", durable" : "") +
+            (e.subscribes ? ", subscribed" : "") + (e.has_supervisors ? ", supervised" : "") + "; closed:";
+    for (const auto* handler : handler_names)
+      if (!is_closed(e) && is_closed(e, handler)) text += std::string{" "} + handler;
+    text += is_closed(e) ? " all\n" : e.has_rules ? " quit\n" : " nothing\n";
+  }
+  return text;
+}
+
+} // namespace outsiders

@@ -1,0 +1,68 @@
+// Swarm testing of durable engines (Groce et al. 2012). Each seed draws a subset of the features and faults, and
+// performs these between payments. A seed without a feature lets the others meet more often.
+// Usage: swarm [--tiny] [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen. With --tiny, it
+// runs only the seeds that draw tiny limits.
+#include "generated/durable_engines/checker.hpp"
+#include "generated/durable_engines/features.hpp"
+
+#include <hanse/lab/replicas/stand_in_signatures.hpp>
+
+#include <iostream>
+
+namespace swarm {
+namespace {
+
+constexpr int steps_per_seed = 12;
+
+void promises_hold(hanse::test::world& w, bool only_if_tiny) {
+  hanse::seeded_random plan{w.random().next_u64()};
+  std::vector<feature> chosen;
+  bool has_news = false;
+  while (chosen.empty())
+    for (const auto& f : all_features())
+      if (plan.below(1000) < f.permille) {
+        chosen.push_back(f);
+        has_news = has_news || std::string_view{f.name} == "news";
+      }
+  const bool draws_tiny_limits = plan.below(2) == 0;
+  if (only_if_tiny && !draws_tiny_limits) return;
+  bank b{w, has_news, draws_tiny_limits && w.number_fault("tiny_limits")};
+  std::vector<std::function<void()>> pending;
+  for (int i = 0; i < steps_per_seed; ++i) {
+    step s{b, hanse::seeded_random{plan.next_u64()}, pending};
+    for (auto count = s.random.below(3); count > 0; --count) {
+      const auto& payer = s.any_account();
+      b.pay(payer, s.any_account());
+    }
+    w.run_for(s.random.below(s.random.below(2) == 0 ? 150 : 2'000));
+    const auto& f = chosen.at(s.random.below(chosen.size()));
+    if (w.number_fault(std::string{f.name} + " in step " + std::to_string(i))) f.perform(s);
+    if (plan.below(3) == 0 && !pending.empty()) {
+      const auto next = pending.begin() + static_cast<std::ptrdiff_t>(s.random.below(pending.size()));
+      const auto finish = std::move(*next);
+      pending.erase(next);
+      finish();
+    }
+    judge_memory(b);
+  }
+  for (const auto& finish : std::exchange(pending, {})) finish();
+  judge(b, has_news);
+}
+
+} // namespace
+} // namespace swarm
+
+int main(int argc, char** argv) {
+  const hanse::system_config<caf::id_block::swarm_types> registers_the_types;
+  const auto now =
+      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
+  std::vector<std::string> arguments{argv + 1, argv + argc};
+  const bool only_if_tiny = std::erase(arguments, "--tiny") > 0;
+  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
+  const std::uint64_t first =
+      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+  const hanse::sim::stand_in_signatures cheap;
+  std::cout << "seeds from " << first << std::endl;
+  return hanse::test::search([only_if_tiny](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny); },
+                             {.first = first, .seeds = seeds});
+}

@@ -1,0 +1,11 @@
+# Generated calls to engines, groups and domains, which must go where a small model and `why` say.
+add_executable(routes generator.cpp)
+target_include_directories(routes PRIVATE ${PROJECT_SOURCE_DIR}/test)
+target_link_libraries(routes PRIVATE hanse::test hanse_build_options)
+hanse_compile_quickly(routes)
+add_test(NAME sim_routes COMMAND routes $<IF:${HANSE_UNOPTIMISED},5,50> 1)
+set_tests_properties(sim_routes PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+if(HANSE_NEW_SEEDS)
+  add_test(NAME sim_routes_new_seeds COMMAND routes ${HANSE_NEW_SEEDS} ${HANSE_FIRST_SEED})
+  set_tests_properties(sim_routes_new_seeds PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+endif()
