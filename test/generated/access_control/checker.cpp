@@ -35,7 +35,7 @@ std::vector<std::string> differences(const lines& a, const char* only_a, const l
 
 } // namespace
 
-verdict judge(const plan& p) {
+verdict check_plan(const plan& p) {
   auto idle = p;
   idle.actions.clear();
   const auto without = run_with_secret(idle, "secret-one");

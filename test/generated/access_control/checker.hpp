@@ -1,4 +1,4 @@
-// Runs a plan three times and compares the records. The judges know the promises, and nothing of how a node keeps them.
+// Runs a plan three times and compares the records. The checkers know the promises, but not how a node keeps them.
 #pragma once
 
 #include "generated/access_control/town.hpp"
@@ -10,9 +10,9 @@ struct verdict {
   record with_outsider;
 };
 
-verdict judge(const plan& p);
+verdict check_plan(const plan& p);
 
-/// Returns what must have happened in some seed for the judges to mean anything, but has not.
+/// Returns what must have happened in some seed for the checkers to mean anything, but has not.
 std::vector<std::string> missing_evidence(const std::map<std::string, std::uint64_t>& evidence, bool is_harmless);
 
 } // namespace outsiders

@@ -1,9 +1,10 @@
 // Tests that an outsider can neither reach nor see what is closed to it, without a list of ways to try. Each seed
-// generates engines, rules, honest work and the outsider's actions, and judge.cpp compares three runs of them.
+// generates engines, rules, honest work and the outsider's actions, and checker.cpp compares three runs of them.
 //
-// Usage: outsiders [--harmless] [--all] [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
-//   --harmless  the outsider only calls what is open to it, which checks the judges
+// It has two flags:
+//   --harmless  the outsider only calls what is open to it, which checks the checkers
 //   --all       reports every seed that fails; otherwise, it shrinks the first one and stops
+#include "generated/generator.hpp"
 #include "generated/access_control/checker.hpp"
 
 #include <iostream>
@@ -20,7 +21,7 @@ plan shrink(plan p, const std::string& promise) {
     for (std::size_t first = 0; first < action_count; first += size) {
       auto smaller = p;
       const auto is_left_out = [&](std::size_t number) { return number >= first && number < first + size; };
-      if (std::erase_if(smaller.actions, is_left_out) > 0 && judge(smaller).broken.contains(promise)) p = smaller;
+      if (std::erase_if(smaller.actions, is_left_out) > 0 && check_plan(smaller).broken.contains(promise)) p = smaller;
     }
   return p;
 }
@@ -41,48 +42,46 @@ void print_actions(const verdict& v) {
   for (const auto& action : v.with_outsider.actions) std::cout << "    " << action << '\n';
 }
 
-int search(std::uint64_t seeds, std::uint64_t first, bool is_harmless, bool reports_all) {
-  std::cout << "seeds from " << first << std::endl;
-  std::map<std::string, std::uint64_t> evidence;
-  std::uint64_t failures = 0;
-  for (auto seed = first; seed < first + seeds; ++seed) {
-    plan p{seed};
-    p.is_harmless = is_harmless;
-    auto v = judge(p);
-    for (const auto& [what, count] : v.with_outsider.evidence) evidence[what] += count;
-    if (v.broken.empty()) continue;
-    ++failures;
-    if (!reports_all) {
-      p = shrink(p, v.broken.begin()->first);
-      v = judge(p);
-    }
-    print_broken(p, v);
-    std::cout << p.in_words() << "  the outsider's actions:\n";
-    print_actions(v);
-    std::cout << "repeat it with: outsiders " << (is_harmless ? "--harmless 1 " : "1 ") << seed << std::endl;
-    if (!reports_all) return 1;
+using evidence_counts = std::map<std::string, std::uint64_t>;
+
+bool keeps_promises(plan p, bool shrinks, evidence_counts& evidence) {
+  auto v = check_plan(p);
+  for (const auto& [what, count] : v.with_outsider.evidence) evidence[what] += count;
+  if (v.broken.empty()) return true;
+  if (shrinks) {
+    p = shrink(p, v.broken.begin()->first);
+    v = check_plan(p);
   }
+  print_broken(p, v);
+  std::cout << p.in_words() << "  the outsider's actions:\n";
+  print_actions(v);
+  return false;
+}
+
+bool report_evidence(const evidence_counts& evidence, std::uint64_t seeds, bool is_harmless) {
   for (const auto& [what, count] : evidence) std::cout << count << " times, " << what << '\n';
   const auto missing =
       seeds < seeds_for_evidence ? std::vector<std::string>{} : missing_evidence(evidence, is_harmless);
   for (const auto& what : missing) std::cout << "it never happened that " << what << '\n';
-  std::cout << seeds - failures << " of " << seeds << " seeds pass\n";
-  return failures == 0 && missing.empty() ? 0 : 1;
+  return missing.empty();
 }
 
 } // namespace
 } // namespace outsiders
 
-int main(int argc, char** argv) {
+generated::generator generated::make_generator(const flag_set& flags) {
   outsiders::secret = "secret-nil";
   const hanse::system_config<caf::id_block::outsider_types> registers_the_types;
-  if (!hanse::app::register_types({})) return 2;
-  std::vector<std::string> arguments{argv + 1, argv + argc};
-  const bool is_harmless = std::erase(arguments, "--harmless") > 0, reports_all = std::erase(arguments, "--all") > 0;
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
-  return outsiders::search(seeds, first, is_harmless, reports_all);
+  if (!hanse::app::register_types({})) throw std::runtime_error{"the program's message types cannot be registered"};
+  const bool is_harmless = flags.contains("--harmless"), reports_all = flags.contains("--all");
+  const auto evidence = std::make_shared<outsiders::evidence_counts>();
+  const auto passes = [=](std::uint64_t seed) {
+    outsiders::plan p{seed};
+    p.is_harmless = is_harmless;
+    return outsiders::keeps_promises(std::move(p), !reports_all, *evidence);
+  };
+  return {
+      .run = in_own_worlds{.passes = passes, .stops_at_failure = !reports_all},
+      .report_coverage = [=](std::uint64_t count) { return outsiders::report_evidence(*evidence, count, is_harmless); },
+      .known_flags = {"--all", "--harmless"}};
 }

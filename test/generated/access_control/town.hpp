@@ -11,7 +11,7 @@ namespace outsiders {
 
 using lines = std::multiset<std::string>;
 
-/// All that the judges learn of a run.
+/// All that the checkers learn of a run.
 struct record {
   lines closed_runs, honest_runs;   ///< of handlers that are closed to the outsider; of the others for honest work
   lines overflowed;                 ///< honest runs whose unreliable message has found no room at its own node
@@ -24,7 +24,7 @@ struct record {
   lines endless;                    ///< work that the run had to stop, or that went on long after the outsider had left
   std::uint64_t late_steps = 0;     ///< messages that actors handled at that time
   std::vector<std::string> actions; ///< of the outsider, in words
-  std::map<std::string, std::uint64_t> evidence; ///< how often something happened that the judges depend on
+  std::map<std::string, std::uint64_t> evidence; ///< how often something happened that the checkers depend on
 };
 
 class town : hanse::node_observer {

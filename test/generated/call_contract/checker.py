@@ -1,4 +1,4 @@
-"""Holds the outcomes that callers were told against the runs of handlers in the books."""
+"""Holds the outcomes that callers were told against the runs of handlers in the journal."""
 
 import collections
 import dataclasses
@@ -33,7 +33,7 @@ class Call:
         return f"{' and '.join(self.outcomes) or 'no outcome'} after {self.took_ms} ms and {len(self.runs)} runs ({self.error})"
 
 
-def read_books(lines):
+def read_journal(lines):
     """Returns the calls by their numbers."""
     calls = collections.defaultdict(Call)
     for line in lines:

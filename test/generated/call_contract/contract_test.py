@@ -1,4 +1,4 @@
-"""Tells each seed's story to every host of engines, and judges the outcomes.
+"""Tells each seed's story to every host of engines, and checks the outcomes.
 
 Usage: test/cluster/python/run.sh HANSE ../../generated/call_contract/contract_test.py PLUGIN [SEEDS [FIRST]]
 
@@ -23,14 +23,14 @@ import stories
 def perform(scenario, folder, platform):
     """Runs a scenario, and returns the finished command. `hanse.sim` would also draw a picture, which triples the time."""
     (folder / "story.json").write_text(json.dumps(scenario))
-    (folder / "books").touch()
+    (folder / "journal").touch()
     words = [os.path.abspath(os.environ["HANSE_PROGRAM"]), platform, "run", "story.json", "--logs=logs"]
-    return subprocess.run(words, cwd=folder, env=os.environ | {"CONTRACT_BOOKS": str(folder / "books"), "TMPDIR": str(folder)},
+    return subprocess.run(words, cwd=folder, env=os.environ | {"CONTRACT_JOURNAL": str(folder / "journal"), "TMPDIR": str(folder)},
                           text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
 
 def keeps_contract(story, plugin, platform):
-    """Runs a story, and prints each broken promise with its first evidence. A failure leaves its books and logs."""
+    """Runs a story, and prints each broken promise with its first evidence. A failure leaves its journal and logs."""
     print(story, flush=True)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="contract-"))
     scenario = story.scenario(plugin)
@@ -40,7 +40,7 @@ def keeps_contract(story, plugin, platform):
     if done.returncode:
         print(f"{done.stdout}  FAILED the scenario; see {folder}")
         return False
-    calls = checker.read_books((folder / "books").read_text().splitlines())
+    calls = checker.read_journal((folder / "journal").read_text().splitlines())
     logs = "".join(log.read_text() for log in folder.glob("logs/*.log"))
     broken = collections.defaultdict(list)
     for episode, promise, evidence in checker.violations(story, calls, logs):

@@ -68,8 +68,8 @@ using std::chrono::milliseconds;
 constexpr std::int64_t zero = 0;
 
 void note(const hanse::engine_context& context, const char* what, std::int64_t call, const std::string& detail) {
-  static std::ofstream books{std::getenv("CONTRACT_BOOKS"), std::ios::app};
-  books << context.now_ms() << ' ' << what << ' ' << call << ' ' << detail << std::endl;
+  static std::ofstream journal{std::getenv("CONTRACT_JOURNAL"), std::ios::app};
+  journal << context.now_ms() << ' ' << what << ' ' << call << ' ' << detail << std::endl;
 }
 
 void note_handler(const hanse::engine_context& context, const char* what, std::int64_t call) {

@@ -1,6 +1,6 @@
 """The workers and callers of contract_test.py in Python. Usage: engines.py plain|durable|caller|asker [DOMAIN]
 
-Workers and callers write what they do into the file CONTRACT_BOOKS, one line each: TIME_MS WHAT CALL DETAIL. A turn that is
+Workers and callers write what they do into the file CONTRACT_JOURNAL, one line each: TIME_MS WHAT CALL DETAIL. A turn that is
 undone would take its engine events with it, but it cannot take these lines back.
 """
 
@@ -14,18 +14,18 @@ import time
 import hanse
 from stories import SENT_FIELDS
 
-BOOKS = open(os.environ["CONTRACT_BOOKS"], "a", buffering=1)
+JOURNAL = open(os.environ["CONTRACT_JOURNAL"], "a", buffering=1)
 WORKER = "worker/1.0"
 Batch = collections.namedtuple("Batch", SENT_FIELDS)
 
 
 def note(what, call, *detail):
-    BOOKS.write(" ".join(map(str, [round(time.time() * 1000), what, call, *detail])).replace("\n", " ") + "\n")
+    JOURNAL.write(" ".join(map(str, [round(time.time() * 1000), what, call, *detail])).replace("\n", " ") + "\n")
 
 
 @contextlib.contextmanager
 def handling(engine, call, work_ms, code):
-    """Keeps the books of one run of a handler, which blocks for `work_ms` and then fails with `code`, if there is one."""
+    """Keeps the journal of one run of a handler, which blocks for `work_ms` and then fails with `code`, if there is one."""
     place = engine, os.environ["HANSE_NODE_DIRECTORY"]
     note("began", call, *place)
     try:

@@ -65,7 +65,7 @@ class Batch:
     code: str = ""
     next: str | None = None
 
-    # The judge reads these.
+    # The checker reads these.
     outcomes: tuple[str, ...] = ("answered",)
     within_ms: int = 0  # until the outcome, and until the handler of `next` begins
     is_disturbed: bool = False  # by a crash, a broken link or a stop

@@ -63,7 +63,7 @@ struct plan {
     hanse::identity id;
     std::string node;
     bool is_durable = false;
-    std::vector<arrival> log = {}; ///< of a plain engine, through all its lives
+    std::vector<arrival> log = {}; ///< of a plain engine, through all its incarnations
   };
 
   std::string describe(std::uint64_t number) const {
@@ -75,7 +75,7 @@ struct plan {
   hanse::test::world& w;
   std::vector<post> posts = {};
   std::vector<leg> legs = {};
-  std::uint64_t ticks = 0; ///< the clocks take their counts from here, so that no life repeats one
+  std::uint64_t ticks = 0; ///< the clocks take their counts from here, so that no incarnation repeats one
 };
 
 /// Sends the legs that follow `done`.

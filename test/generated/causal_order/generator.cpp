@@ -1,14 +1,13 @@
 // Generates errands that engines pass on to each other, and checks causal order with the engines' own vector clocks.
 // It draws the kinds of engine, handle and acquaintance, and cuts ways, stops engines, restarts nodes and moves
-// engines. Usage: order [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// engines.
+#include "generated/generator.hpp"
 #include "generated/causal_order/couriers.hpp"
 
 #include <hanse/actors/engine_data.hpp>
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 
 #include <algorithm>
 #include <array>
-#include <iostream>
 
 namespace order {
 namespace {
@@ -67,7 +66,7 @@ public:
       if (stopped) spawn(to);
       settle();
     }
-    judge();
+    check_order();
   }
 
 private:
@@ -111,8 +110,9 @@ private:
     }
   }
 
-  /// A plain engine begins each life without a past. Its counts go on, but they order only the messages of one life.
-  std::pair<std::size_t, std::ptrdiff_t> life_of(std::size_t courier, std::uint64_t count) {
+  /// A plain engine begins each incarnation without a past. Its counts go on, but they order only the messages of one
+  /// incarnation.
+  std::pair<std::size_t, std::ptrdiff_t> incarnation_of(std::size_t courier, std::uint64_t count) {
     const auto& ends = forgot_at_[courier];
     return {courier, std::ranges::lower_bound(ends, count) - ends.begin()};
   }
@@ -204,20 +204,21 @@ private:
       }
   }
 
-  void judge() {
+  void check_order() {
     note_given_up_orders();
     if (has_given_up_ && !has_stranger_) w_.number_fault("order given up"); // so that the search says how often
     for (std::size_t i = 0; i < courier_count; ++i) {
-      std::map<std::pair<std::size_t, std::ptrdiff_t>, std::uint64_t> seen; // the highest count of each life
+      std::map<std::pair<std::size_t, std::ptrdiff_t>, std::uint64_t> seen; // the highest count of each incarnation
       for (const auto& [number, clock] : log_of(i)) {
         const auto& leg = plan_.legs[number];
         if (!is_reliable(leg.by)) continue;
         // A helper runs beside its engine, so the later messages of that engine do not follow from its message.
-        const bool was_overtaken = leg.by != way::helper && clock[leg.from] <= seen[life_of(leg.from, clock[leg.from])];
+        const bool was_overtaken =
+            leg.by != way::helper && clock[leg.from] <= seen[incarnation_of(leg.from, clock[leg.from])];
         if (was_overtaken) w_.note(plan_.describe(number) + " was overtaken");
         w_.expect(!was_overtaken || has_given_up_, "a message comes after its causes, or a node says why not");
         for (std::size_t from = 0; from < courier_count; ++from) {
-          auto& highest = seen[life_of(from, clock[from])];
+          auto& highest = seen[incarnation_of(from, clock[from])];
           highest = std::max(highest, clock[from]);
         }
       }
@@ -242,16 +243,8 @@ private:
 } // namespace
 } // namespace order
 
-int main(int argc, char** argv) {
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::order_types>();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search([](hanse::test::world& w) { order::story{w}.tell(); }, {.first = first, .seeds = seeds});
+  return {.run = [](hanse::test::world& w) { order::story{w}.tell(); }};
 }

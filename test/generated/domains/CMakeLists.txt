@@ -1,10 +1,7 @@
 # Generated years of a domain, in the simulator.
-add_executable(years club.cpp generator.cpp)
-target_include_directories(years PRIVATE ${PROJECT_SOURCE_DIR}/test)
-target_link_libraries(years PRIVATE hanse::test hanse_build_options)
-hanse_compile_quickly(years)
-add_test(NAME sim_years COMMAND years $<IF:${HANSE_UNOPTIMISED},10,40> 1)
-set_tests_properties(sim_years PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+hanse_generator(generated_domains SOURCES club.cpp generator.cpp)
+add_test(NAME generated_domains COMMAND generated_domains $<IF:${HANSE_UNOPTIMISED},10,40> 1)
+set_tests_properties(generated_domains PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(replay IN ITEMS
     7700136:1,2,3,4,7,9 # a new introducer cannot get the archive of the last checkpoint
     20340:4,5,6,7 # a summary of the values has waited for an introducer that was down
@@ -25,17 +22,17 @@ foreach(replay IN ITEMS
     9100030:1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24 # a member misses a succession, and returns to an introducer that was never in the predecessor
     20348:1,5,7,12) # a member that is cut off during a succession erases a value of the old form
   string(REGEX REPLACE ":.*" "" seed ${replay})
-  add_test(NAME sim_years_seed_${seed} COMMAND years)
-  set_tests_properties(sim_years_seed_${seed} PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=${replay})
+  add_test(NAME generated_domains_seed_${seed} COMMAND generated_domains)
+  set_tests_properties(generated_domains_seed_${seed} PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=${replay})
 endforeach()
 # The whole seed of that promotion also expels the old introducer at once.
-add_test(NAME sim_years_quick_expulsion COMMAND years 1 1798917740150)
-set_tests_properties(sim_years_quick_expulsion PROPERTIES LABELS sim)
+add_test(NAME generated_domains_quick_expulsion COMMAND generated_domains 1 1798917740150)
+set_tests_properties(generated_domains_quick_expulsion PROPERTIES LABELS sim)
 # A new introducer admits a member whose low rank a successor has inherited.
-add_test(NAME sim_years_inherited_demotion COMMAND years 1 9100047)
-set_tests_properties(sim_years_inherited_demotion PROPERTIES LABELS sim)
+add_test(NAME generated_domains_inherited_demotion COMMAND generated_domains 1 9100047)
+set_tests_properties(generated_domains_inherited_demotion PROPERTIES LABELS sim)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_years_new_seeds COMMAND years ${new_seeds} ${HANSE_FIRST_SEED})
-  set_tests_properties(sim_years_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
+  add_test(NAME generated_domains_new_seeds COMMAND generated_domains ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(generated_domains_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
 endif()

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace years {
+namespace generated_domains {
 
 namespace {
 
@@ -168,15 +168,15 @@ void club::change_owner(const std::function<void()>& meanwhile) {
 
 // --- users ---
 
-hanse::error club::write(const person& p, const hanse::value_change& change, values& books) {
+hanse::error club::write(const person& p, const hanse::value_change& change, values& model) {
   w.note(p.name +
          (change.value ? " sets " + change.key + " to " + change.value->substr(0, 12) : " erases " + change.key));
   const auto written = at(p).domains->write(domain(), change, 20'000);
   if (!written) return written.error();
   if (change.value)
-    books[change.key] = *change.value;
+    model[change.key] = *change.value;
   else
-    books.erase(change.key);
+    model.erase(change.key);
   return {};
 }
 
@@ -242,7 +242,7 @@ void club::await(const std::string& promise, const std::function<bool()>& holds)
   }
 }
 
-void club::await_values(const people& group, const values& books, const std::string& promise) {
+void club::await_values(const people& group, const values& model, const std::string& promise) {
   const auto in_words = [](const values& some) {
     std::string text;
     for (const auto& [key, value] : some) text += ' ' + key + '=' + value.substr(0, 12);
@@ -252,9 +252,9 @@ void club::await_values(const people& group, const values& books, const std::str
   for (const auto* p : group)
     await(promise, [&] {
       const auto seen = values_at(*p);
-      if (seen != books && w.now_ms() > began_ms + patience_ms - 20'000)
-        w.note(p->name + " has" + in_words(seen) + ", and not" + in_words(books));
-      return seen == books;
+      if (seen != model && w.now_ms() > began_ms + patience_ms - 20'000)
+        w.note(p->name + " has" + in_words(seen) + ", and not" + in_words(model));
+      return seen == model;
     });
 }
 
@@ -269,7 +269,7 @@ bool club::knows_members(const person& p) {
 
 void club::await_agreement() {
   for (const auto* p : members()) await("all members know the members and levels", [&] { return knows_members(*p); });
-  await_values(members(), book, "all members have the values");
+  await_values(members(), model, "all members have the values");
   const auto state_at = [this](const person* p) { return done(at(*p).domains->report(domain()), "a report").state; };
   // All at once, because the introducer may learn more after a member has agreed with it.
   await("all members report the same state", [&] {
@@ -283,4 +283,4 @@ std::size_t club::stored_bytes(const person& p) {
   return size;
 }
 
-} // namespace years
+} // namespace generated_domains

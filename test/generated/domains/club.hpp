@@ -1,4 +1,4 @@
-// The simulated nodes of one domain, what its users and its owner can do, and the books that they keep meanwhile.
+// The simulated nodes of one domain, what its users and its owner can do, and the model that they keep meanwhile.
 #pragma once
 
 #include <hanse/actors/domain_news.hpp>
@@ -8,7 +8,7 @@
 #include <deque>
 #include <map>
 
-namespace years {
+namespace generated_domains {
 
 using hanse::time_ms;
 using values = std::map<std::string, std::string>;
@@ -68,7 +68,7 @@ public:
   // --- users ---
 
   /// Returns the error of a refused write.
-  hanse::error write(const person& p, const hanse::value_change& change, values& books);
+  hanse::error write(const person& p, const hanse::value_change& change, values& model);
   file put(const person& p, std::size_t size, std::uint32_t replicas);
   bool has_block(const person& p, const hanse::digest& name);
   bool lacks_archive(const person& p); ///< the newest one that some member has
@@ -80,7 +80,7 @@ public:
 
   values values_at(const person& p);
   void await(const std::string& promise, const std::function<bool()>& holds);
-  void await_values(const people& group, const values& books, const std::string& promise);
+  void await_values(const people& group, const values& model, const std::string& promise);
   void await_agreement(); ///< on members, levels and values
   std::size_t stored_bytes(const person& p);
 
@@ -88,7 +88,7 @@ public:
   hanse::domain_config config;
   bool has_old_form; ///< by the owner's wish
   person* introducer = nullptr;
-  values book;
+  values model;
   std::vector<file> files;
   std::vector<hanse::digest> archives; ///< the root blocks of the present domain's archives, the newest last
   std::deque<person> everybody;
@@ -102,4 +102,4 @@ private:
   std::string ticket_, psk_;
 };
 
-} // namespace years
+} // namespace generated_domains

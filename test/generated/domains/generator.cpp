@@ -1,18 +1,17 @@
 // Generates years in the life of a domain. Each seed draws some of the things that users, operators and the owner do.
-// After each of them, all members must have what the books say. At the end, so must a newcomer, and it must be able to
+// After each of them, all members must have what the model says. At the end, so must a newcomer, and it must be able to
 // write. Then a member is away during some changes of the domain, and must catch up.
-// Usage: years [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+#include "generated/generator.hpp"
 #include "generated/domains/club.hpp"
 
 #include <hanse/actors/node_parts.hpp>
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/test/disk.hpp>
 
 #include <algorithm>
 #include <array>
 #include <iostream>
 
-namespace years {
+namespace generated_domains {
 namespace {
 
 constexpr int steps_per_seed = 8, absences_per_seed = 2;
@@ -53,8 +52,8 @@ struct step {
     return change;
   }
 
-  void write(const person& p, const hanse::value_change& change, values& books) const {
-    const auto refusal = c.write(p, change, books);
+  void write(const person& p, const hanse::value_change& change, values& model) const {
+    const auto refusal = c.write(p, change, model);
     c.w.expect(refusal == hanse::errc::none, "a member can write");
   }
 
@@ -63,8 +62,8 @@ struct step {
     const auto writers = writers_in(group);
     for (auto count = writers.empty() ? 0 : 1 + random.below(4); count > 0; --count) {
       const auto& writer = any_of(writers);
-      write(writer, any_change(), c.book);
-      c.await_values(group, c.book, "all members have the values");
+      write(writer, any_change(), c.model);
+      c.await_values(group, c.model, "all members have the values");
     }
   }
 };
@@ -74,7 +73,7 @@ struct step {
 void overwrites(step& s) {
   const auto& writer = s.any_of(s.writers_in(s.c.members()));
   const auto overwrite = [&](int count) {
-    for (int i = 0; i < count; ++i) s.write(writer, {"key0", std::to_string(1000 + i)}, s.c.book);
+    for (int i = 0; i < count; ++i) s.write(writer, {"key0", std::to_string(1000 + i)}, s.c.model);
     s.c.await_agreement();
     return s.c.stored_bytes(*s.c.introducer);
   };
@@ -86,9 +85,9 @@ void large_saves(step& s) {
   const auto& writer = s.any_guest();
   for (int i = 0; i < 1'100 && s.c.may_write(writer); ++i) {
     const hanse::value_change page{"key1", std::to_string(i) + std::string(16'000, 'x')};
-    if (s.c.write(writer, page, s.c.book) == hanse::errc::none) continue;
+    if (s.c.write(writer, page, s.c.model) == hanse::errc::none) continue;
     if (s.c.has_old_form) s.c.upgrade();
-    s.c.w.expect(s.c.write(writer, page, s.c.book) == hanse::errc::none, "no domain is full for good");
+    s.c.w.expect(s.c.write(writer, page, s.c.model) == hanse::errc::none, "no domain is full for good");
   }
 }
 
@@ -100,17 +99,17 @@ struct split_write {
 
 /// Returns the values after a split. A key that both sides have changed has the later value, also if the other side
 /// has erased it.
-values merged(values books, const std::vector<split_write>& writes) {
+values merged(values model, const std::vector<split_write>& writes) {
   std::map<std::string, std::map<std::size_t, const split_write*>> last;
   for (const auto& write : writes) last[write.change.key][write.side] = &write;
   for (const auto& [key, of_sides] : last) {
     const split_write* winner = nullptr;
     for (const auto& [side, write] : of_sides)
       if (write->change.value && (winner == nullptr || write > winner)) winner = write;
-    books.erase(key);
-    if (winner != nullptr) books[key] = *winner->change.value;
+    model.erase(key);
+    if (winner != nullptr) model[key] = *winner->change.value;
   }
-  return books;
+  return model;
 }
 
 /// Both sides write. Sometimes the introducer silences a member of the other side, which cancels that member's writes.
@@ -125,7 +124,7 @@ void split(step& s) {
     for (const auto* p : sides.at(side)) names.at(side).insert(p->name);
   c.w.note("the network splits, with " + target.name + " on the far side");
   c.w.network().partition(names[0], names[1], false, c.w.now_ms());
-  std::array<values, 2> books{c.book, c.book};
+  std::array<values, 2> models{c.model, c.model};
   std::vector<split_write> writes;
   const auto silenced_at = s.one_in(2) ? s.random.below(8) : UINT64_MAX;
   for (std::uint64_t i = 0; i < 8; ++i) {
@@ -134,18 +133,18 @@ void split(step& s) {
     const auto writers = s.writers_in(sides.at(side));
     const auto change = s.any_change();
     const auto is_contested = [&](const auto& w) { return w.side != side && w.change.key == change.key; };
-    if (writers.empty() || (!change.value && !books.at(side).contains(change.key))) continue;
+    if (writers.empty() || (!change.value && !models.at(side).contains(change.key))) continue;
     if (c.has_old_form && std::any_of(writes.begin(), writes.end(), is_contested)) continue;
     writes.push_back({&s.any_of(writers), side, change});
-    s.write(*writes.back().by, change, books.at(side));
-    c.await_values(sides.at(side), books.at(side), "each side of a split has its values");
+    s.write(*writes.back().by, change, models.at(side));
+    c.await_values(sides.at(side), models.at(side), "each side of a split has its values");
     c.w.run_for(2);
     if (s.one_in(4)) c.w.sleep((1 + s.random.below(3)) * day_ms);
   }
   c.w.heal();
   std::erase_if(writes, [](const split_write& write) { return write.by->is == standing::expelled; });
-  c.book = merged(c.book, writes);
-  c.await_values(c.members(), c.book, "of two concurrent writes, the later one wins");
+  c.model = merged(c.model, writes);
+  c.await_values(c.members(), c.model, "of two concurrent writes, the later one wins");
 }
 
 /// A write from a clock that is far ahead must not beat the writes that follow it.
@@ -153,15 +152,15 @@ void fast_clock(step& s) {
   auto& c = s.c;
   const auto& p = s.any_guest();
   if (!c.may_write(p) || c.has_old_form) return;
-  const auto before = c.book;
+  const auto before = c.model;
   c.w.run_for(100); // for the disks
   c.w.set_clock(p.name, 3'600'000);
   c.restart(p);
-  s.write(p, {"key2", "early " + std::to_string(s.random.below(1000))}, c.book);
+  s.write(p, {"key2", "early " + std::to_string(s.random.below(1000))}, c.model);
   c.w.run_for(15'000);
   c.w.expect(c.values_at(*c.introducer) == before, "a write that is dated far ahead waits");
   c.w.crash(p.name);
-  if (s.one_in(2)) s.write(*c.introducer, {"key2", "later"}, c.book);
+  if (s.one_in(2)) s.write(*c.introducer, {"key2", "later"}, c.model);
   c.w.set_clock(p.name, 0);
   c.restart(p);
   c.await_agreement();
@@ -217,8 +216,8 @@ void hasty_expulsion(step& s) {
   auto& p = s.any_guest();
   if (!c.may_write(p) || c.has_old_form) return;
   c.w.crash(c.introducer->name);
-  for (int i = 0; i < 40; ++i) s.write(p, {"page" + std::to_string(i), p.name + std::string(8'000, 'x')}, c.book);
-  c.await_values(s.others_than(*c.introducer), c.book, "all members have the values");
+  for (int i = 0; i < 40; ++i) s.write(p, {"page" + std::to_string(i), p.name + std::string(8'000, 'x')}, c.model);
+  c.await_values(s.others_than(*c.introducer), c.model, "all members have the values");
   c.w.crash(p.name);
   c.restart(*c.introducer);
   c.expel(p);
@@ -239,7 +238,7 @@ void new_level(step& s) {
   c.await("the introducer changes a level",
           [&] { return c.at(*c.introducer).domains->promote(c.domain(), p.id, p.level).has_value(); });
   c.await_agreement();
-  auto unchanged = c.book;
+  auto unchanged = c.model;
   c.w.expect(c.may_write(p) || c.write(p, {"key0", "no"}, unchanged) == hanse::errc::permission_denied,
              "a member without the permission cannot write");
 }
@@ -298,17 +297,17 @@ void successor(step& s) {
   const bool is_away = c.may_write(user) && s.one_in(2);
   if (is_away) {
     c.w.cut_off(user.name);
-    s.write(user, s.any_change(), c.book);
+    s.write(user, s.any_change(), c.model);
     c.w.after(5'000, [&w = c.w] { w.heal(); });
   }
   c.change_owner([&] {
-    for (const auto& [key, value] : c.book) {
+    for (const auto& [key, value] : c.model) {
       const auto seen = program.get(old, key);
       c.w.expect(seen && *seen == value, "a program sees all values during a succession");
     }
   });
   c.await_agreement();
-  s.write(*c.introducer, {"key0", name}, c.book);
+  s.write(*c.introducer, {"key0", name}, c.model);
   c.await("a program goes on in the successor", [&] {
     const auto value = program.get(old, "key0");
     return value && *value == name;
@@ -539,7 +538,7 @@ public:
     sent_.push_back(news);
     const auto late = c_.done(c_.read_news(to, sent_.at(s_.random.below(sent_.size()))), "a member reads an old file");
     c_.w.expect(late.events == 0 && is_whole(late), "an old file does no harm");
-    c_.w.expect(c_.values_at(to) == c_.book, "a file brings the values");
+    c_.w.expect(c_.values_at(to) == c_.model, "a file brings the values");
     expect_events(to);
     for (const auto& f : content) {
       const auto got = c_.at(to).blocks->get(c_.domain(), f.capability, quota_bytes);
@@ -547,7 +546,7 @@ public:
       for (const auto* p : {&from, &to})
         c_.done(c_.at(*p).blocks->remove(c_.domain(), f.capability, true), "content is removed");
     }
-    c_.await_values(s_.others_than(ship_), c_.book, "a site learns what one of its members has read");
+    c_.await_values(s_.others_than(ship_), c_.model, "a site learns what one of its members has read");
   }
 
   void come_home() {
@@ -720,14 +719,14 @@ void miss_changes(step& s) {
   c.await_agreement();
 }
 
-void judge_newcomer(club& c) {
+void check_newcomer(club& c) {
   const auto& p = c.add_member();
-  c.w.expect(c.values_at(p) == c.book, "a newcomer has the values when it has joined");
+  c.w.expect(c.values_at(p) == c.model, "a newcomer has the values when it has joined");
   for (const auto& f : c.files)
     c.w.expect(c.done(c.at(p).blocks->get(c.domain(), f.capability, quota_bytes), "a newcomer gets a file") ==
                    f.content,
                "a file is intact");
-  if (c.may_write(p)) c.w.expect(c.write(p, {"last", "word"}, c.book) == hanse::errc::none, "a newcomer can write");
+  if (c.may_write(p)) c.w.expect(c.write(p, {"last", "word"}, c.model) == hanse::errc::none, "a newcomer can write");
   for (const auto& expelled : c.everybody)
     if (expelled.is == standing::expelled && c.w.is_up(expelled.name)) {
       const auto ticket = c.done(c.w[p.name].domain(to_string(c.domain())), "a node is in the domain").ticket();
@@ -736,7 +735,7 @@ void judge_newcomer(club& c) {
   c.await_agreement();
 }
 
-void live(hanse::test::world& w, time_ms& lived_ms) {
+void run_seed(hanse::test::world& w, time_ms& lived_ms) {
   hanse::seeded_random plan{w.random().next_u64()};
   std::vector<feature> chosen;
   while (chosen.empty())
@@ -763,7 +762,7 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
   if (last.one_in(8) && w.number_fault("retired_creator")) retired_creator(last);
   if (last.one_in(8) && w.number_fault("abandoned_predecessor")) abandoned_predecessor(last);
   c.await_agreement();
-  judge_newcomer(c);
+  check_newcomer(c);
   if (last.one_in(2) && w.number_fault("quiet_time")) quiet_time(last);
   if (last.one_in(2) && w.number_fault("private")) c.make_private();
   for (int i = 0; i < absences_per_seed; ++i)
@@ -773,21 +772,15 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
 }
 
 } // namespace
-} // namespace years
+} // namespace generated_domains
 
-int main(int argc, char** argv) {
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  hanse::time_ms lived_ms = 0;
-  const int status = hanse::test::search([&lived_ms](hanse::test::world& w) { years::live(w, lived_ms); },
-                                         {.first = first, .seeds = seeds});
-  if (status == 0) std::cout << lived_ms / years::day_ms / 365 << " years of domains" << std::endl;
-  return status;
+  const auto lived_ms = std::make_shared<hanse::time_ms>(0);
+  const auto report = [lived_ms](std::uint64_t) {
+    std::cout << *lived_ms / generated_domains::day_ms / 365 << " years of domains" << std::endl;
+    return true;
+  };
+  return {.run = [lived_ms](hanse::test::world& w) { generated_domains::run_seed(w, *lived_ms); },
+          .report_coverage = report};
 }

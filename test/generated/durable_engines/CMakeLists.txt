@@ -1,10 +1,7 @@
 # Generated payments between durable engines, under a subset of the features and faults.
-add_executable(swarm bank.cpp features.cpp checker.cpp generator.cpp)
-target_include_directories(swarm PRIVATE ${PROJECT_SOURCE_DIR}/test)
-target_link_libraries(swarm PRIVATE hanse::test hanse_build_options)
-hanse_compile_quickly(swarm)
-add_test(NAME sim_swarm COMMAND swarm 30 1)
-set_tests_properties(sim_swarm PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
+hanse_generator(generated_durable_engines SOURCES bank.cpp features.cpp checker.cpp generator.cpp)
+add_test(NAME generated_durable_engines COMMAND generated_durable_engines 30 1)
+set_tests_properties(generated_durable_engines PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
 foreach(seed IN ITEMS
     2806968941345 # a node has no room for the pieces of its own message
     5067216020707 # a stale copy begins a later epoch of a stream
@@ -12,11 +9,11 @@ foreach(seed IN ITEMS
     1012403 # so does its refusal
     1015110 # dead peers use up their streams, beside two accounts on one node
     1009428) # a piece finds no room while it waits for the replay mark
-  add_test(NAME sim_swarm_seed_${seed} COMMAND swarm 1 ${seed})
-  set_tests_properties(sim_swarm_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+  add_test(NAME generated_durable_engines_seed_${seed} COMMAND generated_durable_engines 1 ${seed})
+  set_tests_properties(generated_durable_engines_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endforeach()
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds} ${HANSE_FIRST_SEED})
-  set_tests_properties(sim_swarm_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 60)
+  add_test(NAME generated_durable_engines_new_seeds COMMAND generated_durable_engines ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(generated_durable_engines_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 60)
 endif()

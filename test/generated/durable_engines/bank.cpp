@@ -41,7 +41,7 @@ std::size_t heap_bytes() {
 bank::bank(hanse::test::world& world, bool has_news, bool is_tiny) : w(world), has_tiny_limits(is_tiny) {
   if (has_tiny_limits) w.use_tiny_limits(node_names.size() + 1);
   is_upgraded = false;
-  w.start("teller", [this](hanse::node&) { ++teller_life; });
+  w.start("teller", [this](hanse::node&) { ++teller_incarnation; });
   std::string ticket;
   if (has_news) {
     const auto domain = done(w, w["teller"].create_domain("bank"), "the teller makes a domain");
@@ -76,7 +76,7 @@ std::uint64_t bank::pay(const std::string& payer, const std::string& payee, std:
   if (!copies_.contains(payee)) dead_peers_.insert(id(payee));
   orders.push_back({payer, "paid/", copies_.contains(payee) ? payee : ""});
   orders.back().answer = w.call<void>(handle(payer), pay_atom_v, p, delay_ms);
-  orders.back().teller_life = teller_life;
+  orders.back().teller_incarnation = teller_incarnation;
   orders.back().attachment_bytes = attachment_bytes;
   return p.number;
 }
@@ -85,7 +85,7 @@ std::uint64_t bank::converse(const std::string& payer, const std::string& payee)
   const payment p{orders.size(), id(payee)};
   orders.push_back({payer, "paid/", payee});
   orders.back().answer = w.call<void>(handle(payer), order_atom_v, std::to_string(p.number), p);
-  orders.back().teller_life = teller_life;
+  orders.back().teller_incarnation = teller_incarnation;
   orders.back().is_conversation = true;
   return p.number;
 }
@@ -95,7 +95,7 @@ std::uint64_t bank::deposit(const std::string& account, std::size_t attachment_b
   const auto to = handle(account, attachment_bytes == 0 ? number + 1 : 0);
   orders.push_back({account, "deposited/"});
   orders.back().answer = w.call<void>(to, deposit_atom_v, number, caf::byte_buffer(attachment_bytes));
-  orders.back().teller_life = teller_life;
+  orders.back().teller_incarnation = teller_incarnation;
   orders.back().attachment_bytes = attachment_bytes;
   return number;
 }
@@ -246,7 +246,7 @@ std::size_t bank::stored_bytes() {
   return size;
 }
 
-/// A copy that must not run is refused here. The judge notices if no other one runs.
+/// A copy that must not run is refused here. The checker notices if no other one runs.
 void bank::open(const std::string& account, hanse::node& node) {
   const auto opened = node.spawn_engine<account_actor, swarm::account>(
       {.name = account, .key = w.key("account " + account), .advert_version = advert_versions_[account]},

@@ -23,7 +23,7 @@ struct order {
   const char* column = nullptr; ///< where the account books it
   std::string payee = {};       ///< of a payment to a living account
   hanse::test::reply<void> answer = {};
-  int teller_life = 0;
+  int teller_incarnation = 0;
   std::size_t attachment_bytes = 0;
   bool is_conversation = false;
   bool is_excused = false; ///< an operator has discarded turns of it, and was told what that may repeat
@@ -101,8 +101,8 @@ public:
   std::size_t first_heap_bytes = 0; ///< in use before the first order
   std::size_t backup_bytes = 0;     ///< of all backups so far
   std::vector<order> orders;
-  std::int64_t days = 0; ///< by which all clocks have jumped
-  int teller_life = 0;   ///< the teller forgets its calls when it crashes
+  std::int64_t days = 0;      ///< by which all clocks have jumped
+  int teller_incarnation = 0; ///< the teller forgets its calls when it crashes
 
 private:
   std::set<hanse::identity> dead_peers_;

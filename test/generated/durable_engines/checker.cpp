@@ -10,8 +10,8 @@ constexpr hanse::time_ms round_trip_ms = 120;      ///< with its commits; a tiny
 constexpr hanse::time_ms prompt_ms = 5'000;        ///< for a payment between healthy accounts
 constexpr std::size_t bookkeeping_bytes = 8 << 20; ///< for links and tables
 
-struct books {
-  explicit books(bank& b) : has_timed_out(b.days > 0), has_tiny_limits(b.has_tiny_limits) {
+struct snapshot {
+  explicit snapshot(bank& b) : has_timed_out(b.days > 0), has_tiny_limits(b.has_tiny_limits) {
     for (const auto& account : account_names) {
       ledgers[account] = b.ledger_of(account);
       reported.merge(b.reported_by(account));
@@ -31,7 +31,7 @@ struct books {
 };
 
 /// Returns the promise that an order breaks, or nothing.
-std::string broken_by(const order& o, std::uint64_t number, const books& now) {
+std::string broken_by(const order& o, std::uint64_t number, const snapshot& now) {
   if (o.is_excused) return {};
   for (const auto& account : account_names)
     for (const char* column : {"paid/", "sent/", "received/", "receipt/", "deposited/", "heard/", "served/"})
@@ -57,14 +57,14 @@ std::string broken_by(const order& o, std::uint64_t number, const books& now) {
 void check_orders(bank& b, hanse::time_ms patience_ms) {
   for (hanse::time_ms waited_ms = 0, pause_ms = 1'000;; waited_ms += pause_ms, pause_ms *= 2) {
     b.w.run_for(pause_ms);
-    const books now{b};
+    const snapshot now{b};
     std::string broken;
     std::uint64_t number = 0;
     for (; number < b.orders.size() && broken.empty(); ++number) {
       const auto& o = b.orders[number];
       broken = broken_by(o, number, now);
       // A conversation whose turn a restored backup has forgotten waits for its timeout, which is days away.
-      const bool is_due = o.teller_life == b.teller_life && !(o.is_conversation && o.is_excused);
+      const bool is_due = o.teller_incarnation == b.teller_incarnation && !(o.is_conversation && o.is_excused);
       if (broken.empty() && o.answer && !*o.answer && is_due) broken = "a call has an outcome";
     }
     if (broken.empty()) return;
@@ -82,7 +82,7 @@ void check_progress(bank& b, bool has_news) {
     }
   const auto event = has_news ? b.publish() : 0;
   b.w.run_for(prompt_ms);
-  const books now{b};
+  const snapshot now{b};
   for (const auto number : payments) {
     const auto& o = b.orders[number];
     if (*o.answer && !**o.answer) b.w.note("a payment fails with " + to_string((*o.answer)->error()));
@@ -94,10 +94,10 @@ void check_progress(bank& b, bool has_news) {
 
 } // namespace
 
-void judge_memory(bank& b) {
+void check_memory(bank& b) {
   std::size_t ordered = 0, refused = 0; // the receiver may have the pieces of a message that the teller's node refuses
   for (const auto& o : b.orders) {
-    if (o.answer && !*o.answer && o.teller_life == b.teller_life) ordered += o.attachment_bytes;
+    if (o.answer && !*o.answer && o.teller_incarnation == b.teller_incarnation) ordered += o.attachment_bytes;
     if (o.answer && *o.answer && !**o.answer && b.has_tiny_limits) refused += o.attachment_bytes;
   }
   const auto under_way =
@@ -111,7 +111,7 @@ void judge_memory(bank& b) {
   b.w.expect(used <= allowed, "memory stays in its share");
 }
 
-void judge(bank& b, bool has_news) {
+void check_promises(bank& b, bool has_news) {
   b.repair_all();
   for (int round = 0; round < 3 && b.has_tiny_limits; ++round) { // the teller may still have orders
     b.w.run_for(30'000);
@@ -127,7 +127,7 @@ void judge(bank& b, bool has_news) {
   }
   check_progress(b, has_news);
   check_orders(b, 0);
-  judge_memory(b);
+  check_memory(b);
 }
 
 } // namespace swarm

@@ -147,7 +147,7 @@ void large_messages(step& s) {
   for (auto& answer : answers) answer = s.b.orders.at(s.b.deposit(account, 9 << 20)).answer;
   for (const auto& answer : answers) {
     s.b.w.run_until([&] { return answer->has_value(); }, 120'000);
-    judge_memory(s.b);
+    check_memory(s.b);
     s.b.w.expect(answer->has_value(), "a large message gets an outcome");
     const bool finds_tiny_stream_full =
         s.b.has_tiny_limits && !**answer && hanse::to_hanse((*answer)->error()).code == hanse::errc::queue_full;

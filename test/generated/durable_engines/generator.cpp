@@ -1,13 +1,9 @@
 // Swarm testing of durable engines (Groce et al. 2012). Each seed draws a subset of the features and faults, and
 // performs these between payments. A seed without a feature lets the others meet more often.
-// Usage: swarm [--tiny] [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen. With --tiny, it
-// runs only the seeds that draw tiny limits.
+// With the flag --tiny, it runs only the seeds that draw tiny limits.
+#include "generated/generator.hpp"
 #include "generated/durable_engines/checker.hpp"
 #include "generated/durable_engines/features.hpp"
-
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
-
-#include <iostream>
 
 namespace swarm {
 namespace {
@@ -43,26 +39,18 @@ void promises_hold(hanse::test::world& w, bool only_if_tiny) {
       pending.erase(next);
       finish();
     }
-    judge_memory(b);
+    check_memory(b);
   }
   for (const auto& finish : std::exchange(pending, {})) finish();
-  judge(b, has_news);
+  check_promises(b, has_news);
 }
 
 } // namespace
 } // namespace swarm
 
-int main(int argc, char** argv) {
+generated::generator generated::make_generator(const flag_set& flags) {
   const hanse::system_config<caf::id_block::swarm_types> registers_the_types;
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  std::vector<std::string> arguments{argv + 1, argv + argc};
-  const bool only_if_tiny = std::erase(arguments, "--tiny") > 0;
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search([only_if_tiny](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny); },
-                             {.first = first, .seeds = seeds});
+  const bool only_if_tiny = flags.contains("--tiny");
+  return {.run = [only_if_tiny](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny); },
+          .known_flags = {"--tiny"}};
 }

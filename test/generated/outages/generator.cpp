@@ -1,11 +1,7 @@
 // Generates outages in a market of durable engines, keeps the load on afterwards, and demands that every backlog goes
 // away in causal order. It draws the traders, their nodes, the load, and the kind and the length of each outage.
-// Usage: recovery [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+#include "generated/generator.hpp"
 #include "generated/outages/market.hpp"
-
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
-
-#include <iostream>
 
 namespace market {
 namespace {
@@ -87,14 +83,8 @@ private:
 } // namespace
 } // namespace market
 
-int main(int argc, char** argv) {
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 20 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : 1000 * static_cast<std::uint64_t>(std::time(nullptr));
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::market_types>();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search([](hanse::test::world& w) { market::story{w}.tell(); }, {.first = first, .seeds = seeds});
+  return {.run = [](hanse::test::world& w) { market::story{w}.tell(); }};
 }

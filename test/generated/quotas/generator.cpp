@@ -1,7 +1,7 @@
 // Tests that nobody can use up what others need. Each seed draws tiny tables for a host, and nodes that flood it in the
 // names of many engines and take no answers. An honest node's work must succeed beside them, also after a restart, and
 // months later nothing of the flood may be left. It names the limits that no seed has reached.
-// Usage: shares SEEDS FIRST
+#include "generated/generator.hpp"
 #include "generated/access_control/plan.hpp"
 
 #include <hanse/actors/base/internal/ask.hpp>
@@ -400,35 +400,34 @@ private:
   test::world w_;
 };
 
-int search(std::uint64_t seeds, std::uint64_t first) {
-  std::cout << "seeds from " << first << std::endl;
-  std::set<std::string> reached;
-  std::uint64_t failures = 0;
-  for (auto seed = first; seed < first + seeds; ++seed) {
-    try {
-      const sim::stand_in_signatures cheap;
-      for (const auto& [limit, times] : flood_run{seed}.perform()) reached.insert(limit);
-    } catch (const test::failure& f) {
-      ++failures;
-      std::cout << "seed " << seed << " fails: " << f.what() << "\nrepeat it with: shares 1 " << seed << std::endl;
-    }
+bool withstands_flood(std::uint64_t seed, std::set<std::string>& reached) {
+  try {
+    const sim::stand_in_signatures cheap;
+    for (const auto& [limit, times] : flood_run{seed}.perform()) reached.insert(limit);
+    return true;
+  } catch (const test::failure& f) {
+    std::cout << "seed " << seed << " fails: " << f.what() << '\n';
+    return false;
   }
+}
+
+bool report_limits(const std::set<std::string>& reached, std::uint64_t seeds) {
   bool has_reached_all = true;
   for (const auto& limit : internal::all_limits()) {
     if (reached.contains(limit.name)) continue;
     std::cout << "no seed has reached the limit " << limit.name << '\n';
     has_reached_all = false;
   }
-  std::cout << seeds - failures << " of " << seeds << " seeds pass\n";
-  return failures == 0 && (seeds < seeds_for_evidence || has_reached_all) ? 0 : 1;
+  return seeds < seeds_for_evidence || has_reached_all;
 }
 
 } // namespace
 } // namespace shares
 
-int main(int argc, char** argv) {
+generated::generator generated::make_generator(const flag_set&) {
   const hanse::system_config<caf::id_block::share_types> registers_the_types;
-  if (argc == 3) return shares::search(std::stoull(argv[1]), std::stoull(argv[2]));
-  std::cerr << "usage: shares SEEDS FIRST\n";
-  return 2;
+  const auto reached = std::make_shared<std::set<std::string>>();
+  const auto passes = [reached](std::uint64_t seed) { return shares::withstands_flood(seed, *reached); };
+  return {.run = in_own_worlds{.passes = passes, .stops_at_failure = false},
+          .report_coverage = [reached](std::uint64_t count) { return shares::report_limits(*reached, count); }};
 }

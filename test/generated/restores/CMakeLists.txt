@@ -1,10 +1,7 @@
 # Generated backups and restores, in the simulator.
-add_executable(restores generator.cpp)
-target_include_directories(restores PRIVATE ${PROJECT_SOURCE_DIR}/test)
-target_link_libraries(restores PRIVATE hanse::test hanse_build_options)
-hanse_compile_quickly(restores)
-add_test(NAME sim_restores COMMAND restores $<IF:${HANSE_UNOPTIMISED},15,100> 1)
-set_tests_properties(sim_restores PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+hanse_generator(generated_restores SOURCES generator.cpp)
+add_test(NAME generated_restores COMMAND generated_restores $<IF:${HANSE_UNOPTIMISED},15,100> 1)
+set_tests_properties(generated_restores PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(seed IN ITEMS
     30 # a debit is withdrawn at the restored bank, and the branch has a copy of it
     40 # the branch has offered all its keys after the backup
@@ -20,13 +17,13 @@ foreach(seed IN ITEMS
     1798993590703 # a restored bank confirms a claim, and is restored again
     1799041866432 # the peers get the ticket of a second restore before they can tell it of the first
     491) # an object is claimed while its withdrawn debit is in doubt
-  add_test(NAME sim_restores_seed_${seed} COMMAND restores 1 ${seed})
-  set_tests_properties(sim_restores_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+  add_test(NAME generated_restores_seed_${seed} COMMAND generated_restores 1 ${seed})
+  set_tests_properties(generated_restores_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endforeach()
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_restores_new_seeds COMMAND restores ${new_seeds} ${HANSE_FIRST_SEED})
-  set_tests_properties(sim_restores_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
+  add_test(NAME generated_restores_new_seeds COMMAND generated_restores ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(generated_restores_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
 endif()
 
 find_program(HANSE_PYTHON3 python3)

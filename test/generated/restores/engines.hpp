@@ -1,4 +1,4 @@
-// The engines of the generated restores, and the books in which they note what they do and see.
+// The engines of the generated restores, and the model in which they note what they do and see.
 //
 // An account *acts* when it pays or books a debit. Each act gets a number of its own, also if a restored account
 // repeats a decision. The account stores that number, sends it to the auditor, and publishes it in a kept topic.
@@ -61,7 +61,7 @@ struct act {
   std::uint32_t messages = 0, events = 0; ///< that the auditor has got
 };
 
-struct books {
+struct model {
   hanse::test::world& w;
   hanse::identity auditor;
   std::vector<act> acts = {};
@@ -75,8 +75,8 @@ inline std::string label(const std::string& kind, std::uint64_t number) {
 
 class bank {
 public:
-  bank(bank_actor::pointer self, hanse::durable_context context, books* b, place* at)
-      : self_(self), context_(std::move(context)), books_(*b), place_(*at) {}
+  bank(bank_actor::pointer self, hanse::durable_context context, model* b, place* at)
+      : self_(self), context_(std::move(context)), model_(*b), place_(*at) {}
 
   bank_actor::behavior_type make_behavior() {
     return hanse::object_behavior<bank_actor>(
@@ -95,25 +95,25 @@ private:
   using account = hanse::object<std::uint64_t>; ///< the last debit that is allowed
 
   void perform(const account& a, std::uint64_t debit) {
-    const std::uint64_t number = books_.acts.size();
-    books_.acts.push_back({&place_, books_.w.now_ms(), a.key(), debit});
-    books_.w.note(label("act", number) + " of " + a.key() + " at " + place_.machine +
+    const std::uint64_t number = model_.acts.size();
+    model_.acts.push_back({&place_, model_.w.now_ms(), a.key(), debit});
+    model_.w.note(label("act", number) + " of " + a.key() + " at " + place_.machine +
                   (debit == 0 ? " pays" : " books " + label("debit", debit)));
     context_.store().put(std::to_string(number), label("act", number));
-    const auto auditor = books_.w[place_.machine].remote<auditor_actor>(books_.auditor, {.reliable = true});
+    const auto auditor = model_.w[place_.machine].remote<auditor_actor>(model_.auditor, {.reliable = true});
     hanse::compat::send(self_, auditor, pay_atom_v, number);
     place_.domain->async(self_).topic<news_actor>(topic_name).publish(number, label("event", number));
   }
 
   bank_actor::pointer self_;
   hanse::durable_context context_;
-  books& books_;
+  model& model_;
   place& place_;
 };
 
 class shop {
 public:
-  shop(shop_actor::pointer, const hanse::durable_context&, books* b) : books_(*b) {}
+  shop(shop_actor::pointer, const hanse::durable_context&, model* b) : model_(*b) {}
 
   shop_actor::behavior_type make_behavior() {
     using order = hanse::object<bool>;
@@ -125,39 +125,39 @@ public:
               .then(charged_atom_v, debit);
         },
         [this](order& o, charged_atom, std::uint64_t debit, const hanse::expected<hanse::unit>& outcome) {
-          books_.w.note(label("debit", debit) + (outcome ? " is paid" : " ends with " + to_string(outcome.error())));
-          books_.outcomes[debit] = outcome ? hanse::errc::none : outcome.code();
+          model_.w.note(label("debit", debit) + (outcome ? " is paid" : " ends with " + to_string(outcome.error())));
+          model_.outcomes[debit] = outcome ? hanse::errc::none : outcome.code();
           o.done();
         });
   }
 
 private:
-  books& books_;
+  model& model_;
 };
 
 /// Its node never crashes, so each of its turns commits.
 class auditor {
 public:
-  auditor(auditor_actor::pointer self, const hanse::durable_context&, books* b, const hanse::domain_handle& domain)
-      : self_(self), books_(*b), domain_(domain) {}
+  auditor(auditor_actor::pointer self, const hanse::durable_context&, model* b, const hanse::domain_handle& domain)
+      : self_(self), model_(*b), domain_(domain) {}
 
   auditor_actor::behavior_type make_behavior() {
     domain_.async(self_).topic<news_actor>(topic_name).subscribe(caf::actor_cast<news_actor>(self_));
     return {[this](std::uint64_t number, const std::string& text) {
-              books_.w.note(text + " arrives");
-              ++books_.acts.at(number).events;
+              model_.w.note(text + " arrives");
+              ++model_.acts.at(number).events;
             },
             [this](pay_atom, std::uint64_t number) {
-              books_.w.note(label("message", number) + " arrives");
-              auto& a = books_.acts.at(number);
+              model_.w.note(label("message", number) + " arrives");
+              auto& a = model_.acts.at(number);
               ++a.messages;
-              a.at->heard_ms = std::min(a.at->heard_ms, books_.w.now_ms());
+              a.at->heard_ms = std::min(a.at->heard_ms, model_.w.now_ms());
             }};
   }
 
 private:
   auditor_actor::pointer self_;
-  books& books_;
+  model& model_;
   hanse::domain_handle domain_;
 };
 

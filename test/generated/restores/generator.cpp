@@ -1,17 +1,16 @@
 // Generates backups and restores of a bank: of its node or its engine, once or twice from one backup, on the same or
 // another machine, with or without the old machine coming back, and with clocks that were ahead. Meanwhile a shop asks
-// for debits and withdraws some, accounts pay on timers, and their keys are spread to a branch. `judge` has the checks.
-// Usage: restores [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// for debits and withdraws some, accounts pay on timers, and their keys are spread to a branch. `check_promises` has
+// the checks.
+#include "generated/generator.hpp"
 #include "generated/restores/engines.hpp"
 
 #include <hanse/actors/object_data.hpp>
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/test/disk.hpp>
 
 #include <algorithm>
 #include <array>
 #include <deque>
-#include <iostream>
 
 namespace restores {
 namespace {
@@ -48,8 +47,8 @@ public:
     done(domain.await_members(3), "the shop sees all members");
     done(domain.topic<news_actor>(topic_name).keep(), "the shop keeps the topic");
     w_.work_for("shop");
-    done(w_["shop"].spawn_engine<shop_actor, shop>({.key = w_.key("shop")}, &books_), "the shop starts");
-    done(w_["shop"].spawn_engine<auditor_actor, auditor>({.key = w_.key("auditor")}, &books_, domain),
+    done(w_["shop"].spawn_engine<shop_actor, shop>({.key = w_.key("shop")}, &model_), "the shop starts");
+    done(w_["shop"].spawn_engine<auditor_actor, auditor>({.key = w_.key("auditor")}, &model_, domain),
          "the auditor starts");
     start(branch_);
     start(*bank_);
@@ -78,11 +77,11 @@ public:
         restore_node(backup);
       awaits_spread_ = true;
       settle();
-      judge();
+      check_promises();
       if (draws(2, "repeated_spread")) repeat_spread();
     }
     settle();
-    judge();
+    check_promises();
   }
 
 private:
@@ -109,7 +108,7 @@ private:
   void spawn(place& at) {
     w_.work_for(at.machine);
     const hanse::engine_options options{.key = w_.key(&at == &branch_ ? "branch" : "bank")};
-    const auto spawned = w_[at.machine].spawn_engine<bank_actor, bank>(options, &books_, &at);
+    const auto spawned = w_[at.machine].spawn_engine<bank_actor, bank>(options, &model_, &at);
     w_.expect(spawned || spawned.code() == hanse::errc::stale, "an engine starts, or is stale");
   }
 
@@ -205,7 +204,7 @@ private:
   }
 
   void excuse_repeated_events(const node_backup& backup) {
-    for (const auto number : labels_in(backup.tables, "event")) books_.acts.at(number).may_repeat_event = true;
+    for (const auto number : labels_in(backup.tables, "event")) model_.acts.at(number).may_repeat_event = true;
   }
 
   void restore_engine(const node_backup& backup) {
@@ -288,7 +287,7 @@ private:
   void settle() {
     choose_incarnation();
     std::set<std::string> idle{keys.begin(), keys.end()};
-    auto seen = books_.acts.size();
+    auto seen = model_.acts.size();
     await("each account pays on request", [&] {
       for (const auto& key : idle)
         for (const auto& engine : std::set{bank_id_, owner_of(key)}) {
@@ -296,7 +295,7 @@ private:
           send(engine, pay_atom_v, key);
         }
       w_.run_for(5'000);
-      for (; seen < books_.acts.size(); ++seen) idle.erase(books_.acts[seen].key);
+      for (; seen < model_.acts.size(); ++seen) idle.erase(model_.acts[seen].key);
       std::erase_if(idle, [this](const std::string& key) { return awaits_spread_ && owner_of(key) != bank_id_; });
       return idle.empty();
     });
@@ -307,12 +306,12 @@ private:
     w_.expect(holds, promise);
   }
 
-  void judge() {
-    const auto& acts = books_.acts;
+  void check_promises() {
+    const auto& acts = model_.acts;
     const auto lasting = lasting_acts();
     for (const auto number : lasting) {
-      const auto outcome = books_.outcomes.find(acts[number].debit);
-      expect_of(number, outcome == books_.outcomes.end() || outcome->second != hanse::errc::cancelled,
+      const auto outcome = model_.outcomes.find(acts[number].debit);
+      expect_of(number, outcome == model_.outcomes.end() || outcome->second != hanse::errc::cancelled,
                 "a debit that was reported as cancelled is never booked");
     }
     std::set<std::string> at_branch;
@@ -342,7 +341,7 @@ private:
   const identity bank_id_ = w_.key("bank").identity(), branch_id_ = w_.key("branch").identity();
   const identity shop_id_ = w_.key("shop").identity();
   const hanse::key_change change_{{bank_id_}, {bank_id_, branch_id_}};
-  books books_{w_, w_.key("auditor").identity()};
+  model model_{w_, w_.key("auditor").identity()};
   place branch_{"branch"};
   std::deque<place> places_{place{"bank"}}; ///< the incarnations of the bank
   place* bank_ = &places_.front();          ///< the last one that has gone on alone
@@ -356,17 +355,8 @@ private:
 } // namespace
 } // namespace restores
 
-int main(int argc, char** argv) {
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::restores_types>();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search([](hanse::test::world& w) { restores::story{w}.tell(); },
-                             {.first = first, .seeds = seeds});
+  return {.run = [](hanse::test::world& w) { restores::story{w}.tell(); }};
 }

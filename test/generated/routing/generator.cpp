@@ -1,15 +1,13 @@
 // Generates calls to engines, groups and domains, and demands that each goes where model.hpp and `why` say. It draws
 // the servers, their distances and trust levels, the calls' constraints and keys, and servers that are slow, hang or
-// die. Usage: routes [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// die.
+#include "generated/generator.hpp"
 #include "actors/services/jobs.hpp"
 #include "generated/routing/model.hpp"
 
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/test/world.hpp>
 
 #include <caf/typed_response_promise.hpp>
-
-#include <iostream>
 
 namespace routes {
 namespace {
@@ -276,14 +274,8 @@ private:
 } // namespace
 } // namespace routes
 
-int main(int argc, char** argv) {
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 20 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : 1000 * static_cast<std::uint64_t>(std::time(nullptr));
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::job_releases>();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search([](hanse::test::world& w) { routes::story{w}.tell(); }, {.first = first, .seeds = seeds});
+  return {.run = [](hanse::test::world& w) { routes::story{w}.tell(); }};
 }

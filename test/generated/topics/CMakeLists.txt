@@ -1,10 +1,7 @@
-# Generated lives of kept topics: in the simulator, and with real processes.
-add_executable(lives endings.cpp fleet.cpp checker.cpp generator.cpp)
-target_include_directories(lives PRIVATE ${PROJECT_SOURCE_DIR}/test)
-target_link_libraries(lives PRIVATE hanse::test hanse_build_options)
-hanse_compile_quickly(lives)
-add_test(NAME sim_lives COMMAND lives $<IF:${HANSE_UNOPTIMISED},10,40> 1)
-set_tests_properties(sim_lives PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+# Generated histories of kept topics: in the simulator, and with real processes.
+hanse_generator(generated_topics SOURCES endings.cpp fleet.cpp checker.cpp generator.cpp)
+add_test(NAME generated_topics COMMAND generated_topics $<IF:${HANSE_UNOPTIMISED},10,40> 1)
+set_tests_properties(generated_topics PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(seed IN ITEMS
     55 # a reader asks another node where its history begins, and that node lacks events
     67 # a tail has an event whose cause it has skipped, and the event between them has expired
@@ -45,8 +42,8 @@ foreach(seed IN ITEMS
     1799061368380 # a former keeper refuses an event, because the new one has yet to copy its log
     1799061369421 # a reader returns without a cursor, and its node has let the events around its beginning expire
     244) # events expire while they wait for a durable engine that restarts
-  add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
-  set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+  add_test(NAME generated_topics_seed_${seed} COMMAND generated_topics 1 ${seed})
+  set_tests_properties(generated_topics_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endforeach()
 foreach(replay IN ITEMS
     1799401267:1,2,3,4,5,13,17,21,25,28,29,30,35 # a keeper with a new disk drops the event that follows lost ones
@@ -55,15 +52,15 @@ foreach(replay IN ITEMS
     1799600307:1,2,3,4,5,6,7,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,25,26,28,29,30,31,32,33,34,36,37
     1799401933:1,3,4,5,6,10,11,17,23,24,31) # a slow reader needs the tails for longer than a gap waits for them
   string(REGEX MATCH "^[0-9]+" seed ${replay})
-  add_test(NAME sim_lives_seed_${seed} COMMAND lives)
-  set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S}
+  add_test(NAME generated_topics_seed_${seed} COMMAND generated_topics)
+  set_tests_properties(generated_topics_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S}
     ENVIRONMENT HANSE_SEED=${replay})
 endforeach()
-add_test(NAME cluster_lives_python
+add_test(NAME generated_topics_processes
   COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../generated/topics/processes.py 2 2)
-set_tests_properties(cluster_lives_python PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
+set_tests_properties(generated_topics_processes PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_lives_new_seeds COMMAND lives ${new_seeds} ${HANSE_FIRST_SEED})
-  set_tests_properties(sim_lives_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
+  add_test(NAME generated_topics_new_seeds COMMAND generated_topics ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(generated_topics_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
 endif()

@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-namespace lives {
+namespace generated_topics {
 namespace {
 
 constexpr std::size_t overhead_bytes = 1024; ///< more than an event takes in a log beside its body
@@ -212,12 +212,12 @@ void note_expiries(story& past, const std::vector<hanse::topic_retention>& promi
   }
 }
 
-std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
-                            time_ms now_ms) {
+std::optional<breach> check_reader(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
+                                   time_ms now_ms) {
   return trial{past, reader, keepers, now_ms}.run();
 }
 
-std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
+std::optional<breach> check_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms) {
   auto topic_bytes = bytes_by_topic(past);
   for (std::uint64_t number = 0; number < past.events.size(); ++number) {
@@ -232,7 +232,7 @@ std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, 
   return std::nullopt;
 }
 
-std::optional<breach> judge_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
+std::optional<breach> check_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
                                    const numbers& stored, const numbers& expired) {
   std::map<std::size_t, std::uint64_t> body_bytes; // by topic
   for (const auto number : stored) {
@@ -244,4 +244,4 @@ std::optional<breach> judge_expiry(const story& past, const std::string& node, c
   return std::nullopt;
 }
 
-} // namespace lives
+} // namespace generated_topics

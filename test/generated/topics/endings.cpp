@@ -1,4 +1,4 @@
-// What may end a life, after its readers were judged: commands that erase a topic, and keepers that go.
+// What may end a run, after its readers were checked: commands that erase a topic, and keepers that go.
 #include "generated/topics/endings.hpp"
 
 #include "generated/topics/programs.hpp"
@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <array>
 
-namespace lives {
+namespace generated_topics {
 namespace {
 
 constexpr time_ms news_ms = 40'000; ///< in which all nodes that run hear of a change
@@ -294,4 +294,4 @@ void draw_ending(fleet& f, hanse::seeded_random& random) {
     endings.at(drawn).perform(f);
 }
 
-} // namespace lives
+} // namespace generated_topics

@@ -16,7 +16,7 @@
 #include <array>
 #include <charconv>
 
-namespace lives {
+namespace generated_topics {
 namespace {
 
 using hanse::test::disk_tables;
@@ -480,7 +480,7 @@ void fleet::note_expiries() {
   std::vector<hanse::topic_retention> promised;
   for (const auto& at : sites)
     if (at.promised) promised.push_back(*at.promised);
-  lives::note_expiries(past, promised, w.wall_ms());
+  generated_topics::note_expiries(past, promised, w.wall_ms());
 }
 
 bool fleet::all_know_retention_of(const site& keeper) {
@@ -639,7 +639,7 @@ std::optional<breach> fleet::first_breach() {
   }
   for (const auto& r : readers) all.push_back(r.got);
   for (const auto& got : all) {
-    auto found = judge(past, got, keepers, w.wall_ms());
+    auto found = check_reader(past, got, keepers, w.wall_ms());
     if (!found && got.first_new == never) found = breach{"each subscription begins", got.name};
     if (!found) continue;
     found->detail += "; it has got";
@@ -647,7 +647,7 @@ std::optional<breach> fleet::first_breach() {
     return found;
   }
   for (const auto& keeper : keepers)
-    if (auto found = judge_keeper(past, keeper, *site_of(keeper.node).keeps, held, w.wall_ms())) return found;
+    if (auto found = check_keeper(past, keeper, *site_of(keeper.node).keeps, held, w.wall_ms())) return found;
   return std::nullopt;
 }
 
@@ -676,7 +676,7 @@ void fleet::await_expiry(const site& measure, bool are_off) {
   calm_down();
   await([&]() -> std::optional<breach> {
     for (const auto* at : members())
-      if (auto found = judge_expiry(past, at->name, retention_of(*at), stored_at(*at), expired.at(at))) return found;
+      if (auto found = check_expiry(past, at->name, retention_of(*at), stored_at(*at), expired.at(at))) return found;
     return std::nullopt;
   });
 }
@@ -701,4 +701,4 @@ void fleet::await(const std::function<std::optional<breach>()>& find_breach) {
   }
 }
 
-} // namespace lives
+} // namespace generated_topics

@@ -1,4 +1,4 @@
-// The simulated nodes of a life, and what users and an operator can do at them. It all goes into the story.
+// The simulated nodes of a run, and what users and an operator can do at them. It all goes into the story.
 #pragma once
 
 #include "generated/topics/story.hpp"
@@ -6,7 +6,7 @@
 #include <hanse/test/disk.hpp>
 #include <hanse/test/world.hpp>
 
-namespace lives {
+namespace generated_topics {
 
 /// A subscriber outside of a durable engine. It stores its cursor with its items, and can continue at any node.
 struct reader {
@@ -40,7 +40,7 @@ struct site {
   time_ms known_ms = never;                            ///< since when all nodes know that it keeps
   std::optional<std::uint32_t> clerk = {};             ///< the history for which its durable engine asks, if it has one
   numbers known = {};                                  ///< events that were confirmed or heard here
-  numbers turns = {};                                  ///< events of its durable engine that are not judged yet
+  numbers turns = {};                                  ///< events of its durable engine that are not checked yet
 };
 
 struct backup {
@@ -149,4 +149,4 @@ private:
   std::vector<caf::actor> publishers_;
 };
 
-} // namespace lives
+} // namespace generated_topics

@@ -1,15 +1,13 @@
-// Generates lives of a few nodes with a kept topic. Each seed draws a subset of what users and operators do, and of
+// Generates histories of a few nodes with a kept topic. Each seed draws a subset of what users and operators do, and of
 // what goes wrong. After healing, each reader's events and gaps together must be what it is owed, in causal order.
 // At last, time passes, and the events must expire.
-// Usage: lives [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+#include "generated/generator.hpp"
 #include "generated/topics/endings.hpp"
-
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 
 #include <array>
 #include <iostream>
 
-namespace lives {
+namespace generated_topics {
 namespace {
 
 constexpr int steps_per_seed = 16;
@@ -427,7 +425,7 @@ constexpr std::array<feature, 6> missed_changes{{
     {"missed_successor", 100, behind_a_member<change_owner>},
 }};
 
-/// What all runs have done, so that a reader of the output sees that the judge had work.
+/// What all runs have done, so that a reader of the output sees that the checker had work.
 struct totals {
   std::uint64_t confirmed = 0, excused = 0, deliveries = 0, gaps = 0;
 
@@ -443,7 +441,7 @@ struct totals {
 
 /// The readers must be complete without a new event that tells them what they lack. Then newcomers read everything, and
 /// all readers must still get new events.
-void heal_and_judge(fleet& f) {
+void heal_and_check(fleet& f) {
   f.calm_down();
   f.await_promises();
   for (const auto* at : f.members())
@@ -458,7 +456,7 @@ void let_events_expire(fleet& f, hanse::seeded_random& random) {
   f.await_expiry(measure, random.below(2) == 0);
 }
 
-void live(hanse::test::world& w, totals& seen) {
+void run_seed(hanse::test::world& w, totals& seen) {
   hanse::seeded_random plan{w.random().next_u64()};
   std::vector<feature> chosen;
   while (chosen.empty())
@@ -509,11 +507,11 @@ void live(hanse::test::world& w, totals& seen) {
   perform(last_features, more);
   hanse::seeded_random uneven{copy.next_u64()};
   perform(uneven_features, uneven);
-  heal_and_judge(f);
+  heal_and_check(f);
   hanse::seeded_random later{copy.next_u64()};
   const auto events = f.past.events.size();
   perform(missed_changes, later);
-  if (f.past.events.size() != events) heal_and_judge(f);
+  if (f.past.events.size() != events) heal_and_check(f);
   seen.add(f);
   // Most endings leave a single keeper, and expiry leaves them few events to erase. So either may come first.
   const bool expires_first = later.below(3) != 0;
@@ -523,23 +521,15 @@ void live(hanse::test::world& w, totals& seen) {
 }
 
 } // namespace
-} // namespace lives
+} // namespace generated_topics
 
-int main(int argc, char** argv) {
-  const auto now =
-      std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::vector<std::string> arguments{argv + 1, argv + argc};
-  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
-  const std::uint64_t first =
-      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  lives::totals seen;
-  const int status =
-      hanse::test::search([&seen](hanse::test::world& w) { lives::live(w, seen); }, {.first = first, .seeds = seeds});
-  if (status == 0)
-    std::cout << seen.confirmed << " confirmed events, of which " << seen.excused << " could vanish; "
-              << seen.deliveries << " deliveries and " << seen.gaps << " gaps" << std::endl;
-  return status;
+  const auto seen = std::make_shared<generated_topics::totals>();
+  const auto report = [seen](std::uint64_t) {
+    std::cout << seen->confirmed << " confirmed events, of which " << seen->excused << " could vanish; "
+              << seen->deliveries << " deliveries and " << seen->gaps << " gaps" << std::endl;
+    return true;
+  };
+  return {.run = [seen](hanse::test::world& w) { generated_topics::run_seed(w, *seen); }, .report_coverage = report};
 }

@@ -1,4 +1,4 @@
-"""Generates lives of a kept topic with real nodes, through the Python package and the shell.
+"""Generates histories of a kept topic with real nodes, through the Python package and the shell.
 
 Usage: run.sh HANSE processes.py [--as-0.5] [SEEDS [FIRST]]. The seed decides what is drawn, but not the timing.
 With --as-0.5 it uses no cursors, gaps or retention, so it also runs with the program and the package of that release."""
@@ -98,8 +98,8 @@ def clerk_of(topic):
 class PythonReader:
     """Has a connection of its own, which outlasts restarts of the node."""
 
-    def __init__(self, life, reading, history):
-        self.life, self.reading, self.history = life, reading, history
+    def __init__(self, story, reading, history):
+        self.story, self.reading, self.history = story, reading, history
         self.is_awake = asyncio.Event()
         self.is_awake.set()
         self.events = self.task = None
@@ -110,9 +110,9 @@ class PythonReader:
             self.task.cancel()
             await asyncio.wait([self.task])
             options["cursor"] = self.events.cursor
-        topic = await (await self.life.lasting_connection(site).domain("lab")).topic(self.reading.topic)
+        topic = await (await self.story.lasting_connection(site).domain("lab")).topic(self.reading.topic)
         self.events = await topic.subscribe(self.history, **options)
-        self.task = self.life.run(self.follow(site))
+        self.task = self.story.run(self.follow(site))
 
     async def follow(self, site):
         while await self.is_awake.wait():
@@ -126,7 +126,7 @@ class PythonReader:
                 return
             else:
                 if isinstance(item, hanse.Event):
-                    self.life.hear(site, self.reading, item.body[1])
+                    self.story.hear(site, self.reading, item.body[1])
                 else:
                     self.reading.missed[item.publisher] += item.last - item.first + 1
 
@@ -134,20 +134,20 @@ class PythonReader:
 class ShellReader:
     """Runs `hanse sub` again and again for a few events, with a cursor in a file. Release 0.5 can run it only once."""
 
-    def __init__(self, life, reading):
-        self.life, self.reading, self.site = life, reading, None
-        self.cursor = life.folder / f"cursor{len(life.readings)}"
+    def __init__(self, story, reading):
+        self.story, self.reading, self.site = story, reading, None
+        self.cursor = story.folder / f"cursor{len(story.readings)}"
 
     async def move_to(self, site):
         if not self.site:
-            self.life.run(self.follow())
+            self.story.run(self.follow())
         self.site = site
 
     async def follow(self):
         if AS_0_5:
             return await self.read()
         while True:
-            await self.read("--cursor", self.cursor, "--gaps", "--count", max(3, len(self.life.events) // 4))
+            await self.read("--cursor", self.cursor, "--gaps", "--count", max(3, len(self.story.events) // 4))
             await asyncio.sleep(0.1)
 
     async def read(self, *options):
@@ -158,7 +158,7 @@ class ShellReader:
             async for line in process.stdout:
                 item = json.loads(line) if line.startswith(b'{"') else {}  # an error, such as a stopped node, takes several lines
                 if "body" in item:
-                    self.life.hear(site, self.reading, item["body"][1])
+                    self.story.hear(site, self.reading, item["body"][1])
                 elif gap := item.get("gap"):
                     self.reading.missed[gap["publisher"]] += gap["last"] - gap["first"] + 1
         except asyncio.CancelledError:
@@ -168,7 +168,7 @@ class ShellReader:
             await process.communicate()
 
 
-class Life:
+class Story:
     # The share of the seeds that have each feature.
     FEATURES = {"burst": 0.6, "turns": 0.8, "python_reader": 0.8, "shell_reader": 0.5, "paused_reader": 0.5, "moved_reader": 0.6,
                 "keeper": 0.6, "retention": 0.2, "many_topics": 0.1, "kill": 0.7, "stop": 0.5, "freeze": 0.3, "alone": 0.7}
@@ -372,7 +372,7 @@ class Life:
         for site in others:
             await self.start(site)
 
-    # --- the judge ---
+    # --- the checker ---
 
     def breaches_of(self, reading):
         places = {number: place for place, number in enumerate(reading.numbers)}
@@ -449,15 +449,15 @@ class Life:
 
 
 async def run(seed, folder):
-    life = Life(seed, folder)
+    story = Story(seed, folder)
     try:
-        return await life.play()
+        return await story.play()
     finally:
         print()
         try:
-            await life.close()
+            await story.close()
         finally:
-            for site in life.sites:
+            for site in story.sites:
                 site.kill()
 
 

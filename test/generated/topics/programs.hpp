@@ -3,19 +3,19 @@
 
 #include "generated/topics/fleet.hpp"
 
-namespace lives {
+namespace generated_topics {
 
 using news_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::string text)>;
 using clerk_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::string text),
                                      caf::result<void>(std::uint64_t size, bool wants_answer, bool is_undone)>;
 using async_news = hanse::async_topic<news_actor>;
 
-} // namespace lives
+} // namespace generated_topics
 
-HANSE_PROTOCOL(lives::news_actor, "news/1.0")
-HANSE_PROTOCOL(lives::clerk_actor, "clerk/1.0")
+HANSE_PROTOCOL(generated_topics::news_actor, "news/1.0")
+HANSE_PROTOCOL(generated_topics::clerk_actor, "clerk/1.0")
 
-namespace lives {
+namespace generated_topics {
 
 inline std::string topic_name(std::size_t topic) {
   return "news-" + std::to_string(topic);
@@ -56,7 +56,7 @@ public:
     return {[this](std::uint64_t number, const std::string& text) {
       if (!is_current()) return;
       is_intact_ = is_intact_ && text == text_of(fleet_.past, number);
-      if (!is_intact_) return; // the judge misses the event
+      if (!is_intact_) return; // the checker misses the event
       fleet_.hear(site_, number);
       unstored_.push_back({number});
       if (reader_.has_answers && fleet_.past.events[number].wants_answer)
@@ -172,4 +172,4 @@ private:
   site& site_;
 };
 
-} // namespace lives
+} // namespace generated_topics

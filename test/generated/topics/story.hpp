@@ -1,4 +1,4 @@
-// What has happened in one life of a few nodes: the oracle of the test. It asks the nodes nothing.
+// What has happened in one history of a few nodes: the oracle of the test. It asks the nodes nothing.
 #pragma once
 
 #include <hanse/hanse.hpp>
@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-namespace lives {
+namespace generated_topics {
 
 using hanse::time_ms;
 using numbers = std::set<std::uint64_t>; ///< of events
@@ -95,16 +95,16 @@ struct breach {
 void note_expiries(story& past, const std::vector<hanse::topic_retention>& promised, time_ms now_ms);
 
 /// Returns the first promise to a reader that does not hold if the story ends now.
-std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
-                            time_ms now_ms);
+std::optional<breach> check_reader(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
+                                   time_ms now_ms);
 
 /// Returns the first event that a keeper lacks, although its `retention` covers it. An event that no node has counts,
 /// too, unless a lost disk or an expiry excuses that.
-std::optional<breach> judge_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
+std::optional<breach> check_keeper(const story& past, const keeper_log& keeper, const hanse::topic_retention& retention,
                                    const numbers& held, time_ms now_ms);
 
 /// Returns the first event that a node has `stored` although it is `expired` there, or says that it exceeds its size.
-std::optional<breach> judge_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
+std::optional<breach> check_expiry(const story& past, const std::string& node, const hanse::topic_retention& retention,
                                    const numbers& stored, const numbers& expired);
 
-} // namespace lives
+} // namespace generated_topics

@@ -1,17 +1,14 @@
-// Swarm testing of conversations that are given up, of turns that fail, and of keys that move. Each seed draws some
+// Swarm testing of workflows that are given up, of turns that fail, and of keys that move. Each seed draws some
 // of the features below. In the end the books of all engines must agree, and no lock, question or message is left.
-// Usage: conversations [SEEDS [FIRST]]
+#include "generated/generator.hpp"
 #include "generated/workflows/halls.hpp"
 
 #include <hanse/actors/given_up.hpp>
 #include <hanse/actors/turns/internal/holdings.hpp>
-#include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/test/disk.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <caf/event_based_actor.hpp>
-
-#include <iostream>
 
 namespace box_office {
 namespace {
@@ -261,7 +258,7 @@ public:
     if (std::exchange(is_impaired_, false)) repaired_ms_ = w.now_ms();
   }
 
-  void judge() {
+  void check_promises() {
     settle();
     if (doubts_ghosts_) drop_ghosts();
     auto p = any_plan();
@@ -277,8 +274,8 @@ public:
     const auto last = at_desk.find(hanse::numbered_key("outcome/", p.number));
     w.expect(last != at_desk.end() && last->second == 0, "a visit to a healthy hall gets its seat");
     w.expect(world_.sweeps > sweeps, "a periodic timer outlasts an outage");
-    for (const auto& o : orders_) judge(o, at_hall, at_desk);
-    judge_notes(at_hall, at_desk);
+    for (const auto& o : orders_) check_order(o, at_hall, at_desk);
+    check_notes(at_hall, at_desk);
     for (const auto number : left_) w.expect(!world_.glances.contains(number), "no request runs after its deadline");
     for (const auto& key : seats) {
       const auto found = object_with(key);
@@ -286,8 +283,8 @@ public:
       w.expect(!found || found->state.empty() || holder_in(found->state) == 0, "no seat stays locked");
     }
     w.expect(done(hanse::given_up_messages(w["desk"], id("desk"))).empty(), "the desk gives nothing up");
-    judge_watches();
-    for (const auto& hall : halls_->running()) judge_keys(hall);
+    check_watches();
+    for (const auto& hall : halls_->running()) check_keys(hall);
   }
 
   hanse::test::world& w;
@@ -413,7 +410,7 @@ private:
            std::ranges::any_of(restored_ms_, is_later);
   }
 
-  void judge(const order& o, const ledger& at_hall, const ledger& at_desk) {
+  void check_order(const order& o, const ledger& at_hall, const ledger& at_desk) {
     const auto number = o.what.number;
     const auto locked = count(at_hall, "locked/", number);
     const auto outcome = static_cast<errc>(count(at_desk, "outcome/", number));
@@ -439,7 +436,7 @@ private:
     return next;
   }
 
-  void judge_notes(const ledger& at_hall, const ledger& at_desk) {
+  void check_notes(const ledger& at_hall, const ledger& at_desk) {
     w.expect(!at_desk.contains("ushered late"), "what an object sends keeps its order when its key moves");
     for (std::uint64_t number = 1; number < next_number_; ++number) {
       w.expect(count(at_hall, "noted late/", number) == 0, "the messages of a key keep their order");
@@ -447,7 +444,7 @@ private:
     }
   }
 
-  void judge_watches() {
+  void check_watches() {
     std::set<std::pair<std::string, std::uint64_t>> answers;
     for (const auto& [key, answer] : watches_) {
       w.expect(answer->has_value(), "every watch gets an outcome");
@@ -458,7 +455,7 @@ private:
     }
   }
 
-  void judge_keys(const halls::place& hall) {
+  void check_keys(const halls::place& hall) {
     for (const auto& key : done(hanse::object_keys(w[hall.node], hall.id))) {
       w.expect(halls_->owner_of(key).id == hall.id, "each object is at the engine of its key");
       w.expect(done(object_with(key)).promised.empty(), "no promise is left");
@@ -514,17 +511,13 @@ void conversations_end_at_both_ends(hanse::test::world& w) {
     if (w.number_fault(std::string{f.name} + " in step " + std::to_string(i))) (t.*f.perform)();
     if (plan.below(3) == 0) t.repair();
   }
-  t.judge();
+  t.check_promises();
 }
 
 } // namespace
 } // namespace box_office
 
-int main(int argc, char** argv) {
+generated::generator generated::make_generator(const flag_set&) {
   const hanse::system_config<caf::id_block::box_office_types> registers_the_types;
-  const std::uint64_t seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100;
-  const std::uint64_t first = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
-  const hanse::sim::stand_in_signatures cheap;
-  std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search(box_office::conversations_end_at_both_ends, {.first = first, .seeds = seeds});
+  return {.run = box_office::conversations_end_at_both_ends};
 }

@@ -215,8 +215,8 @@ class OperatedTheatre(Theatre):
         if self.before != self.after:
             await self.until("every move of keys comes to an end", have_moved)
 
-    async def judge(self):
-        await super().judge()
+    async def check_promises(self):
+        await super().check_promises()
         assert not (await self.operate("objects", "desk"))["objects"], "no object is left at the desk"
         for engine in self.machines.places:
             assert not (await self.operate("waiting", engine))["conversations"], f"no question is left at {engine}"

@@ -1,6 +1,6 @@
 """Runs theatre.py in the simulator, with crashes, partitions, moves and tiny limits. Usage: run.sh HANSE simulated.py [SEEDS [FIRST]]
 
-The simulator runs this file, too, as the program of each node. The client's program makes the calls and judges."""
+The simulator runs this file, too, as the program of each node. The client's program makes the calls and checks their results."""
 
 import asyncio
 import contextlib

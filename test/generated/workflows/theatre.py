@@ -1,4 +1,4 @@
-"""Swarm testing of objects in Python: the features that need only calls, and the judge. Each seed draws some features. In the end
+"""Swarm testing of objects in Python: the features that need only calls, and the checker. Each seed draws some features. In the end
 the books of all engines must agree, and no lock or visit is left. simulated.py and processes.py add faults and an operator."""
 
 import asyncio
@@ -60,7 +60,7 @@ class Theatre:
             await getattr(self, feature)()
             if self.draw.random() < 0.3:
                 await self.repair()
-        await self.judge()
+        await self.check_promises()
 
     # --- features ---
 
@@ -175,7 +175,7 @@ class Theatre:
         await self.until("every visit comes to an end", have_ended)
         await self.until("a message outlasts an outage", have_arrived)
 
-    async def judge(self):
+    async def check_promises(self):
         async def is_swept():
             return (await self.peek(SEATS[0]))["count"] > sweeps
 
@@ -189,14 +189,14 @@ class Theatre:
         books = await self.books()
         assert books[f"outcome/{last.number}"] == "locked", "a visit to a healthy hall gets its seat"
         for plan in self.plans:
-            self.judge_visit(plan, books[f"outcome/{plan.number}"], books[f"locked/{plan.number}"])
+            self.check_visit(plan, books[f"outcome/{plan.number}"], books[f"locked/{plan.number}"])
         assert all(books[entry] == 1 for entry in books if entry.startswith(("noted/", "ended/"))), "nothing happens twice"
         assert not any(books[f"glanced/{number}"] for number in self.left), "no request runs after its deadline"
         for show, tickets in self.tickets.items():
             count = (await self.peek(show))["count"]
             assert max(filter(None, tickets), default=0) <= count <= len(tickets), f"{show} has sold {tickets}, but counts {count}"
 
-    def judge_visit(self, plan, outcome, locks):
+    def check_visit(self, plan, outcome, locks):
         story = f"{plan} has the outcome {outcome} and {locks} locks"
         if outcome == "in_doubt":
             assert plan.timeout or plan.number in self.hurried, f"only an ended wait leaves a question in doubt: {story}"
