@@ -218,6 +218,7 @@ internal::log_company topic_shell::logs::company_of(const identity& topic) const
     if (!k.keeps) continue;
     const bool is_own = k.by == shell_.core_->services->self;
     if (is_own) company.retention = k.retention;
+    if (is_own) company.keeping_ms = k.at_ms;
     if (!is_own) company.keepers[k.by] = k.has_disk;
     auto& facts = company.facts[is_own ? identity{} : k.by];
     facts.retention = k.retention;

@@ -186,6 +186,7 @@ void topic_shell::perform(topics_effects effects) {
       p.message.routing.domain = carrier_of(*domain);
       posts.push_back(std::move(p));
     } else if (auto* d = std::get_if<topic_deliver>(&effect)) {
+      if (std::ranges::count(joined, d->event.topic) != 0) note_replayed(*d); // the history follows the join
       deliver(*d);
     } else if (auto* p = std::get_if<topic_pass>(&effect)) {
       logs_->pass(std::move(*p));
@@ -254,8 +255,8 @@ void topic_shell::flush() {
   schedule();
 }
 
-/// A subscriber skips the events that are dated before its beginning. If they were dated by a clock that was behind,
-/// only their publisher's node can know that.
+/// A subscriber skips the events that are dated before its beginning. If this node's clock was behind when it dated
+/// them, its logs announce that.
 void topic_shell::follow_clock() {
   const auto before_ms = std::exchange(boot_time_ms_, core_->services->boot_time_ms());
   if (boot_time_ms_ - before_ms < static_cast<std::int64_t>(clock_skew_max_ms / 2)) return;

@@ -106,15 +106,23 @@ private:
     std::shared_ptr<bool> has_failed = {}; ///< an earlier event of its batch was refused
   };
 
+  /// The events of a chain that a subscriber has skipped for their dates. Each number stands for all events up to it.
+  struct skipped_events {
+    std::uint64_t last = 0;
+    std::uint64_t replayed = 0; ///< the multicast had these when the subscription resumed
+    std::uint64_t told = 0;     ///< the subscriber has got a gap for these
+  };
+
   /// How far a subscription is in one topic.
   struct stream {
     topic_cursor cursor;
-    bool has_start = false;                          ///< the cursor also covers what was before the subscription
-    bool is_logged = false;                          ///< it reads the topic's log
-    bool is_resumed = false;                         ///< the multicast may not reach back to the cursor
-    bool may_have_gap = false;                       ///< so far it has not
-    std::set<chain_key> met = {};                    ///< chains of which the multicast has brought an event since then
-    std::map<chain_key, std::uint64_t> too_old = {}; ///< the last event that was skipped for its date, by chain
+    bool has_start = false;       ///< the cursor also covers what was before the subscription
+    bool is_logged = false;       ///< it reads the topic's log
+    bool is_resumed = false;      ///< the multicast may not reach back to the cursor
+    bool may_have_gap = false;    ///< so far it has not
+    std::set<chain_key> met = {}; ///< chains of which the multicast has brought an event since then
+    std::map<chain_key, skipped_events> too_old = {};
+    std::set<chain_key> doubted = {}; ///< those of `too_old` whose last event may be newer than its date says
   };
 
   /// A subscription. Its events wait here until they are fetched, or until a slow listener has room.
@@ -360,7 +368,9 @@ private:
   void note_hosts(const topic_event& event);
   void deliver_now(topic_deliver& d);
   stream& stream_of(subscription& s, const identity& topic);
-  void hand(std::uint64_t token, subscription& s, topic_delivery event);
+  bool hand(std::uint64_t token, subscription& s, topic_delivery event);
+  void note_replayed(const topic_deliver& d);
+  void tell_misdated(std::uint64_t token, subscription& s, stream& from, const std::optional<topic_cursor>& arrivals);
   void lose_logged(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept);
   void take_correction(std::uint64_t token, subscription& s, const topic_event& correction);
   void read_logs();

@@ -63,6 +63,8 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     archives_->drop_replay(token);
     return done.error();
   }
+  for (const auto& effect : out)
+    if (const auto* d = std::get_if<topic_deliver>(&effect); d && is_resumed) note_replayed(*d);
   machine().adopt(wish.topic, *core_->key, now(), out);
   perform(std::move(out));
   if (const auto log = logs_->touch_reviewed(wish.topic); !log) {
@@ -106,6 +108,19 @@ void topic_shell::deliver(topic_deliver& d) {
   if (!contents_.wait_for_content(d)) deliver_now(d);
 }
 
+/// Notes an event of the history that the multicast gives to a subscription. Only its date can say whether it is new.
+void topic_shell::note_replayed(const topic_deliver& d) {
+  const auto& e = d.event;
+  if (e.mode == event_mode::unreliable || logs_->find(e.topic)) return;
+  for (const auto token : *d.to) {
+    const auto s = subscriptions_.find(token);
+    if (s == subscriptions_.end()) continue;
+    if (const auto i = s->second.streams.find(e.topic);
+        i != s->second.streams.end() && i->second.is_resumed && e.published_ms < i->second.cursor.since_ms)
+      i->second.too_old[e.chain].replayed = e.seq;
+  }
+}
+
 /// Tells `level_of` from which node an engine publishes. The engine's advert would not do, as it may name any node.
 void topic_shell::note_hosts(const topic_event& event) {
   const auto& [publisher, epoch] = event.chain;
@@ -135,9 +150,18 @@ void topic_shell::deliver_now(topic_deliver& d) {
   topic_delivery event{
       e.topic,          e.chain.publisher, e.chain.epoch, e.seq, e.published_ms, e.mode != event_mode::unreliable,
       std::move(e.body)};
-  for (const auto token : *d.to)
-    if (const auto i = subscriptions_.find(token); i != subscriptions_.end() && !archives_->holds(token, event))
-      hand(token, i->second, token == d.to->back() ? std::move(event) : event);
+  for (const auto token : *d.to) {
+    const auto i = subscriptions_.find(token);
+    if (i == subscriptions_.end() || archives_->holds(token, event)) continue;
+    if (hand(token, i->second, token == d.to->back() ? std::move(event) : event)) continue;
+    auto& stream = i->second.streams.at(e.topic);
+    auto& skipped = stream.too_old[e.chain];
+    if (std::exchange(skipped.last, e.seq) == 0) skipped.replayed = std::max(skipped.replayed, e.seq - 1);
+    if (e.seq <= skipped.replayed) continue;
+    stream.doubted.insert(e.chain);
+    readable_.insert(token);
+    finish_burst();
+  }
 }
 
 /// Counts events that no node has any more, and tells the topic's subscribers. In a kept topic, the log decides that.
@@ -167,7 +191,10 @@ void topic_shell::read_logs() {
     if (found == subscriptions_.end() || found->second.unanswered != 0) continue;
     auto& s = found->second;
     for (auto& [topic, stream] : s.streams) {
-      if (!stream.is_logged) continue;
+      if (!stream.is_logged) {
+        tell_misdated(token, s, stream, std::nullopt);
+        continue;
+      }
       const auto bytes_max = room_to_read(s);
       if (bytes_max == 0) break;
       auto* log = logs_->touch(topic);
@@ -178,6 +205,8 @@ void topic_shell::read_logs() {
         if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(topic, {std::move(batch.start)}, true));
       }
       for (const auto& entry : batch.entries) hand(token, s, topic, *entry);
+      tell_misdated(token, s, stream, batch.arrivals);
+      if (log && !stream.doubted.empty()) log->ask_arrivals(token, stream.cursor.since_ms);
       if (!batch.entries.empty()) readable_.insert(token);
     }
   }
@@ -194,8 +223,11 @@ void topic_shell::hand(std::uint64_t token, subscription& s, const identity& top
     for (const auto& e : entry.events)
       if (internal::corrects_dates(e))
         take_correction(token, s, e);
-      else if (e.mode != event_mode::join)
-        hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true});
+      else if (e.mode != event_mode::join &&
+               !hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true})) {
+        stream.too_old[chain].last = e.seq;
+        stream.doubted.insert(chain);
+      }
     return;
   }
   const auto mark = stream.cursor.mark_of(chain);
@@ -226,7 +258,8 @@ void topic_shell::lose_logged(std::uint64_t token, subscription& s, const topic_
 // --- to subscribers ---
 
 /// Skips the events that the subscriber has had. After a resumption, it notices those that the multicast lacks.
-void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event) {
+/// Returns false if it has skipped the event only because of its date.
+bool topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event) {
   if (event.is_causal) {
     auto& stream = stream_of(s, event.topic);
     const chain_key chain{event.publisher, event.epoch};
@@ -235,28 +268,51 @@ void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery even
     const bool has_date = stream.has_start || stream.is_resumed;
     if (mark == 0 ? has_date && event.published_ms < stream.cursor.since_ms : event.seq <= mark) {
       stream.may_have_gap = false;
-      if (mark == 0 && event.is_kept) stream.too_old[chain] = event.seq;
-      return;
+      return mark != 0;
     }
     if (is_first && event.seq > mark + 1 && (mark != 0 || stream.may_have_gap))
       tell_gap(token, s, {event.topic, {chain, mark + 1, event.seq - 1}, gap_reason::not_kept});
     stream.cursor.pass(chain, event.seq);
   }
   enqueue(token, s, std::move(event));
+  return true;
+}
+
+/// Tells of the events that were skipped for their dates, although they have arrived only after the subscription began.
+/// Nobody can say whether their publisher's clock was behind, or the publisher was offline. In a kept topic, the events
+/// stay in doubt until the keepers have said which `arrivals` were earlier. The stream's cursor stays where it is, so
+/// further old events of the chain become gaps, too.
+void topic_shell::tell_misdated(std::uint64_t token, subscription& s, stream& from,
+                                const std::optional<topic_cursor>& arrivals) {
+  for (const auto& chain : std::exchange(from.doubted, {})) {
+    auto& skipped = from.too_old.at(chain);
+    auto old = from.is_logged ? skipped.told : std::max(skipped.told, skipped.replayed);
+    if (from.is_logged && skipped.told == 0) {
+      if (!arrivals) from.doubted.insert(chain);
+      old = arrivals && arrivals->since_ms != 0 ? arrivals->mark_of(chain) : skipped.last;
+    }
+    if (old >= skipped.last) continue;
+    skipped.told = skipped.last;
+    const bool is_in_place = from.is_logged && from.cursor.mark_of(chain) == 0;
+    lose_logged(token, s, {from.cursor.topic, {chain, old + 1, skipped.last}, gap_reason::misdated}, is_in_place);
+  }
 }
 
 /// Tells of the events that were skipped for their dates, although they were published after the subscription began.
+/// Unlike the keepers, the publisher's node knows the true dates, if it has seen the correction.
 /// If later events of their chain were delivered, the gap comes late and leaves the cursor alone.
 void topic_shell::take_correction(std::uint64_t token, subscription& s, const topic_event& correction) {
   const auto& chain = correction.chain;
   auto& stream = s.streams.at(correction.topic);
+  stream.doubted.erase(chain); // the correction says how old they are
   if (stream.cursor.since_ms == 0 || correction.published_ms < stream.cursor.since_ms + s.clock_steps_ms) return;
-  const auto skipped = stream.too_old.extract(chain);
+  const auto found = stream.too_old.extract(chain);
+  const auto skipped = found ? found.mapped() : skipped_events{};
   const bool is_in_place = stream.cursor.mark_of(chain) == 0;
-  const auto last = is_in_place ? correction.seq - 1 : skipped ? skipped.mapped() : 0;
-  if (last == 0) return;
+  const auto last = is_in_place ? correction.seq - 1 : skipped.last;
   stream.cursor.pass(chain, last);
-  lose_logged(token, s, {correction.topic, {chain, 1, last}, gap_reason::misdated}, is_in_place);
+  if (last > skipped.told)
+    lose_logged(token, s, {correction.topic, {chain, skipped.told + 1, last}, gap_reason::misdated}, is_in_place);
 }
 
 void topic_shell::tell_gap(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept, bool is_missed) {

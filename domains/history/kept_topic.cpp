@@ -145,6 +145,7 @@ void kept_topic::follow_role() {
   const auto& retention = context_.company.retention;
   if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) {
     log_->set_kind(kind);
+    if (retention) readers_.begin_copying();
     context_.is_healing |= retention && log_->has_gaps(); // a subscriber may come before `heal` has seen the holes
   }
   std::vector<topic_retention> others;
@@ -243,6 +244,7 @@ log_effects kept_topic::take_effects(time_ms now) {
     place_early(now);
     if (!is_paused()) {
       heal(now);
+      if (has_caught_up(now) && !is_healing()) readers_.note_caught_up(now);
       survives(readers_.ask(now));
       publishing_.seal(*log_, now);
     }

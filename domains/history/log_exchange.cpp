@@ -333,9 +333,14 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
 void kept_topic::take(const identity& from, const log_start_ask& ask, time_ms now) {
   auto* allowance = allowance_of(from, now);
   if (!allowance) return;
-  allowance->size_bytes += 128 * std::min(ask.history, log_->totals().entries); // it may read the key of each entry
-  const auto at_ms = std::min(ask.began_ms, now - std::min(now, ask.waited_ms));
-  auto start = readers_.is_current() ? readers_.start_of(ask.history, at_ms, now) : std::optional<topic_cursor>{};
+  const auto began_ms = now - std::min(now, ask.waited_ms); // on this node's clock
+  expected<std::optional<topic_cursor>> start = std::optional<topic_cursor>{};
+  if (ask.history == log_arrivals_wanted) {
+    start = readers_.arrivals_before(ask.began_ms, began_ms);
+  } else {
+    allowance->size_bytes += 128 * std::min(ask.history, log_->totals().entries); // it may read the key of each entry
+    if (readers_.is_current()) start = readers_.start_of(ask.history, std::min(ask.began_ms, began_ms), now);
+  }
   if (!start) return static_cast<void>(survives(start.error()));
   context_.send(from, log_start_answer{ask.ticket, start->has_value(), start->value_or(topic_cursor{})});
 }

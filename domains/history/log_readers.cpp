@@ -9,6 +9,8 @@ namespace {
 
 constexpr time_ms reader_rest_ms = 500;
 constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
+/// How long an inquiry waits for further keepers. Shorter: more gaps for old events that only a slow keeper had.
+constexpr time_ms further_keepers_ms = 10'000;
 
 } // namespace
 
@@ -91,6 +93,11 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
 }
 
 void log_readers::take(const identity& from, log_start_answer answer) {
+  if (const auto q = inquiries_.find(answer.ticket.reader);
+      q != inquiries_.end() && q->second.ticket.number == answer.ticket.number) {
+    if (answer.is_known && context_.company.keepers.contains(from)) take_arrivals(q->second, from, answer.start);
+    return;
+  }
   const auto found = readers_.find(answer.ticket.reader);
   if (found == readers_.end() || !found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
   auto& r = found->second;
@@ -133,6 +140,7 @@ expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) c
 
 void log_readers::close(std::uint64_t token) {
   readers_.erase(token);
+  inquiries_.erase(token);
   asking_.erase(token);
 }
 
@@ -140,6 +148,72 @@ std::vector<std::uint64_t> log_readers::tokens() const {
   std::vector<std::uint64_t> all;
   for (const auto& [token, r] : readers_) all.push_back(token);
   return all;
+}
+
+// --- which events are older than a subscription ---
+
+void log_readers::begin_copying() noexcept {
+  is_new_keeper_ = true;
+  caught_up_ms_ = UINT64_MAX;
+}
+
+/// A keeper that has begun later got the old events when it copied them, so it can tell only what has come since.
+expected<std::optional<topic_cursor>> log_readers::arrivals_before(time_ms since_ms, time_ms at_ms) const {
+  if (log_->label().kind != log_kind::whole) return std::optional<topic_cursor>{};
+  HANSE_TRY(auto arrivals, log_->stored_between(0, at_ms));
+  const bool was_keeper = !is_new_keeper_ && (context_.company.keeping_ms <= at_ms || !arrivals.marks.empty());
+  if (!was_keeper && caught_up_ms_ >= at_ms) {
+    if (caught_up_ms_ == UINT64_MAX) return std::optional<topic_cursor>{};
+    HANSE_TRY(arrivals, log_->stored_between(0, caught_up_ms_ + 1));
+    since_ms += caught_up_ms_ + 1 - at_ms;
+  }
+  arrivals.since_ms = std::min(since_ms, wire_number_max);
+  return std::optional{std::move(arrivals)};
+}
+
+void log_readers::ask_arrivals(std::uint64_t token, time_ms since_ms) {
+  if (!inquiries_.contains(token)) inquiries_.emplace(token, inquiry{{token, ++context_.last_ticket}, since_ms});
+}
+
+/// Only the answers for the earliest time count. An event is old if any of them has it.
+void log_readers::take_arrivals(inquiry& q, const identity& from, const topic_cursor& arrivals) const {
+  if (!q.answered.insert(from).second || arrivals.since_ms == 0) return;
+  if (q.arrivals.since_ms == 0 || arrivals.since_ms < q.arrivals.since_ms)
+    q.arrivals = {context_.host.topic, arrivals.since_ms};
+  if (arrivals.since_ms == q.arrivals.since_ms)
+    for (const auto& [chain, seq] : arrivals.marks) q.arrivals.pass(chain, seq);
+}
+
+expected<unit> log_readers::inquire(time_ms now) {
+  const auto& company = context_.company;
+  for (auto i = inquiries_.begin(); i != inquiries_.end();) {
+    auto& [token, q] = *i;
+    const bool is_due = now >= q.round_ms;
+    if (is_due) {
+      q.pause_ms = std::clamp(2 * q.pause_ms, search_pause_ms, search_pause_max_ms);
+      q.round_ms = now + q.pause_ms;
+    }
+    if (is_due && company.retention && !q.answered.contains({})) {
+      HANSE_TRY(const auto own, arrivals_before(q.since_ms, q.since_ms));
+      if (own) take_arrivals(q, {}, *own);
+    }
+    bool is_complete = !company.retention || q.answered.contains({});
+    for (const auto& [node, has_disk] : company.keepers) {
+      if (q.answered.contains(node)) continue;
+      is_complete = false;
+      if (is_due)
+        context_.send(node, log_start_ask{q.ticket, log_arrivals_wanted, q.since_ms, now - std::min(now, q.since_ms)});
+    }
+    if (q.arrivals.since_ms != 0) q.end_ms = std::min(q.end_ms, now + further_keepers_ms);
+    if (!is_complete && now < q.end_ms) {
+      ++i;
+      continue;
+    }
+    readers_.at(token).untold_arrivals = std::move(q.arrivals);
+    context_.out.wakes = true;
+    i = inquiries_.erase(i);
+  }
+  return ok();
 }
 
 // --- reading ---
@@ -195,7 +269,7 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
 
 expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
   auto& r = readers_.at(token);
-  log_batch batch{std::exchange(r.untold_start, std::nullopt)};
+  log_batch batch{std::exchange(r.untold_start, std::nullopt), {}, std::exchange(r.untold_arrivals, std::nullopt)};
   if (r.ready.empty() && !asking_.contains(token)) HANSE_CHECK(fill(token, r, bytes_max, now));
   for (std::size_t size = 0; !r.ready.empty() && (size == 0 || size + r.ready.front()->size() <= bytes_max);) {
     size += r.ready.front()->size();
@@ -264,6 +338,7 @@ time_ms log_readers::next_timer(const reader& r) const {
 time_ms log_readers::next_timer() const {
   time_ms next = UINT64_MAX;
   for (const auto token : asking_) next = std::min(next, next_timer(readers_.at(token)));
+  for (const auto& [token, q] : inquiries_) next = std::min({next, q.round_ms, q.end_ms});
   return next;
 }
 
@@ -281,7 +356,7 @@ expected<unit> log_readers::ask(time_ms now) {
     if (const auto next = r.rests_until > now ? std::nullopt : r.fetch.next(now))
       context_.send(next->first, r.fetch.ask(next->second, r.at));
   }
-  return ok();
+  return inquire(now);
 }
 
 void log_readers::add_silent_keepers(std::set<identity>& keepers) const {

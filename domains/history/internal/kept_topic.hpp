@@ -94,6 +94,7 @@ public:
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
+  void ask_arrivals(std::uint64_t token, time_ms since_ms) { readers_.ask_arrivals(token, since_ms); }
 
   void committed(time_ms now);
   log_effects take_effects(time_ms now);

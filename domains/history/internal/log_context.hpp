@@ -40,6 +40,7 @@ struct log_company {
   bool is_unused = false;                        ///< this node takes part only until a keeper has its events
   std::map<identity, keeper_facts> facts = {};   ///< of the keepers; this node's are under the empty identity
   time_ms erased_ms = 0;                         ///< see topics::erased_ms
+  time_ms keeping_ms = 0;                        ///< when this node has last signed that it keeps the topic
 
   /// Returns the retention of another keeper whose receipts count. One without a disk counts only if none has a disk.
   std::optional<topic_retention> retention_of(const identity& node) const;

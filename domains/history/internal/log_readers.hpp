@@ -11,6 +11,8 @@ namespace hanse::internal {
 struct log_batch {
   std::optional<topic_cursor> start = {}; ///< where a new subscription begins
   std::vector<entry_ptr> entries = {};    ///< may begin with events that the reader has had
+  /// Answers `ask_arrivals`. Its date is 0 if no keeper can tell.
+  std::optional<topic_cursor> arrivals = {};
 };
 
 /// Not thread-safe. Errors are those of the disk.
@@ -38,6 +40,17 @@ public:
   /// Returns where a subscription begins, if this log can tell.
   expected<std::optional<topic_cursor>> start_of(std::uint64_t history, time_ms at_ms, time_ms now) const;
 
+  /// Asks the keepers which events they had before `since_ms`, unless that is under way. A later batch has the answer.
+  void ask_arrivals(std::uint64_t token, time_ms since_ms);
+
+  /// Returns which events this keeper had before `since_ms`, which is `at_ms` on this node's clock. If the log can tell
+  /// that only for a later time, the cursor's date is that much later. Returns nothing if it cannot tell yet.
+  expected<std::optional<topic_cursor>> arrivals_before(time_ms since_ms, time_ms at_ms) const;
+
+  /// The log has become a keeper's, so it is about to copy old events.
+  void begin_copying() noexcept;
+  void note_caught_up(time_ms now) noexcept { caught_up_ms_ = std::min(caught_up_ms_, now); }
+
   void stored(const std::vector<topic_log::appended>& entries);
   void take(const identity& from, log_answer answer, time_ms now);
   void take(const identity& from, log_start_answer answer);
@@ -61,11 +74,22 @@ private:
     std::optional<topic_cursor> offered = {}; ///< by one of them
   };
 
+  /// A question to all keepers, because any one of them may have got old events late.
+  struct inquiry {
+    log_ticket ticket;
+    time_ms since_ms = 0;
+    time_ms round_ms = 0, pause_ms = 0; ///< when the silent keepers are asked again
+    time_ms end_ms = UINT64_MAX;        ///< when it stops waiting for them
+    std::set<identity> answered = {};   ///< this node is the empty identity
+    topic_cursor arrivals = {};
+  };
+
   struct reader {
     log_fetch fetch;
     topic_cursor at = {}; ///< after `ready`
     std::optional<search> searches = {};
     std::optional<topic_cursor> untold_start = {};
+    std::optional<topic_cursor> untold_arrivals = {};
     std::deque<entry_ptr> ready = {};
     std::optional<std::uint64_t> recent = {}; ///< it has all entries before this one of `recent_`
     bool has_news = false;
@@ -75,6 +99,8 @@ private:
   void begin(std::uint64_t token, reader& r, topic_cursor start);
   expected<unit> search_start(std::uint64_t token, reader& r, time_ms now);
   expected<topic_cursor> settle_start(const search& s, time_ms now) const;
+  expected<unit> inquire(time_ms now);
+  void take_arrivals(inquiry& q, const identity& from, const topic_cursor& arrivals) const;
   bool add(reader& r, const entry_ptr& entry);
   bool fill_from_memory(reader& r, std::size_t bytes_max);
   expected<unit> fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now);
@@ -83,7 +109,10 @@ private:
   log_context& context_;
   topic_log* log_ = nullptr;
   bool is_current_ = false;
+  bool is_new_keeper_ = false;        ///< the log was a tail earlier in this run
+  time_ms caught_up_ms_ = UINT64_MAX; ///< when it has first had all that it could get, in this run and role
   std::map<std::uint64_t, reader> readers_;
+  std::map<std::uint64_t, inquiry> inquiries_; ///< by reader
   std::set<std::uint64_t> asking_;
   std::set<identity> leaders_;
   std::deque<entry_ptr> recent_; ///< the latest entries, so that readers at the end need no disk

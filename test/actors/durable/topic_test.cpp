@@ -394,6 +394,31 @@ TEST_CASE("a node that is about to leave a topic stays for an event that arrives
   CHECK_FALSE(t.w["witness"].parts()->topics->report(t.words_at("keeper").id())->info.here);
 }
 
+TEST_CASE("a durable subscriber is told once of an event that a slow clock has dated before its beginning") {
+  topic_world t{test::seed()};
+  t.w.start("device");
+  REQUIRE(t.w["device"].join(t.ticket));
+  const auto words = [&t] { return t.w["device"].domain("lab")->topic<word_actor>("words"); };
+  REQUIRE(words().publish("first "));
+  t.w.run_for(10'000);
+  t.w.crash("a");
+  for (const std::int64_t ahead_ms : {-3'600'000, 0}) {
+    t.w.crash("device");
+    t.w.set_clock("device", ahead_ms);
+    t.w.restart("device");
+    if (ahead_ms != 0) REQUIRE(words().publish("misdated "));
+    t.w.run_for(60'000);
+  }
+  for (int round = 0; round < 2; ++round) {
+    t.w.restart("a");
+    t.await_subscription();
+    t.w.run_for(10'000);
+    CHECK(t.missed == 1);
+    if (round == 0) t.w.crash("a");
+  }
+  CHECK(run(t.w, "a", "") == "first ");
+}
+
 TEST_CASE("a durable subscriber is told how many events are gone") {
   topic_world t{test::seed()};
   REQUIRE(t.words().publish("first "));

@@ -8,8 +8,8 @@ constexpr time_ms hour_ms = 3'600'000;
 
 /// The server keeps the topic, and the device knows that.
 struct lab_with_device : lab {
-  lab_with_device() : lab{{"server", "device"}} {
-    REQUIRE(topic_at("server").keep());
+  explicit lab_with_device(bool is_kept = true) : lab{{"server", "device", "desk"}} {
+    if (is_kept) REQUIRE(topic_at("server").keep());
     w.run_for(5000);
   }
 
@@ -19,7 +19,22 @@ struct lab_with_device : lab {
     w.restart("device");
   }
 
+  void correct_while_stopped() {
+    w["device"].stop();
+    w.crash("device");
+    w.set_clock("device", 0);
+    w.restart("device");
+  }
+
   void say(const std::string& text) { REQUIRE(topic_at("device").publish(text)); }
+
+  topic_cursor cursor_of_now() { return {topic_at("desk").id(), w.wall_ms()}; }
+
+  void resume_at(const std::string& name, const topic_cursor& cursor) {
+    const auto on_lost = [this](const topic_gap& gap) { heard.emplace_back(to_string(gap.reason)); };
+    REQUIRE(topic_at(name).subscribe([this](const std::string& text) { heard.push_back(text); },
+                                     {.cursor = cursor, .on_lost = on_lost}));
+  }
 };
 
 } // namespace
@@ -41,6 +56,62 @@ TEST_CASE("a running subscriber gets a gap for an event that a slow clock has da
   CHECK(t.heard == texts{"before", "after"});
 }
 
+TEST_CASE("a running subscriber gets that gap although the clock is corrected while the publisher is stopped") {
+  lab_with_device t;
+  t.say("old");
+  t.w.run_for(150'000);
+  SUBCASE("at the log replica") {
+    t.listen_at("server");
+  }
+  SUBCASE("at another member") {
+    t.listen_at("desk");
+  }
+  t.w.run_for(5000);
+  t.restart_behind(hour_ms);
+  t.say("before");
+  t.correct_while_stopped();
+  t.w.run_for(90'000);
+  CHECK(t.heard == texts{"misdated"});
+  t.say("after");
+  t.w.run_for(5000);
+  CHECK(t.heard == texts{"misdated", "after"});
+}
+
+TEST_CASE("a subscriber that resumes from a cursor gets that gap, and none for the old events") {
+  lab_with_device t;
+  t.say("old");
+  t.w.run_for(150'000);
+  const auto cursor = t.cursor_of_now();
+  t.restart_behind(hour_ms);
+  t.say("before");
+  t.correct_while_stopped();
+  t.w.run_for(90'000);
+  t.restart_cleanly("server");
+  t.resume_at("desk", cursor);
+  t.w.run_for(90'000);
+  CHECK(t.heard == texts{"misdated"});
+}
+
+TEST_CASE("in a topic without a log replica, a misdated event arrives, or becomes a gap after a resumption") {
+  lab_with_device t{false};
+  t.listen_at("server");
+  t.w.run_for(5000);
+  t.say("old");
+  t.w.run_for(150'000);
+  t.heard.clear();
+  t.resume_at("desk", t.cursor_of_now());
+  t.w.run_for(5000);
+  CHECK(t.heard.empty());
+  t.restart_behind(hour_ms);
+  t.say("before");
+  t.w.step_clock("device", hour_ms);
+  t.w.run_for(90'000);
+  t.say("after");
+  t.w.run_for(5000);
+  std::ranges::sort(t.heard);
+  CHECK(t.heard == texts{"after", "after", "before", "misdated"});
+}
+
 TEST_CASE("that gap comes late if the slow clock has reached the subscriber's beginning meanwhile") {
   lab_with_device t;
   t.listen_at("server");
@@ -53,7 +124,21 @@ TEST_CASE("that gap comes late if the slow clock has reached the subscriber's be
   CHECK(t.heard == texts{"second", "misdated"});
 }
 
-TEST_CASE("a subscriber gets no gap for an event that was truly published before it began") {
+TEST_CASE("the old events of an offline publisher become one gap if no log replica had them in time") {
+  lab_with_device t;
+  t.w.cut_off("device");
+  for (const auto* text : {"one", "two", "three"}) t.say(text);
+  t.w.run_for(150'000);
+  t.listen_at("server");
+  t.w.run_for(5000);
+  t.w.heal();
+  t.w.run_for(90'000);
+  t.say("new");
+  t.w.run_for(5000);
+  CHECK(t.heard == texts{"misdated", "new"});
+}
+
+TEST_CASE("a subscriber gets no gap for an event that is known to be older than its subscription") {
   lab_with_device t;
   SUBCASE("the publisher's clock is corrected later") {
     t.restart_behind(hour_ms);
@@ -62,19 +147,29 @@ TEST_CASE("a subscriber gets no gap for an event that was truly published before
     t.listen_at("server");
     t.w.step_clock("device", hour_ms);
   }
-  SUBCASE("the publisher has slept") {
-    t.w.cut_off("device");
-    t.say("old");
-    t.w.run_for(150'000);
-    t.listen_at("server");
-    t.w.sleep(hour_ms);
-  }
   SUBCASE("the subscriber's clock was as slow") {
     t.w.cut_off("device");
     t.say("old");
     t.w.run_for(150'000);
     t.listen_at("server");
-    for (const auto* name : {"server", "device"}) t.w.step_clock(name, hour_ms);
+    for (const auto* name : {"server", "device", "desk"}) t.w.step_clock(name, hour_ms);
+  }
+  SUBCASE("the subscriber's node gets the event only afterwards") {
+    t.w.cut_off("desk");
+    t.say("old");
+    t.w.run_for(150'000);
+    t.listen_at("desk");
+  }
+  SUBCASE("another member becomes the only log replica") {
+    t.say("old");
+    t.w.run_for(150'000);
+    const auto cursor = t.cursor_of_now();
+    t.w.run_for(5000);
+    REQUIRE(t.topic_at("desk").keep());
+    t.w.run_for(30'000);
+    t.w.crash("server");
+    t.restart_cleanly("desk");
+    t.resume_at("desk", cursor);
   }
   t.w.run_for(5000);
   t.w.heal();
