@@ -11,7 +11,7 @@ namespace hanse {
 
 namespace {
 
-constexpr std::string_view utf8_order_mark = "\xef\xbb\xbf";
+constexpr std::string_view utf8_byte_order_mark = "\xef\xbb\xbf";
 
 std::string to_utf8(char32_t code) {
   if (code < 0x80) return {static_cast<char>(code)};
@@ -39,7 +39,7 @@ std::string home_folder_of(const std::string& user) {
 expected<unit> text_decoder::add(std::string_view data) {
   for (; encoding_ == encoding::unknown && !data.empty(); data.remove_prefix(1)) {
     held_ += data.front();
-    if (held_.size() >= 2 && held_ != utf8_order_mark.substr(0, 2)) HANSE_CHECK(choose_encoding());
+    if (held_.size() >= 2 && held_ != utf8_byte_order_mark.substr(0, 2)) HANSE_CHECK(choose_encoding());
   }
   return decode(data);
 }
@@ -56,7 +56,7 @@ expected<unit> text_decoder::choose_encoding() {
   encoding_ = head == "\xff\xfe" || head[1] == 0   ? encoding::utf16_little
               : head == "\xfe\xff" || head[0] == 0 ? encoding::utf16_big
                                                    : encoding::utf8;
-  if (head == utf8_order_mark || head == "\xff\xfe" || head == "\xfe\xff") return ok();
+  if (head == utf8_byte_order_mark || head == "\xff\xfe" || head == "\xfe\xff") return ok();
   return decode(head);
 }
 
@@ -121,7 +121,7 @@ std::string_view trim_spaces(std::string_view text) noexcept {
 std::string without_spaces(std::string_view text) {
   // After the spaces of ASCII: no-break space, soft hyphen, zero-width space, byte order mark.
   constexpr std::array<std::string_view, 8> spaces{" ",        "\t",       "\r",           "\n",
-                                                   "\xc2\xa0", "\xc2\xad", "\xe2\x80\x8b", utf8_order_mark};
+                                                   "\xc2\xa0", "\xc2\xad", "\xe2\x80\x8b", utf8_byte_order_mark};
   std::string result;
   while (!text.empty()) {
     const auto* space = std::ranges::find_if(spaces, [&](auto s) { return text.starts_with(s); });

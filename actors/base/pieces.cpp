@@ -9,7 +9,8 @@
 namespace hanse::internal {
 namespace {
 
-constexpr time_ms room_retry_min_ms = 20, room_retry_max_ms = 500; ///< the pause doubles while the receiver has no room
+constexpr time_ms capacity_retry_min_ms = 20,
+                  capacity_retry_max_ms = 500; ///< the pause doubles while the receiver has no room
 
 /// Sends each piece as a request, and the next one when an answer has come. The first goes alone. A piece that finds no
 /// room is repeated when another has arrived, or else after a pause.
@@ -21,7 +22,7 @@ public:
                bool is_reliable)
       : compat::proxy(config), outlet_(std::move(outlet)), pattern_(std::move(pattern)),
         arguments_(std::move(arguments)), done_(std::move(done)),
-        deadline_ms_(outlet_.services->now_ms() + std::max<time_ms>(pattern_.message.ttl_ms, piece_patience_ms)),
+        deadline_ms_(outlet_.services->now_ms() + std::max<time_ms>(pattern_.message.ttl_ms, piece_timeout_ms)),
         repeats_until_ms_(is_reliable ? outlet_.services->now_ms() + pattern_.message.ttl_ms : 0) {
     outlet_.services->random().fill(transfer_.bytes);
   }
@@ -42,7 +43,7 @@ public:
         begin_again();
       } else if (a.fault && a.fault->code == errc::queue_full && outlet_.services->now_ms() < deadline_ms_) {
         unsent_.push_back(a.token % count());
-        if (under_way_ == 0) wait_for_room();
+        if (under_way_ == 0) wait_for_capacity();
       } else if (a.fault) {
         finish(error{a.fault->code, a.fault->detail}, host);
       } else if (unsent_.empty() && under_way_ == 0) {
@@ -76,7 +77,7 @@ private:
     ++attempt_;
     unsent_ = all_pieces();
     under_way_ = 0;
-    wait_for_room();
+    wait_for_capacity();
   }
 
   /// Fills the window after `peer` has confirmed a piece.
@@ -85,8 +86,8 @@ private:
     while (!unsent_.empty() && under_way_ < window_.size(pieces_under_way_min, pieces_under_way_max)) send_next(host);
   }
 
-  void wait_for_room() {
-    pause_ms_ = std::clamp(2 * pause_ms_, room_retry_min_ms, room_retry_max_ms);
+  void wait_for_capacity() {
+    pause_ms_ = std::clamp(2 * pause_ms_, capacity_retry_min_ms, capacity_retry_max_ms);
     waiting_ = caf::strong_actor_ptr{ctrl()};
     outlet_.services->tick_later(caf::weak_actor_ptr{ctrl()}, pause_ms_);
   }
@@ -220,7 +221,7 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
   t.last_piece_ms = now;
   for (auto& [name, each] : transfers_)
     if (each.room->peer == peer)
-      each.expires_ms = std::min(now + piece_patience_ms, each.last_piece_ms + piece_patience_max_ms);
+      each.expires_ms = std::min(now + piece_timeout_ms, each.last_piece_ms + piece_timeout_max_ms);
   return ok();
 }
 

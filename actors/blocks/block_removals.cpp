@@ -17,7 +17,7 @@ namespace {
 constexpr std::size_t removed_names_max = 4096; // in one message
 constexpr std::size_t told_members_max = 64;    // in a larger domain, holders find out by themselves
 
-struct removal_news {};
+struct removal_notice {};
 struct removal_ask {
   std::uint64_t after = 0;
 };
@@ -25,10 +25,10 @@ struct removal_list {
   std::uint64_t after = 0;
   put_ledger::removed_blocks blocks;
 };
-using removal_message = std::variant<removal_news, removal_ask, removal_list>;
+using removal_message = std::variant<removal_notice, removal_ask, removal_list>;
 
 constexpr auto removal_fields = overloaded{
-    [](is<removal_news> auto& /*news*/, const auto& f) { f(); },
+    [](is<removal_notice> auto& /*news*/, const auto& f) { f(); },
     [](is<removal_ask> auto& m, const auto& f) { f(m.after); },
     [](is<removal_list> auto& m, const auto& f) {
       f(m.after, m.blocks.last, internal::list_of(m.blocks.names, removed_names_max));
@@ -68,7 +68,7 @@ expected<std::uint64_t> block_shell::remove_content(const get_request& wish, boo
   if (e != entries_.end() && e->second.repairs.found.count != 0) repair_soon(wish.domain, e->second);
   if (released && e != entries_.end() && e->second.members.size() <= told_members_max)
     for (const auto& member : e->second.members)
-      send(wish.domain, removal_protocol(), removal_to(member, removal_news{}));
+      send(wish.domain, removal_protocol(), removal_to(member, removal_notice{}));
   send_posts();
   return released;
 }
@@ -92,7 +92,7 @@ void block_shell::end_copies(const spread_under_way& s) {
     const put_ledger::copy copy{s.put_domain, s.root, replica.node};
     if (checked(disk_->own->note_failed_copy(copy, has_blocks, has_refused ? failure : errc::none, now())) &&
         has_blocks)
-      send(s.domain, removal_protocol(), removal_to(replica.node, removal_news{}));
+      send(s.domain, removal_protocol(), removal_to(replica.node, removal_notice{}));
   }
   send_posts();
 }

@@ -12,7 +12,7 @@ constexpr time_ms ledger_grace_ms =
     24ULL * 3600 * 1000; // how long a record outlives its leases, in case the clock is ahead
 constexpr std::size_t downloads_dropped_at_once = 64;
 /// The first pauses after a refusal. Room rarely appears by itself, but a member soon hears of a new permission.
-constexpr time_ms pause_without_room_ms = 3'600'000, pause_after_refusal_ms = 5'000;
+constexpr time_ms pause_when_full_ms = 3'600'000, pause_after_refusal_ms = 5'000;
 
 bool is_in(const std::vector<identity>& domains, const block_lease& lease) {
   return std::ranges::find(domains, lease.holder.domain) != domains.end();
@@ -335,7 +335,7 @@ expected<unit> own_content::note_failed_copy(const put_ledger::copy& c, bool has
                                              time_ms now) {
   HANSE_CHECK(open());
   if (has_left_blocks) HANSE_CHECK(ledger_->note_fragments(c, now));
-  const auto pause_ms = refusal == errc::table_full ? pause_without_room_ms : pause_after_refusal_ms;
+  const auto pause_ms = refusal == errc::table_full ? pause_when_full_ms : pause_after_refusal_ms;
   if (refusal != errc::none) HANSE_CHECK(ledger_->note_refusal(c, pause_ms, now));
   return ledger_->commit();
 }

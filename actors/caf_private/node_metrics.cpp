@@ -41,16 +41,16 @@ std::vector<caf_text> names_in(const node_metrics::labels& labels) {
 }
 
 /// The gauge of running nodes. The registry owns it, so it also keeps what the nodes of an actor system share.
-class node_census final : public caf::telemetry::metric_impl<caf::telemetry::int_gauge> {
+class running_nodes_gauge final : public caf::telemetry::metric_impl<caf::telemetry::int_gauge> {
 public:
-  node_census() : metric_impl({}) {}
+  running_nodes_gauge() : metric_impl({}) {}
 
-  static node_census& of(caf::telemetry::metric_registry& registry) {
+  static running_nodes_gauge& of(caf::telemetry::metric_registry& registry) {
     auto& family = *registry.gauge_family("hanse", "nodes", std::initializer_list<caf_text>{},
                                           "Nodes that run in this actor system.");
     const std::lock_guard guard{mutex_of(family)};
-    if (lines_of(family).empty()) lines_of(family).push_back(std::make_unique<node_census>());
-    return static_cast<node_census&>(*lines_of(family).front());
+    if (lines_of(family).empty()) lines_of(family).push_back(std::make_unique<running_nodes_gauge>());
+    return static_cast<running_nodes_gauge&>(*lines_of(family).front());
   }
 
   void enter(const std::string& node) {
@@ -106,7 +106,7 @@ private:
 
 node_metrics::node_metrics(caf::telemetry::metric_registry& registry, std::string node)
     : registry_(registry), node_(std::move(node)) {
-  node_census::of(registry_).enter(node_);
+  running_nodes_gauge::of(registry_).enter(node_);
 }
 
 caf::telemetry::int_counter& node_metrics::counter(std::string_view name, std::string_view help, labels more) {
@@ -114,7 +114,7 @@ caf::telemetry::int_counter& node_metrics::counter(std::string_view name, std::s
   if (is_withdrawn_) return unexported_counter_;
   more.emplace_back("node", node_);
   auto* family = registry_.counter_family("hanse", name, names_in(more), help, "1", true);
-  node_census::of(registry_).note(family);
+  running_nodes_gauge::of(registry_).note(family);
   return *family->get_or_add(more);
 }
 
@@ -123,13 +123,13 @@ caf::telemetry::int_gauge& node_metrics::gauge(std::string_view name, std::strin
   if (is_withdrawn_) return unexported_gauge_;
   more.emplace_back("node", node_);
   auto* family = registry_.gauge_family("hanse", name, names_in(more), help);
-  node_census::of(registry_).note(family);
+  running_nodes_gauge::of(registry_).note(family);
   return *family->get_or_add(more);
 }
 
 void node_metrics::withdraw() {
   const std::lock_guard guard{mutex_};
-  if (!std::exchange(is_withdrawn_, true)) node_census::of(registry_).leave(node_);
+  if (!std::exchange(is_withdrawn_, true)) running_nodes_gauge::of(registry_).leave(node_);
 }
 
 } // namespace hanse::internal

@@ -15,10 +15,10 @@ namespace hanse::internal {
 constexpr std::size_t messages_per_resume = 4;
 
 /// A host that passes each actor that is woken to a function.
-class passing_host final : public compat::host_type {
+class forwarding_host final : public compat::host_type {
 public:
 #ifdef HANSE_HAS_ANON_MAIL
-  passing_host(caf::actor_system&, std::function<void(caf::resumable*)> pass) : pass_(std::move(pass)) {}
+  forwarding_host(caf::actor_system&, std::function<void(caf::resumable*)> pass) : pass_(std::move(pass)) {}
   void schedule(caf::resumable* job) override {
     pass_(job);
   }
@@ -28,7 +28,7 @@ public:
   void start() override {}
   void stop() override {}
 #else
-  passing_host(caf::actor_system& system, std::function<void(caf::resumable*)> pass)
+  forwarding_host(caf::actor_system& system, std::function<void(caf::resumable*)> pass)
       : compat::host_type(&system), pass_(std::move(pass)) {}
   void exec_later(caf::resumable* job) override {
     pass_(job);
@@ -80,7 +80,7 @@ public:
     for (auto& thread : ending) thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
   }
 
-  passing_host inward;
+  forwarding_host inward;
   std::vector<std::thread> threads;
 
 private:
@@ -110,8 +110,8 @@ private:
 
   static inline thread_local const pool* of_this_thread = nullptr;
   caf::actor_system& system_;
-  passing_host outward_; ///< for the program's actors
-  std::mutex mutex_;     ///< guards `threads`, and the members below
+  forwarding_host outward_; ///< for the program's actors
+  std::mutex mutex_;        ///< guards `threads`, and the members below
   std::condition_variable has_jobs_;
   std::deque<caf::resumable*> jobs_;
   bool is_stopped_ = false;

@@ -39,7 +39,7 @@ void circuit_forwarder::link_lost(transport_host& host, const identity& node) {
   flush(host);
 }
 
-expected<unit> circuit_forwarder::open(transport_host& host, const circuit_lane& id) {
+expected<unit> circuit_forwarder::open(transport_host& host, const circuit_direction& id) {
   if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
   if (id.to == id.from || id.to == host.core().services->self || id.to.kind() != identity_kind::individual)
     return error{errc::bad_value, "a circuit leads to a third node"};
@@ -55,7 +55,7 @@ expected<unit> circuit_forwarder::open(transport_host& host, const circuit_lane&
 }
 
 /// A node that names this relay comes by itself. To dial it through its other relays would go round in circles.
-void circuit_forwarder::dial(transport_host& host, const circuit_lane& id,
+void circuit_forwarder::dial(transport_host& host, const circuit_direction& id,
                              const std::vector<weighted_address>& addresses) {
   const auto self = to_string(host.core().services->self);
   const auto is_here = [&self](const weighted_address& a) { return a.address.find(self) != std::string::npos; };
@@ -72,14 +72,14 @@ void circuit_forwarder::dial(transport_host& host, const circuit_lane& id,
   flush(host);
 }
 
-void circuit_forwarder::pass_on_open(transport_host& host, const circuit_lane& id, std::uint32_t ttl_ms) {
+void circuit_forwarder::pass_on_open(transport_host& host, const circuit_direction& id, std::uint32_t ttl_ms) {
   if (!relay_.start(id)) return;
   host.ask(id.to, circuit_message{true, id.from, id.number}.encoded(), ttl_ms, [this, &host, id](const error& why) {
     if (is_refusal_of_open(why)) end(host, id, why);
   });
 }
 
-void circuit_forwarder::end(transport_host& host, const circuit_lane& id, const error& why) {
+void circuit_forwarder::end(transport_host& host, const circuit_direction& id, const error& why) {
   circuit_relay::messages closes;
   relay_.end(id, why, closes);
   for (auto& [to, body] : closes)

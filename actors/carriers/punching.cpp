@@ -8,7 +8,7 @@
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 
 #include "hanse/actors/carriers/internal/stream_arrivals.hpp"
-#include "hanse/actors/lan/internal/interfaces_of_machine.hpp"
+#include "hanse/actors/lan/internal/network_interfaces.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/carriers/builtin_traits.hpp"

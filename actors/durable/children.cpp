@@ -10,15 +10,15 @@ namespace hanse::internal {
 namespace {
 
 /// Ends an engine when it is destroyed, unless the engine's parent has committed.
-class unborn_child {
+class uncommitted_child {
 public:
-  unborn_child(const std::shared_ptr<node_core>& core, const identity& id, caf::strong_actor_ptr actor,
-               std::shared_ptr<durable_engine> durable)
+  uncommitted_child(const std::shared_ptr<node_core>& core, const identity& id, caf::strong_actor_ptr actor,
+                    std::shared_ptr<durable_engine> durable)
       : core_(core), id_(id), actor_(std::move(actor)), durable_(std::move(durable)) {}
-  unborn_child(const unborn_child&) = delete;
-  unborn_child& operator=(const unborn_child&) = delete;
+  uncommitted_child(const uncommitted_child&) = delete;
+  uncommitted_child& operator=(const uncommitted_child&) = delete;
 
-  ~unborn_child() {
+  ~uncommitted_child() {
     if (!actor_) return;
     if (const auto core = core_.lock()) {
       compat::anon_send(core->router, remove_engine_atom_v, id_,
@@ -50,7 +50,7 @@ void adopt_child(durable_engine& turn, const std::shared_ptr<node_core>& core, c
                  std::string_view name, const caf::strong_actor_ptr& actor,
                  const std::shared_ptr<durable_engine>& durable) {
   if (const auto noted = durable ? turn.add_child(id, name) : ok(); !noted) turn.spoil(noted.error());
-  turn.defer([child = std::make_shared<unborn_child>(core, id, actor, durable)] { child->keep(); });
+  turn.defer([child = std::make_shared<uncommitted_child>(core, id, actor, durable)] { child->keep(); });
 }
 
 expected<bool> is_running_child(durable_engine& turn, const node_core& core, const identity& child) {

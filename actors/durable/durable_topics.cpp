@@ -100,7 +100,7 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
   HANSE_CHECK(
       with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
         if (!is_resumed)
-          return inputs.set_place(request.cursor ? topic_place{*request.cursor} : topic_place{first, now});
+          return inputs.set_place(request.cursor ? topic_position{*request.cursor} : topic_position{first, now});
         HANSE_TRY(auto place, inputs.place_in(request.topic));
         request.began_ms = place.cursor.marks.empty() ? place.began_ms : 0;
         request.cursor = request.began_ms == 0 ? std::optional{std::move(place.cursor)} : std::nullopt;

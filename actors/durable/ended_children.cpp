@@ -116,7 +116,7 @@ private:
       const auto disk = weak.lock();
       if (!disk) return errc::cancelled;
       for (const auto& [kind, what] :
-           {std::pair{row_kind::given_up, "dead letters"}, std::pair{row_kind::skipped, "skipped messages"},
+           {std::pair{row_kind::dead_letter, "dead letters"}, std::pair{row_kind::skipped, "skipped messages"},
             std::pair{row_kind::object, "objects that are not done"}}) {
         HANSE_TRY(const auto open_work, rows_of(disk, id_).scan(row_key(kind), {}, 1));
         if (!open_work.empty())

@@ -4,7 +4,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
 namespace hanse {
@@ -15,7 +15,7 @@ expected<unit> decide_on_failed_turn(node& n, const identity& id, std::uint64_t 
       *n.core(), id, [=](internal::turn_objects& objects) { return objects.decide_on_failed(number, tries_again); });
 }
 
-expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t number, bool sends_again) {
+expected<unit> take_dead_letter_and_wait(node& n, const identity& id, std::uint64_t number, bool sends_again) {
   HANSE_CHECK(internal::check_may_wait());
   auto& engines = *n.core()->durable;
   const auto engine = engines.find(id);
@@ -29,7 +29,7 @@ expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t
   for (;;) { // the engine's commit may have to follow one that is under way
     const auto before = engine->state();
     HANSE_CHECK(engines.write_and_wait(*n.core(), {}));
-    HANSE_TRY(const auto row, committed.get(internal::given_up_key(number)));
+    HANSE_TRY(const auto row, committed.get(internal::dead_letter_key(number)));
     if (row.empty()) return ok();
     if (before.is_closed && before.is_idle) return error{errc::engine_down, "the engine has stopped"};
   }
@@ -40,15 +40,15 @@ expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t
 expected<std::vector<given_up_message>> given_up_messages(node& n, const identity& engine, std::uint64_t after,
                                                           std::size_t limit) {
   HANSE_TRY(auto disk, n.core()->durable->disk());
-  return internal::scan_given_up(internal::rows_of(std::move(disk), engine), after, limit);
+  return internal::scan_dead_letters(internal::rows_of(std::move(disk), engine), after, limit);
 }
 
 expected<unit> send_again(node& n, const identity& engine, std::uint64_t number) {
-  return take_given_up_and_wait(n, engine, number, true);
+  return take_dead_letter_and_wait(n, engine, number, true);
 }
 
 expected<unit> drop_given_up(node& n, const identity& engine, std::uint64_t number) {
-  return take_given_up_and_wait(n, engine, number, false);
+  return take_dead_letter_and_wait(n, engine, number, false);
 }
 
 } // namespace hanse

@@ -32,22 +32,22 @@ expected<std::pair<time_ms, internal::object_message>> read_object_timer(byte_vi
 }
 
 /// Adds nothing if the conversation has ended since its number was read.
-expected<unit> add_conversation(std::vector<waiting_conversation>& to, const internal::turn_rows& rows,
-                                durable_engine* running, std::uint64_t number) {
-  HANSE_TRY(const auto stored, rows.get(internal::conversation_key(number)));
+expected<unit> add_workflow(std::vector<waiting_conversation>& to, const internal::turn_rows& rows,
+                            durable_engine* running, std::uint64_t number) {
+  HANSE_TRY(const auto stored, rows.get(internal::workflow_key(number)));
   if (stored.empty()) return ok();
-  HANSE_TRY(const auto row, internal::decode_conversation_row(stored));
+  HANSE_TRY(const auto row, internal::decode_workflow_row(stored));
   const auto name = internal::object_timer(row.key, object_part::conversation, internal::sortable(number));
   HANSE_TRY(const auto timer_row, rows.get(internal::row_key(internal::row_kind::timer, name)));
   if (timer_row.empty()) return ok();
   HANSE_TRY(const auto timer, read_object_timer(timer_row));
   to.push_back({number, row.key, timer.second.handler, number / 1000, timer.first, {}});
   for (std::size_t i = 0; i < row.asked.size(); ++i)
-    if (row.outcomes[i] == internal::conversation_row::heard::nothing) to.back().waits_for.push_back(row.asked[i]);
+    if (row.outcomes[i] == internal::workflow_row::heard::nothing) to.back().waits_for.push_back(row.asked[i]);
   if (!running) return ok();
   return internal::with_machine(*running, [&](const internal::turn_machine& machine) {
     for (std::uint32_t i = 0; i < row.asked.size(); ++i)
-      if (machine.outbox().has_question(row.asked[i], {number, i}) && machine.outbox().is_failing(row.asked[i]))
+      if (machine.outbox().has_durable_call(row.asked[i], {number, i}) && machine.outbox().is_failing(row.asked[i]))
         to.back().unreached.push_back(row.asked[i]);
     return ok();
   });
@@ -105,7 +105,7 @@ expected<stored_object> read_object(node& n, const identity& engine, std::string
   for (const auto& [row, value] : timers) {
     const auto name = internal::parse_object_timer(std::string_view{row}.substr(1));
     if (name && name->part == object_part::conversation)
-      HANSE_CHECK(add_conversation(found.conversations, rows, running.get(), internal::from_sortable(name->rest)));
+      HANSE_CHECK(add_workflow(found.conversations, rows, running.get(), internal::from_sortable(name->rest)));
     if (!name || name->part != object_part::timer) continue;
     HANSE_TRY(const auto timer, read_object_timer(value));
     const bool is_sent_again = name->rest.starts_with('\0');
@@ -162,7 +162,7 @@ expected<unit> internal::check_state_types(node& n, const identity& engine, cons
 }
 
 expected<unit> internal::check_siblings(node& n, const identity& engine) {
-  return run_chore(*n.core(), engine, [](turn_machine& m) { return m.moves().check_siblings(); });
+  return run_maintenance(*n.core(), engine, [](turn_machine& m) { return m.moves().check_siblings(); });
 }
 
 expected<unit> internal::replace_states(node& n, const identity& engine, std::vector<object_state> states,
@@ -189,7 +189,7 @@ expected<unit> internal::replace_states(node& n, const identity& engine, std::ve
     for (const auto& next : states) HANSE_CHECK(objects->set_state(next.key, next.state));
     return ok();
   };
-  return run_chore(*n.core(), engine, std::move(replace));
+  return run_maintenance(*n.core(), engine, std::move(replace));
 }
 
 expected<std::vector<waiting_conversation>> waiting_conversations(node& n, const identity& engine, std::uint64_t after,
@@ -198,12 +198,12 @@ expected<std::vector<waiting_conversation>> waiting_conversations(node& n, const
   const auto running = n.core()->durable->find(engine);
   std::vector<waiting_conversation> waiting;
   while (waiting.size() < limit) {
-    HANSE_TRY(const auto page, rows.scan(internal::row_key(internal::row_kind::conversation),
-                                         internal::conversation_key(after) + '\0', limit - waiting.size()));
+    HANSE_TRY(const auto page, rows.scan(internal::row_key(internal::row_kind::workflow),
+                                         internal::workflow_key(after) + '\0', limit - waiting.size()));
     if (page.empty()) break;
     for (const auto& row : page) {
       after = internal::from_sortable(row.first.substr(1));
-      HANSE_CHECK(add_conversation(waiting, rows, running.get(), after));
+      HANSE_CHECK(add_workflow(waiting, rows, running.get(), after));
     }
   }
   return waiting;
@@ -219,31 +219,32 @@ expected<unit> erase_object(node& n, const identity& engine, const std::string& 
 }
 
 expected<unit> spread_keys(node& n, const identity& engine, const key_change& change) {
-  return internal::run_chore(*n.core(), engine, [change](auto& machine) { return machine.moves().change(change); });
+  return internal::run_maintenance(*n.core(), engine,
+                                   [change](auto& machine) { return machine.moves().change(change); });
 }
 
 expected<unit> check_spread(node& n, const identity& engine, const key_change& change) {
-  return internal::run_chore(*n.core(), engine, [change](auto& machine) -> expected<unit> {
+  return internal::run_maintenance(*n.core(), engine, [change](auto& machine) -> expected<unit> {
     HANSE_CHECK(machine.moves().plan(change));
     return ok();
   });
 }
 
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit) {
-  using stage = internal::key_spread::stage;
+  using stage = internal::resharding_state::stage;
   const auto found = std::make_shared<spread_progress>();
-  HANSE_CHECK(internal::run_chore(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
-    const auto& spread = machine.moves().spread();
-    if (!spread) return ok();
+  HANSE_CHECK(internal::run_maintenance(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
+    const auto& resharding = machine.moves().resharding();
+    if (!resharding) return ok();
     const auto& unheard = machine.moves().unheard();
-    *found = {spread->from, spread->to, spread->at != stage::greeting, spread->at == stage::finished};
-    found->waits_for = found->has_begun ? spread->unfinished : std::vector(unheard.begin(), unheard.end());
+    *found = {resharding->from, resharding->to, resharding->at != stage::greeting, resharding->at == stage::finished};
+    found->waits_for = found->has_begun ? resharding->unfinished : std::vector(unheard.begin(), unheard.end());
     HANSE_TRY(const auto* rows, machine.rows());
-    HANSE_TRY(const auto marks, internal::scan_key_marks(*rows, {}, limit));
+    HANSE_TRY(const auto marks, internal::scan_key_transfers(*rows, {}, limit));
     for (const auto& mark : marks)
       found->keys.push_back({mark.key, mark.is_kept() ? engine : mark.other, mark.is_kept() ? mark.other : engine,
-                             mark.is == internal::key_mark::kind::disputed});
-    HANSE_TRY(found->open_questions, internal::count_passed_questions(*rows, 1024));
+                             mark.is == internal::key_transfer::kind::disputed});
+    HANSE_TRY(found->open_questions, internal::count_forwarded_calls(*rows, 1024));
     return ok();
   }));
   return *found;

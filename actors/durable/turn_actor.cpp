@@ -32,7 +32,7 @@ public:
     {
       const std::lock_guard guard{mutex_};
       if (has_ended_) return false;
-      const auto is_normal = [](const letter& l) { return l.arrival != 0; };
+      const auto is_normal = [](const mailbox_item& l) { return l.arrival != 0; };
       letters_.insert(is_urgent ? std::ranges::find_if(letters_, is_normal) : letters_.end(),
                       {std::move(what), arrival});
     }
@@ -82,7 +82,7 @@ public:
 
 private:
   /// A message that CAF has delivered: a response, an action, or one of a local actor.
-  struct letter {
+  struct mailbox_item {
     caf::mailbox_element_ptr element;
     std::uint64_t arrival = 0; ///< 0: it comes first
   };
@@ -281,7 +281,7 @@ private:
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 
   std::mutex mutex_; ///< guards the members below
-  std::deque<letter> letters_;
+  std::deque<mailbox_item> letters_;
   bool is_scheduled_ = true; ///< at first by CAF
   bool is_woken_ = false, has_ended_ = false;
 };

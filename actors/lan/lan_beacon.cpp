@@ -1,7 +1,7 @@
 // See internal/lan_beacon.hpp.
 #include "hanse/actors/lan/internal/lan_beacon.hpp"
 
-#include "hanse/actors/lan/internal/interfaces_of_machine.hpp"
+#include "hanse/actors/lan/internal/network_interfaces.hpp"
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

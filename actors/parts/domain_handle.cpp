@@ -1,4 +1,4 @@
-// The operations of a domain's handle. entering.cpp makes the handle.
+// The operations of a domain's handle. domain_opening.cpp makes the handle.
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"

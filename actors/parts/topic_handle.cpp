@@ -59,13 +59,14 @@ void await_joined_patiently(const operation& op, const identity& topic,
 
 /// Continues with the gate that decides about a subscriber's events, or with null. An engine may subscribe in
 /// `make_behavior`, a moment before its node has hosted it.
-void await_gate(const operation& op, const std::shared_ptr<topic_state>& topic, const caf::strong_actor_ptr& subscriber,
-                std::optional<bool> checks_callers, const std::function<void(std::shared_ptr<const gate>)>& then) {
+void await_access_rules(const operation& op, const std::shared_ptr<topic_state>& topic,
+                        const caf::strong_actor_ptr& subscriber, std::optional<bool> checks_callers,
+                        const std::function<void(std::shared_ptr<const gate>)>& then) {
   constexpr time_ms hosting_ms = 2000;
   const auto engine = engine_info_of(subscriber);
   if (checks_callers == true && !engine.rules)
     return op.retry(hosting_ms, {errc::bad_value, "checks_callers applies the rules of an engine; this actor is none"},
-                    [=] { await_gate(op, topic, subscriber, checks_callers, then); });
+                    [=] { await_access_rules(op, topic, subscriber, checks_callers, then); });
   if (!checks_callers && engine.rules && engine.rules->access &&
       !engine.rules->access->is_open_to_all_of(topic->domain))
     op.core().services->log(log_level::warning, "topic_reaches_closed_handlers",
@@ -256,7 +257,7 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
   const auto step = [=, topic = state_, checks = options.checks_callers](const operation& op,
                                                                          const finish<subscription>& done) {
     if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
-    await_gate(op, topic, subscriber, checks, [=](std::shared_ptr<const gate> rules) {
+    await_access_rules(op, topic, subscriber, checks, [=](std::shared_ptr<const gate> rules) {
       auto complete = request;
       if (!complete.listener)
         complete.listener = make_event_gateway(op.core(), subscriber, handlers, std::move(rules), follower);

@@ -26,17 +26,17 @@ expected<identity> identity_at(const node_core& core, const std::string& host, s
   return tls->peer();
 }
 
-expected<caf::actor> desk_of(const node_core& core, const identity& peer, const std::string& address) {
+expected<caf::actor> spawn_server_of(const node_core& core, const identity& peer, const std::string& address) {
   const auto s = core.sessions->open(peer);
   if (!s) return error{errc::cancelled, "the node has stopped"};
   if (!address.empty()) {
     s->keeps_link = true;
     compat::anon_send(core.router, keep_link_atom_v, peer, address);
   }
-  const auto desk = s->await_spawn_server(first_contact_timeout);
-  if (desk.code() == errc::timed_out) s->break_off(desk.error());
-  if (!desk) return desk.error();
-  if (*desk) return caf::actor_cast<caf::actor>(*desk);
+  const auto spawn_server = s->await_spawn_server(first_contact_timeout);
+  if (spawn_server.code() == errc::timed_out) s->break_off(spawn_server.error());
+  if (!spawn_server) return spawn_server.error();
+  if (*spawn_server) return caf::actor_cast<caf::actor>(*spawn_server);
   return error{errc::permission_denied,
                (s->is_own ? "the node there does not count " + to_string(core.services->self)
                           : "this node does not count " + to_string(peer)) +

@@ -6,11 +6,11 @@
 #include "hanse/actors/engine/handles/handle_table.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/engine/sessions/session_table.hpp"
-#include "hanse/actors/remoting/internal/desk.hpp"
 #include "hanse/actors/remoting/internal/first_contact.hpp"
 #include "hanse/actors/remoting/internal/metrics_page.hpp"
 #include "hanse/actors/remoting/internal/node_monitors.hpp"
 #include "hanse/actors/remoting/internal/settings.hpp"
+#include "hanse/actors/remoting/internal/spawn_server.hpp"
 
 #include <caf/actor_registry.hpp>
 #include <pthread.h>
@@ -33,7 +33,7 @@ struct loaded_remotings {
 struct served_node {
   std::shared_ptr<node_core> core;
   std::shared_ptr<internal::port_table> ports;
-  caf::actor desk;
+  caf::actor spawn_server;
 };
 
 struct published_actor {
@@ -52,10 +52,11 @@ caf::result<void> result_of(const caf::expected<void>& done) {
 
 /// Asks a desk, and waits for its answer.
 template <class... Results, class... Ts>
-caf::expected<std::tuple<Results...>> ask_desk(const caf::actor& desk, caf::timespan timeout, Ts&&... xs) {
+caf::expected<std::tuple<Results...>> ask_spawn_server(const caf::actor& spawn_server, caf::timespan timeout,
+                                                       Ts&&... xs) {
   caf::expected<std::tuple<Results...>> answer{caf::make_error(caf::sec::unexpected_response)};
-  const caf::scoped_actor self{desk->home_system(), true};
-  compat::request(self.ptr(), desk, timeout, std::forward<Ts>(xs)...)
+  const caf::scoped_actor self{spawn_server->home_system(), true};
+  compat::request(self.ptr(), spawn_server, timeout, std::forward<Ts>(xs)...)
       .receive([&answer](Results&... results) { answer = std::tuple{std::move(results)...}; },
                [&answer](caf::error& why) { answer = std::move(why); });
   return answer;
@@ -71,9 +72,9 @@ struct remoting::state {
     std::vector<served_node> found;
     const std::lock_guard guard{mutex};
     std::erase_if(nodes, [](const entry& e) { return e.core.expired(); });
-    for (const auto& [weak, ports, desk] : nodes)
+    for (const auto& [weak, ports, spawn_server] : nodes)
       if (const auto core = weak.lock(); core && !core->posts->is_closed())
-        found.push_back({core, ports, caf::actor_cast<caf::actor>(desk)});
+        found.push_back({core, ports, caf::actor_cast<caf::actor>(spawn_server)});
     return found;
   }
 
@@ -82,7 +83,7 @@ struct remoting::state {
     if (const auto own = module.own_node(); !own && own.code() != errc::already_exists) return own.error();
     auto all = running();
     if (all.empty()) return error{errc::cancelled, "the node has stopped"};
-    if (!all.front().desk)
+    if (!all.front().spawn_server)
       return error{errc::bad_config, "only the peers of an own system are reached by host and port. Give all of its "
                                      "processes the same --hanse.own-peers=secret:TEXT"};
     return std::move(all.front());
@@ -95,28 +96,29 @@ struct remoting::state {
     return {};
   }
 
-  expected<caf::actor> desk_of(const caf::node_id& node) {
+  expected<caf::actor> spawn_server_of(const caf::node_id& node) {
     const auto [own, representative] = representative_of(node);
     if (!representative) return error{errc::unreachable, "the node has gone, or has restarted"};
-    return internal::desk_of(*own.core, internal::remote_actor::of(representative)->where.at);
+    return internal::spawn_server_of(*own.core, internal::remote_actor::of(representative)->where.at);
   }
 
   caf::expected<published_actor> published_at(const std::string& host, std::uint16_t port) {
-    const auto find_desk = [&]() -> expected<caf::actor> {
+    const auto find_spawn_server = [&]() -> expected<caf::actor> {
       HANSE_TRY(const auto own, serving());
       HANSE_TRY(const auto peer, internal::identity_at(*own.core, host, port));
-      if (peer == own.core->services->self) return own.desk;
-      return internal::desk_of(*own.core, peer, internal::tls_address_of(host, port));
+      if (peer == own.core->services->self) return own.spawn_server;
+      return internal::spawn_server_of(*own.core, peer, internal::tls_address_of(host, port));
     };
     const auto ask = [&](bool& is_in_doubt) -> caf::expected<published_actor> {
-      const auto desk = find_desk();
-      if (!desk)
+      const auto spawn_server = find_spawn_server();
+      if (!spawn_server)
         return as_caf_error(caf::sec::cannot_connect_to_node, "cannot connect to " + host + ':' + std::to_string(port),
-                            desk.error());
-      auto found = ask_desk<caf::strong_actor_ptr, signatures>(*desk, caf::infinite, caf::get_atom_v, port);
+                            spawn_server.error());
+      auto found =
+          ask_spawn_server<caf::strong_actor_ptr, signatures>(*spawn_server, caf::infinite, caf::get_atom_v, port);
       is_in_doubt = !found;
       if (!found) return std::move(found.error());
-      return published_actor{desk->node(), std::move(std::get<0>(*found)), std::move(std::get<1>(*found))};
+      return published_actor{spawn_server->node(), std::move(std::get<0>(*found)), std::move(std::get<1>(*found))};
     };
     // The session may be one with the peer's last life, whose end this node has not noticed before.
     bool is_in_doubt = false;
@@ -129,7 +131,7 @@ struct remoting::state {
   struct entry {
     std::weak_ptr<node_core> core;
     std::shared_ptr<internal::port_table> ports;
-    caf::actor_addr desk;
+    caf::actor_addr spawn_server;
   };
 
   remoting& module;
@@ -248,10 +250,10 @@ expected<unit> remoting::prepare(node_tuning& tuning) {
 void remoting::add_node(const std::shared_ptr<node_core>& core) {
   auto ports = std::make_shared<internal::port_table>();
   auto& sessions = *core->sessions;
-  const auto desk = sessions.has_own_system() ? internal::spawn_desk(*core, ports) : caf::actor{};
-  sessions.set_spawn_server(caf::actor_cast<caf::strong_actor_ptr>(desk));
+  const auto spawn_server = sessions.has_own_system() ? internal::start_spawn_server(*core, ports) : caf::actor{};
+  sessions.set_spawn_server(caf::actor_cast<caf::strong_actor_ptr>(spawn_server));
   const std::lock_guard guard{state_->mutex};
-  state_->nodes.push_back({core, std::move(ports), desk.address()});
+  state_->nodes.push_back({core, std::move(ports), spawn_server.address()});
 }
 
 void remoting::monitor(const caf::node_id& node, const caf::actor_addr& observer) {
@@ -307,9 +309,9 @@ caf::expected<caf::strong_actor_ptr> remoting::find_published(const std::string&
 
 caf::strong_actor_ptr remoting::remote_lookup(const std::string& name, const caf::node_id& node) {
   if (node == system_.node()) return system_.registry().get(name);
-  const auto desk = state_->desk_of(node);
-  if (!desk) return nullptr;
-  auto found = ask_desk<caf::strong_actor_ptr>(*desk, caf::infinite, caf::registry_lookup_atom_v, name);
+  const auto spawn_server = state_->spawn_server_of(node);
+  if (!spawn_server) return nullptr;
+  auto found = ask_spawn_server<caf::strong_actor_ptr>(*spawn_server, caf::infinite, caf::registry_lookup_atom_v, name);
   return found ? std::get<0>(std::move(*found)) : nullptr;
 }
 
@@ -318,9 +320,11 @@ caf::expected<caf::strong_actor_ptr> remoting::spawn_at(const caf::node_id& node
                                                         caf::timespan timeout) {
   if (!node || name.empty()) return caf::make_error(caf::sec::invalid_argument);
   if (node == system_.node()) return system_.spawn<caf::strong_actor_ptr>(name, arguments, nullptr, true, &wanted);
-  const auto desk = state_->desk_of(node);
-  if (!desk) return as_caf_error(caf::sec::no_route_to_receiving_node, "cannot spawn at that node", desk.error());
-  auto spawned = ask_desk<caf::strong_actor_ptr>(*desk, timeout, caf::spawn_atom_v, name, std::move(arguments), wanted);
+  const auto spawn_server = state_->spawn_server_of(node);
+  if (!spawn_server)
+    return as_caf_error(caf::sec::no_route_to_receiving_node, "cannot spawn at that node", spawn_server.error());
+  auto spawned = ask_spawn_server<caf::strong_actor_ptr>(*spawn_server, timeout, caf::spawn_atom_v, name,
+                                                         std::move(arguments), wanted);
   if (!spawned) return std::move(spawned.error());
   return std::get<0>(std::move(*spawned));
 }

@@ -60,7 +60,7 @@ void topic_shell::logs::restore(const std::vector<record>& wishes) {
     msgpack_reader in{r.value};
     internal::read_array(in, retention.age_ms, retention.size_bytes);
     if (const auto topic = identity::decode(r.key)) // release 0.5 has stored no retention
-      wishes_[*topic] = in.finish() ? retention : topic_retention{};
+      requested_replicas_[*topic] = in.finish() ? retention : topic_retention{};
   }
   if (!shell_.core_->durable->has_disk()) return;
   const auto labels = internal::read_labels(disk());
@@ -96,7 +96,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
     return error{errc::bad_value, "a retention is at least 1, and at most topic_retention::unlimited"};
   std::optional<topic_retention> before;
-  if (const auto wish = wishes_.extract(topic)) {
+  if (const auto wish = requested_replicas_.extract(topic)) {
     before = wish.mapped();
     shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
   }
@@ -107,7 +107,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) {
     const auto wish = after.value_or(topic_retention{0, 0});
-    wishes_[topic] = wish;
+    requested_replicas_[topic] = wish;
     shell_.write(topic_kept_table, to_bytes(topic.wire()), internal::encode_array(wish.age_ms, wish.size_bytes));
     return ok();
   }
@@ -128,12 +128,12 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
 }
 
 /// A retention of 0 wishes to end the keeping.
-void topic_shell::logs::fulfil_wish(const identity& topic) {
-  const auto wish = wishes_.find(topic);
-  if (wish == wishes_.end()) return;
+void topic_shell::logs::start_requested_replica(const identity& topic) {
+  const auto wish = requested_replicas_.find(topic);
+  if (wish == requested_replicas_.end()) return;
   const auto retention = wish->second;
   const bool is_wanted = retention.age_ms != 0 && !shell_.machine().is_removed(topic);
-  wishes_.erase(wish);
+  requested_replicas_.erase(wish);
   const bool has_own = retention != topic_retention{};
   if (const auto done = keep(topic, is_wanted, is_wanted && has_own ? std::optional{retention} : std::nullopt); !done)
     return shell_.core_->services->log(log_level::error, "topic_not_kept",
@@ -152,24 +152,24 @@ void topic_shell::logs::update_record(const identity& topic, const std::function
 }
 
 void topic_shell::logs::note_sync_file(const identity& topic) {
-  const auto company = company_of(topic);
-  if (!company.retention) return;
-  update_record(topic, [&company](replica_record& r) {
-    std::ranges::copy_if(company.near, std::back_inserter(r.linked.emplace()),
-                         [&company](const identity& node) { return company.keepers.contains(node); });
+  const auto peers = company_of(topic);
+  if (!peers.retention) return;
+  update_record(topic, [&peers](replica_record& r) {
+    std::ranges::copy_if(peers.near, std::back_inserter(r.linked.emplace()),
+                         [&peers](const identity& node) { return peers.replicas.contains(node); });
     std::ranges::sort(*r.linked);
   });
 }
 
 void topic_shell::logs::record_links(const identity& topic) {
-  const auto company = company_of(topic);
-  update_record(topic, [&company](replica_record& r) {
-    const auto own = company.facts.find({});
-    r.linked = own == company.facts.end() ? std::nullopt : own->second.linked;
+  const auto peers = company_of(topic);
+  update_record(topic, [&peers](replica_record& r) {
+    const auto own = peers.facts.find({});
+    r.linked = own == peers.facts.end() ? std::nullopt : own->second.linked;
     if (!r.linked) return;
-    std::erase_if(*r.linked, [&company](const identity& node) { return !company.keepers.contains(node); });
-    for (const auto& node : company.near)
-      if (company.keepers.contains(node) && std::ranges::count(*r.linked, node) == 0) r.linked->push_back(node);
+    std::erase_if(*r.linked, [&peers](const identity& node) { return !peers.replicas.contains(node); });
+    for (const auto& node : peers.near)
+      if (peers.replicas.contains(node) && std::ranges::count(*r.linked, node) == 0) r.linked->push_back(node);
     std::ranges::sort(*r.linked);
   });
 }
@@ -179,7 +179,7 @@ void topic_shell::logs::record_holes(const identity& topic, open_log& log) {
   if (!log.is_kept || !log.machine->is_current()) return;
   std::vector<chain_range> holes;
   for (const auto& hole : log.machine->holes()) holes.push_back(hole.range);
-  std::pair state{log.machine->is_healing(), std::move(holes)};
+  std::pair state{log.machine->is_repairing(), std::move(holes)};
   if (log.recorded == state) return;
   log.recorded = state;
   update_record(topic, [&state](replica_record& r) {
@@ -203,54 +203,54 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
         review_later(entry.first);
   };
   review_those(open_);
-  review_those(wishes_);
+  review_those(requested_replicas_);
   review_those(closed_);
   for (const auto& topic : shell_.machine().topics_of(domain))
     if (!open_.contains(topic) && !shell_.machine().keepings(topic).empty()) review_later(topic);
 }
 
 /// The keeping of release 0.6 says only that it gets files.
-internal::log_company topic_shell::logs::company_of(const identity& topic) const {
+internal::log_peers topic_shell::logs::company_of(const identity& topic) const {
   const auto& machine = shell_.machine_->node;
   const auto records = machine.replica_records(topic);
-  internal::log_company company{.near = machine.company_of(topic).near, .erased_ms = machine.erased_ms(topic)};
+  internal::log_peers peers{.near = machine.company_of(topic).near, .erased_ms = machine.erased_ms(topic)};
   for (const auto& k : machine.keepings(topic)) {
     if (!k.keeps) continue;
     const bool is_own = k.by == shell_.core_->services->self;
-    if (is_own) company.retention = k.retention;
-    if (is_own) company.keeping_ms = k.at_ms;
-    if (!is_own) company.keepers[k.by] = k.has_disk;
-    auto& facts = company.facts[is_own ? identity{} : k.by];
+    if (is_own) peers.retention = k.retention;
+    if (is_own) peers.keeping_ms = k.at_ms;
+    if (!is_own) peers.replicas[k.by] = k.has_disk;
+    auto& facts = peers.facts[is_own ? identity{} : k.by];
     facts.retention = k.retention;
     if (const auto r = records.find(k.by); r != records.end()) facts = {k.retention, r->second.holes, r->second.linked};
     if (k.gets_files && !facts.linked) facts.linked.emplace();
   }
-  return company;
+  return peers;
 }
 
 expected<unit> topic_shell::logs::review(const identity& topic) {
   auto& machine = shell_.machine();
   const auto* advert = machine.find(topic);
   const auto domain = advert ? advert->value.domain : identity{};
-  if (shell_.in_.contains(domain)) fulfil_wish(topic);
+  if (shell_.in_.contains(domain)) start_requested_replica(topic);
   record_links(topic);
   unreviewed_.erase(topic);
-  auto company = company_of(topic);
+  auto peers = company_of(topic);
   std::map<identity, time_ms> statements;
   for (const auto& k : machine.keepings(topic))
     if (k.keeps) statements[k.by] = k.at_ms;
   auto users = machine.company_of(topic);
   std::erase(users.subscribers, topic_log_token);
-  const bool is_kept = (company.retention || !company.keepers.empty()) && !machine.is_removed(topic);
-  const bool is_used = company.retention || users.has_publishers || !users.subscribers.empty();
+  const bool is_kept = (peers.retention || !peers.replicas.empty()) && !machine.is_removed(topic);
+  const bool is_used = peers.retention || users.has_publishers || !users.subscribers.empty();
   const bool is_offered = offered_to_.contains(topic) && offered_to_.at(topic) == statements;
   const bool opens = !open_.contains(topic);
   if (opens) {
     erase_if_ended(topic);
     const bool is_due = (closed_.contains(topic) && !is_offered) || shell_.unlogged_.contains(topic);
     if (!is_kept || (!is_used && !is_due)) return ok();
-    HANSE_CHECK(open(topic, domain, company.erased_ms));
-    company.near = machine.company_of(topic).near;
+    HANSE_CHECK(open(topic, domain, peers.erased_ms));
+    peers.near = machine.company_of(topic).near;
   }
   auto& log = open_.at(topic);
   log.recorded.reset(); // a restored node gets its last record back from others
@@ -258,11 +258,11 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   log.is_kept = is_kept && log.machine->log().label().domain == domain;
   log.is_used = is_used;
   if (!log.is_kept) return ok();
-  company.has_joined = users.has_joined;
-  company.is_unused = !is_used;
-  log.machine->set_company(std::move(company), shell_.now());
+  peers.has_joined = users.has_joined;
+  peers.is_unused = !is_used;
+  log.machine->set_peers(std::move(peers), shell_.now());
   if (!is_offered) {
-    log.machine->offer_to_keepers(shell_.now());
+    log.machine->offer_to_replicas(shell_.now());
     if (log.machine->log().totals().events != 0) log.offers_until_ms = shell_.now() + offer_min_ms;
     offered_to_[topic] = std::move(statements);
   }
@@ -344,7 +344,7 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
       stream.has_start = true;
       if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
     }
-    const internal::keeper_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas};
+    const internal::replica_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas};
     if (stream.has_start)
       log.machine->subscribe(token, stream.cursor, wait);
     else
@@ -369,9 +369,9 @@ bool topic_shell::logs::is_settled(const identity& topic) const {
   const auto& rows = log.machine->log();
   // A closed log asks for no receipts, so it would hold overdue events for the whole of the longest retention.
   const bool needs_receipt = !log.is_used && rows.is_overdue();
-  const bool awaits_keeper = rows.unsafe_own_events() != 0 || needs_receipt || log.machine->is_offering() ||
-                             shell_.now() < log.offers_until_ms;
-  const bool has_work = awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
+  const bool awaits_replica = rows.unsafe_own_events() != 0 || needs_receipt || log.machine->is_offering() ||
+                              shell_.now() < log.offers_until_ms;
+  const bool has_work = awaits_replica || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
   return (!log.is_kept || !has_work) && log.machine->is_idle() && !log.run;
 }
 
@@ -608,7 +608,7 @@ void topic_shell::logs::take_unlogged(const identity& topic, open_log& log) {
     if (!kept.has_caught_up(shell_.now()) || shell_.contents_.waiting(topic) != 0) return;
     touch(topic);
     for (const auto& gap : shell_.unlogged_.gaps_of(topic)) kept.append_gap(gap, shell_.now());
-    kept.offer_to_keepers(shell_.now());
+    kept.offer_to_replicas(shell_.now());
     log.has_taken_unlogged = true;
   } else if (kept.log().is_committed()) {
     shell_.unlogged_.forget(topic);
@@ -635,17 +635,17 @@ std::uint64_t topic_shell::logs::events_only_in_memory() const {
 }
 
 void topic_shell::logs::describe(const identity& topic, topic_report& report) const {
-  report.kept = wishes_.contains(topic) && wishes_.at(topic).age_ms != 0;
+  report.kept = requested_replicas_.contains(topic) && requested_replicas_.at(topic).age_ms != 0;
   for (const auto& k : shell_.machine_->node.keepings(topic)) {
     if (k.keeps) report.keepers.push_back(k);
     report.kept |= k.keeps && k.by == shell_.core_->services->self;
   }
-  const auto is_of_keeper = [](const auto& label) { return label.kind != internal::log_kind::tail; };
+  const auto is_of_replica = [](const auto& label) { return label.kind != internal::log_kind::tail; };
   if (const auto labels = closed_.find(topic); labels != closed_.end()) // its domain may not be loaded yet
-    report.kept |= std::ranges::any_of(labels->second, is_of_keeper);
+    report.kept |= std::ranges::any_of(labels->second, is_of_replica);
   if (const auto drops = forced_drops_.find(topic); drops != forced_drops_.end()) report.forced_drops = drops->second;
   const auto* kept = find(topic);
-  report.is_copying = report.kept && (!kept || !kept->has_caught_up(shell_.now()) || kept->is_healing());
+  report.is_copying = report.kept && (!kept || !kept->has_caught_up(shell_.now()) || kept->is_repairing());
   if (!kept) return;
   const auto& log = kept->log();
   report.holds_overdue_events = log.is_overdue();

@@ -96,11 +96,11 @@ private:
 
   internal::log_disk disk() const;
   void write(internal::log_writes writes, std::function<void()> then);
-  void fulfil_wish(const identity& topic);
+  void start_requested_replica(const identity& topic);
   void update_record(const identity& topic, const std::function<void(replica_record&)>& change);
   void record_links(const identity& topic);
   void record_holes(const identity& topic, open_log& log);
-  internal::log_company company_of(const identity& topic) const;
+  internal::log_peers company_of(const identity& topic) const;
   expected<unit> review(const identity& topic);
   expected<unit> open(const identity& topic, const identity& domain, time_ms erased_ms);
   std::vector<multicast_deliver> restore_unlogged(const identity& topic, internal::kept_topic& log);
@@ -119,7 +119,7 @@ private:
   topic_shell& shell_;
   std::map<identity, open_log> open_;
   std::map<identity, std::vector<internal::log_label>> closed_;
-  std::map<identity, topic_retention> wishes_; ///< to keep topics whose domain is not known yet
+  std::map<identity, topic_retention> requested_replicas_; ///< to keep topics whose domain is not known yet
   std::set<identity> unreviewed_, touched_;
   /// The keepers to which each log was offered since the start, with the times of their statements.
   std::map<identity, std::map<identity, time_ms>> offered_to_;

@@ -287,11 +287,11 @@ void topic_shell::stop() {
 }
 
 void topic_shell::hand_over(time_ms until) {
-  const bool awaits_keeper = logs_->hand_over();
+  const bool awaits_replica = logs_->hand_over();
   flush();
   std::uint64_t events = publishing_.waiting();
   run([&](auto& out) { events += machine().hand_over(now(), out); });
-  if ((events > 0 || awaits_keeper || !logs_->are_committed()) && now() < until) {
+  if ((events > 0 || awaits_replica || !logs_->are_committed()) && now() < until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }

@@ -199,7 +199,7 @@ private:
     expected<unit> add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer);
     std::shared_ptr<event_signer> signer_with(const key_pair& pair) const;
 
-    // topic_places.cpp
+    // topic_slots.cpp
     bool has_room_for(const identity& topic) const;
     void await_room(const publisher_key& key, publication first);
     void publish_placed();
@@ -346,7 +346,7 @@ private:
   identity carrier_of(const identity& domain) const;
 
   // topic_files.cpp
-  expected<internal::kept_topic*> log_of_keeper(const identity& topic);
+  expected<internal::kept_topic*> log_of_replica(const identity& topic);
   expected<unit> take_statements(const identity& author, const std::vector<bytes>& bodies);
   expected<std::vector<bytes>> events_after(const identity& topic, const std::string& cursor);
   expected<unit> take_holdings(const identity& author, const std::string& holdings);

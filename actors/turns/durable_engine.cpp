@@ -9,7 +9,7 @@
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -431,7 +431,7 @@ expected<std::vector<stored_value>> turn_shell::scan(std::string_view prefix, st
 expected<std::vector<given_up_message>> turn_shell::given_up(std::uint64_t after, std::size_t limit) {
   const step machine{*this};
   HANSE_TRY(const auto* rows, machine->rows());
-  return internal::scan_given_up(*rows, after, limit);
+  return internal::scan_dead_letters(*rows, after, limit);
 }
 
 } // namespace
@@ -442,8 +442,8 @@ expected<unit> internal::with_machine(durable_engine& engine,
   return error{errc::unsupported_protocol, "this needs a durable engine that a node has opened"};
 }
 
-expected<unit> internal::run_chore(const node_core& core, const identity& id,
-                                   std::function<expected<unit>(turn_machine&)> chore, time_ms patience_ms) {
+expected<unit> internal::run_maintenance(const node_core& core, const identity& id,
+                                         std::function<expected<unit>(turn_machine&)> task, time_ms timeout_ms) {
   HANSE_CHECK(check_may_wait());
   const auto engine = core.durable->find(id);
   if (!engine || engine->state().is_closed)
@@ -454,9 +454,9 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
     std::atomic<bool> is_final = false;
   };
   const auto shared = std::make_shared<outcome>();
-  const auto reporting = [shared, chore = std::move(chore)](turn_machine& machine) {
+  const auto reporting = [shared, task = std::move(task)](turn_machine& machine) {
     if (shared->is_taken.exchange(true)) return ok();
-    shared->done = chore(machine);
+    shared->done = task(machine);
     if (shared->done)
       machine.defer([shared] { shared->is_final = true; });
     else
@@ -464,10 +464,10 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
     return shared->done;
   };
   HANSE_CHECK(with_machine(*engine, [&](turn_machine& machine) { return machine.run_between_turns(reporting); }));
-  for (const auto give_up_ms = core.services->now_ms() + patience_ms;;) {
+  for (const auto give_up_ms = core.services->now_ms() + timeout_ms;;) {
     if (core.services->now_ms() >= give_up_ms && !shared->is_taken.exchange(true))
       return error{errc::timed_out, "a handler of the engine has not returned for " +
-                                        std::to_string(patience_ms / 1000) +
+                                        std::to_string(timeout_ms / 1000) +
                                         " s, so nothing was changed; try again, or restart its program"};
     const auto before = engine->state();
     HANSE_CHECK(core.durable->write_and_wait(core, {}));
@@ -476,18 +476,18 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
   }
 }
 
-expected<unit> internal::pause_between_turns(const node_core& core, const identity& id, time_ms patience_ms) {
+expected<unit> internal::pause_between_turns(const node_core& core, const identity& id, time_ms timeout_ms) {
   const auto pause = [](turn_machine& machine) {
     machine.pause();
     return ok();
   };
-  return run_chore(core, id, pause, patience_ms);
+  return run_maintenance(core, id, pause, timeout_ms);
 }
 
 expected<unit> internal::change_objects(const node_core& core, const identity& id,
                                         std::function<expected<unit>(turn_objects&)> change) {
   const auto done = std::make_shared<expected<unit>>(ok());
-  HANSE_CHECK(run_chore(core, id, [done, change = std::move(change)](turn_machine& machine) -> expected<unit> {
+  HANSE_CHECK(run_maintenance(core, id, [done, change = std::move(change)](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
     *done = change(*objects);
     return done->code() == errc::not_found ? ok() : *done;

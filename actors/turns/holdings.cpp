@@ -54,7 +54,7 @@ expected<unit> drop_holdings(node& n, const identity& holder) {
     for (const auto& e : engines) {
       if (!e.is_durable) continue;
       const auto done =
-          run_chore(core, e.id, [holder](turn_machine& machine) { return machine.drop_holdings(holder); });
+          run_maintenance(core, e.id, [holder](turn_machine& machine) { return machine.drop_holdings(holder); });
       if (done.code() != errc::engine_down) HANSE_CHECK(done); // what an ending engine holds stays in the list
     }
   }

@@ -1,7 +1,7 @@
 // The entry point of the `hanse` program.
 // Everything is in the library, so that tests can link another runtime under the same program.
 #include "hanse/actors/base/machine.hpp"
-#include "hanse/lab/platforms/host_luggage.hpp"
+#include "hanse/lab/platforms/host_deployment.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/program/commands/command.hpp"
 

@@ -8,8 +8,8 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms early_retry_ms = 250;
-constexpr time_ms unlogged_patience_ms = 1000; ///< how long an event of 0.5 waits for other logs to supply its past
-constexpr time_ms early_life_ms = 60'000;
+constexpr time_ms unlogged_timeout_ms = 1000; ///< how long an event of 0.5 waits for other logs to supply its past
+constexpr time_ms early_entry_ttl_ms = 60'000;
 constexpr time_ms drop_warning_pause_ms = 60'000;
 constexpr time_ms timer_delay_max_ms = 60'000; ///< a later timer shows that the node has slept
 /// How long expiry waits for further members, because the first one that answers may have been away, too.
@@ -62,7 +62,7 @@ expected<unit> kept_topic::publish(const std::shared_ptr<event_signer>& signer, 
 }
 
 void kept_topic::subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now,
-                           keeper_wait wait) {
+                           replica_wait wait) {
   survives(readers_.open(token, history, began_ms, wait, now));
 }
 
@@ -105,10 +105,10 @@ bool kept_topic::place(const early_entry& e, time_ms now) {
   if (!log_->lacks_some_of(entry.range, now)) return true;
   if (e.origin == live_origin::earlier ? is_paused() : !has_room() || is_full()) return false;
   if (!log_->fits(entry)) {
-    const bool has_waited = readers_.is_current() && now >= e.came_ms + unlogged_patience_ms && !fetch_.is_busy(now);
+    const bool has_waited = readers_.is_current() && now >= e.came_ms + unlogged_timeout_ms && !fetch_.is_busy(now);
     if (e.origin == live_origin::logged || (e.origin == live_origin::unlogged && !has_waited)) return false;
     for (const auto& [chain, seq] : entry.needs) {
-      const auto top = log_->tops().mark_of(chain), last = std::min(seq, context_.host.live_mark(chain));
+      const auto top = log_->tops().mark_of(chain), last = std::min(seq, context_.host.live_watermark(chain));
       if (top < last)
         append_gap(gap_entry({chain, top + 1, last}, top == 0 ? gap_reason::not_kept : gap_reason::lost, now), now);
     }
@@ -131,7 +131,7 @@ void kept_topic::offer(entry_ptr entry, live_origin origin, time_ms now) {
 void kept_topic::place_early(time_ms now) {
   if (now < early_ms_) return;
   for (auto& e : std::exchange(early_, {})) {
-    if (place(e, now) || (e.origin == live_origin::logged && now >= e.came_ms + early_life_ms))
+    if (place(e, now) || (e.origin == live_origin::logged && now >= e.came_ms + early_entry_ttl_ms))
       early_bytes_ -= e.entry->size();
     else
       early_.push_back(std::move(e));
@@ -142,15 +142,15 @@ void kept_topic::place_early(time_ms now) {
 // --- keeping ---
 
 void kept_topic::follow_role() {
-  const auto& retention = context_.company.retention;
+  const auto& retention = context_.peers.retention;
   if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) {
     log_->set_kind(kind);
     if (retention) readers_.begin_copying();
-    context_.is_healing |= retention && log_->has_gaps(); // a subscriber may come before `heal` has seen the holes
+    context_.is_repairing |= retention && log_->has_gaps(); // a subscriber may come before `heal` has seen the holes
   }
   std::vector<topic_retention> others;
-  for (const auto& [node, has_disk] : context_.company.keepers)
-    if (const auto theirs = context_.company.retention_of(node)) others.push_back(*theirs);
+  for (const auto& [node, has_disk] : context_.peers.replicas)
+    if (const auto theirs = context_.peers.retention_of(node)) others.push_back(*theirs);
   const topic_retention of_tail{tail_age_ms, context_.host.limits.kept_event_bytes.size()};
   const auto is_shorter = [&retention](const topic_retention& other) {
     return retention && other != *retention && other.age_ms <= retention->age_ms &&
@@ -160,7 +160,7 @@ void kept_topic::follow_role() {
   // events, so that publishers go on while any keeper takes them.
   const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
   log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
-  log_->erase_until(context_.company.erased_ms);
+  log_->erase_until(context_.peers.erased_ms);
 }
 
 /// Suspends a replica's expiry after a start or a sleep, until other members have told it of new replicas.
@@ -171,7 +171,7 @@ void kept_topic::follow_absence(time_ms now) {
     if (agreement == keeper_agreement::some) absence_->over_ms = std::min(absence_->over_ms, now + further_members_ms);
     if (agreement == keeper_agreement::all || now >= absence_->over_ms) absence_.reset();
   }
-  log_->suspend_expiry(absence_ && context_.company.retention);
+  log_->suspend_expiry(absence_ && context_.peers.retention);
 }
 
 /// Copies a page of the second log, and ends that log when all of it is committed here.
@@ -190,11 +190,11 @@ void kept_topic::take_second_log(time_ms now) {
   }
 }
 
-void kept_topic::heal(time_ms now) {
-  if (log_->take_change_of_holes()) healing_.review(log_->holes(now), now);
-  healing_.ask(*log_, now);
-  const bool is_healing = healing_.is_busy() || log_->is_filling() || second_log_ || import_ != import_stage::none;
-  if (std::exchange(context_.is_healing, is_healing) && !is_healing) readers_.wake({}, now);
+void kept_topic::repair_holes(time_ms now) {
+  if (log_->take_change_of_holes()) repair_.review(log_->holes(now), now);
+  repair_.ask(*log_, now);
+  const bool is_repairing = repair_.is_busy() || log_->is_filling() || second_log_ || import_ != import_stage::none;
+  if (std::exchange(context_.is_repairing, is_repairing) && !is_repairing) readers_.wake({}, now);
 }
 
 // --- commits ---
@@ -243,8 +243,8 @@ log_effects kept_topic::take_effects(time_ms now) {
     }
     place_early(now);
     if (!is_paused()) {
-      heal(now);
-      if (has_caught_up(now) && !is_healing()) readers_.note_caught_up(now);
+      repair_holes(now);
+      if (has_caught_up(now) && !is_repairing()) readers_.note_caught_up(now);
       survives(readers_.ask(now));
       publishing_.seal(*log_, now);
     }
@@ -259,11 +259,11 @@ time_ms kept_topic::next_timer() const {
   if (failure_.code != errc::none || is_paused()) return UINT64_MAX;
   auto next = std::min({early_ms_, publishing_.next_timer(), readers_.next_timer(), poll_ms_, ahead_ms_});
   if (has_room()) next = std::min(next, fetch_.next_timer());
-  if (!log_->is_filling()) next = std::min(next, healing_.next_timer());
+  if (!log_->is_filling()) next = std::min(next, repair_.next_timer());
   if (publishing_.awaits_receipts(*log_)) next = std::min(next, receipt_ms_);
   if (absence_ && log_->is_overdue()) next = std::min(next, absence_->over_ms);
   if (is_committing_) return next;
-  if (news_) next = std::min(next, news_ms_);
+  if (news_) next = std::min(next, notice_ms_);
   return std::min(next, log_->next_trim_ms());
 }
 

@@ -12,7 +12,7 @@ namespace {
 constexpr time_ms poll_pause_min_ms = 1000, poll_pause_max_ms = 320'000; ///< it doubles while nothing happens
 constexpr time_ms live_lead_ms = 200; ///< how long the multicast may take to bring what another log has
 constexpr time_ms receipt_pause_ms = 2;
-constexpr std::size_t ahead_marks_max = 16;
+constexpr std::size_t ahead_watermarks_max = 16;
 constexpr std::size_t first_partners_max = 3;
 constexpr std::size_t deferred_asks_max = 64;
 constexpr std::size_t served_bytes_per_second = 64 << 20; ///< to each member
@@ -23,30 +23,31 @@ constexpr std::size_t served_bytes_per_second = 64 << 20; ///< to each member
 
 /// A keeper asks all new neighbours, because any of them may hold events for it. A tail asks a few, and only keepers
 /// while one is near.
-void kept_topic::set_company(log_company company, time_ms now) {
-  const auto before = std::exchange(context_.company, std::move(company));
-  const auto& c = context_.company;
-  const auto is_keeper = [&c](const identity& node) { return c.keepers.contains(node); };
-  const bool has_near_keeper = std::ranges::any_of(c.near, is_keeper);
+void kept_topic::set_peers(log_peers peers, time_ms now) {
+  const auto before = std::exchange(context_.peers, std::move(peers));
+  const auto& c = context_.peers;
+  const auto is_replica = [&c](const identity& node) { return c.replicas.contains(node); };
+  const bool has_near_replica = std::ranges::any_of(c.near, is_replica);
   std::vector<identity> met;
   for (const auto& node : c.near) {
     const bool is_new = std::ranges::find(before.near, node) == before.near.end() ||
-                        is_keeper(node) != before.keepers.contains(node) || (c.retention && !before.retention);
-    if (is_new && (c.retention || (met.size() < first_partners_max && (is_keeper(node) || !has_near_keeper))))
+                        is_replica(node) != before.replicas.contains(node) || (c.retention && !before.retention);
+    if (is_new && (c.retention || (met.size() < first_partners_max && (is_replica(node) || !has_near_replica))))
       met.push_back(node);
   }
   for (const auto& node : met) {
     fetch_.wake(node, now);
-    healing_.search_again(node, now);
+    repair_.search_again(node, now);
   }
   if (!met.empty()) may_skip_ = true;
-  if (!met.empty() || c.keepers != before.keepers || c.facts != before.facts || c.erased_ms != before.erased_ms ||
+  if (!met.empty() || c.replicas != before.replicas || c.facts != before.facts || c.erased_ms != before.erased_ms ||
       c.near != before.near)
     readers_.wake(met, now);
   // An operator who shortens the retention wants events to go, whether or not another member is in reach.
   if (c.retention && before.retention && c.retention->age_ms < before.retention->age_ms) absence_.reset();
   follow_role();
-  if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
+  if (c.replicas != before.replicas || c.has_joined != before.has_joined)
+    poll_soon(met.empty() ? 0 : live_lead_ms, now);
   if (c.is_unused && !before.is_unused) {
     offer_unconfirmed();
     if (is_offering()) look(now);
@@ -69,45 +70,45 @@ void kept_topic::look(time_ms now) {
 
 void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_ms now) {
   if (mark.seq <= log_->tops().mark_of(mark.chain)) return;
-  if (auto& marks = ahead_[node]; marks.size() < ahead_marks_max) marks.push_back(mark);
+  if (auto& marks = ahead_[node]; marks.size() < ahead_watermarks_max) marks.push_back(mark);
   ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
 }
 
 /// Each question names the tops, so a keeper fetches what it lacks of them.
-void kept_topic::offer_to_keepers(time_ms now) {
+void kept_topic::offer_to_replicas(time_ms now) {
   offered_.clear();
   log_->forget_receipts();
   offer_ticket_ = context_.last_ticket;
-  if (!context_.company.retention) offered_ = log_->tops().marks;
+  if (!context_.peers.retention) offered_ = log_->tops().marks;
   if (is_offering()) look(now);
 }
 
 /// Lets an unused log offer the events that no keeper has confirmed. Such a log closes when its offer ends, and keepers
 /// could then get those events only from their publishers, which may lose their disks.
 void kept_topic::offer_unconfirmed() {
-  if (!context_.company.is_unused) return;
+  if (!context_.peers.is_unused) return;
   for (const auto& chain : log_->unsafe_chains(SIZE_MAX)) offered_[chain] = log_->tops().mark_of(chain);
 }
 
 /// Returns the retention of a keeper, if this log owes its events to such keepers.
 std::optional<topic_retention> kept_topic::longest_retention_of(const identity& node) const {
-  const auto theirs = context_.company.retention_of(node);
-  return theirs && log_->custody().is_longest(*theirs) ? theirs : std::nullopt;
+  const auto theirs = context_.peers.retention_of(node);
+  return theirs && log_->drop_guard().is_longest(*theirs) ? theirs : std::nullopt;
 }
 
 /// Asks one keeper for each of the longest retentions, a neighbour if possible. The retention of this log is among them
 /// while own events wait for a receipt, because a keeper with a shorter one may have dropped those events.
-void kept_topic::ask_longest_keepers(time_ms now) {
-  const auto& company = context_.company;
+void kept_topic::ask_longest_replicas(time_ms now) {
+  const auto& peers = context_.peers;
   std::map<std::pair<time_ms, std::uint64_t>, std::vector<identity>> by_retention;
   const bool awaits_receipt = !log_->unsafe_chains(1).empty();
-  for (const auto& [node, has_disk] : company.keepers) {
-    const auto theirs = company.retention_of(node);
-    if (theirs && (log_->custody().is_longest(*theirs) || (awaits_receipt && theirs == company.retention)))
+  for (const auto& [node, has_disk] : peers.replicas) {
+    const auto theirs = peers.retention_of(node);
+    if (theirs && (log_->drop_guard().is_longest(*theirs) || (awaits_receipt && theirs == peers.retention)))
       by_retention[{theirs->age_ms, theirs->size_bytes}].push_back(node);
   }
   for (const auto& [retention, nodes] : by_retention) {
-    const auto near = std::ranges::find_first_of(nodes, company.near);
+    const auto near = std::ranges::find_first_of(nodes, peers.near);
     fetch_.add(near != nodes.end() ? *near : nodes[context_.host.random.below(nodes.size())], now);
   }
 }
@@ -126,27 +127,27 @@ std::vector<chain_key> kept_topic::wanted_receipts(const identity& from) const {
 }
 
 bool kept_topic::hand_over(time_ms now) {
-  const auto keeper = context_.any_keeper();
-  if (log_->unsafe_own_events() == 0 || std::ranges::find(context_.company.near, keeper) == context_.company.near.end())
+  const auto replica = context_.any_replica();
+  if (log_->unsafe_own_events() == 0 || std::ranges::find(context_.peers.near, replica) == context_.peers.near.end())
     return false;
-  fetch_.add(keeper, now);
+  fetch_.add(replica, now);
   return true;
 }
 
 void kept_topic::reconcile(time_ms now) {
-  const auto& company = context_.company;
+  const auto& peers = context_.peers;
   if (now >= poll_ms_) {
     for (const auto& node : context_.partners(1)) fetch_.add(node, now);
     const bool is_crowded =
-        !company.retention && log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
-    const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
-    const auto keeper = company.has_joined && needs_keeper ? context_.any_keeper() : identity{};
-    fetch_.add(keeper, now);
+        !peers.retention && log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
+    const bool needs_replica = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
+    const auto replica = peers.has_joined && needs_replica ? context_.any_replica() : identity{};
+    fetch_.add(replica, now);
     // Any other keeper may have dropped earlier events, and can then confirm none.
     const bool needs_longest =
-        (keeper && !longest_retention_of(keeper)) || log_->is_overdue() || (company.is_unused && is_offering());
-    if (company.has_joined && needs_longest) ask_longest_keepers(now);
-    healing_.review(log_->holes(now), now);
+        (replica && !longest_retention_of(replica)) || log_->is_overdue() || (peers.is_unused && is_offering());
+    if (peers.has_joined && needs_longest) ask_longest_replicas(now);
+    repair_.review(log_->holes(now), now);
     may_skip_ = true;
     poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
     poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
@@ -163,30 +164,30 @@ void kept_topic::reconcile(time_ms now) {
       for (const auto& node : context_.partners(1)) fetch_.add(node, now);
     receipt_ms_ = now + live_lead_ms / 4;
   }
-  if (news_ && now >= news_ms_ && !is_committing_) {
-    for (const auto& node : company.near)
-      if (node != news_->first) context_.send(node, log_news{news_->second});
+  if (news_ && now >= notice_ms_ && !is_committing_) {
+    for (const auto& node : peers.near)
+      if (node != news_->first) context_.send(node, log_notice{news_->second});
     news_.reset();
-    news_ms_ = now + live_lead_ms;
+    notice_ms_ = now + live_lead_ms;
   }
   if (!has_room()) return;
   for (const auto& gap : fetch_.gaps(log_->tops(), {}, now)) append_gap(gap, now);
   if (const auto next = fetch_.next(now)) {
     auto ask = fetch_.ask(next->second, log_->tops());
     if (is_full()) ask.page_bytes = 0;
-    ask.may_skip = may_skip_ && !company.retention;
+    ask.may_skip = may_skip_ && !peers.retention;
     // The offer grows with each question. If it grew with each event, it would never end in a busy topic.
     if (is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
     context_.send(next->first, ask);
   }
-  if (company.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
+  if (peers.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
 }
 
 std::vector<identity> kept_topic::awaited_keepers() const {
-  std::set<identity> keepers;
-  readers_.add_silent_keepers(keepers);
-  return {keepers.begin(), keepers.end()};
+  std::set<identity> replicas;
+  readers_.add_silent_replicas(replicas);
+  return {replicas.begin(), replicas.end()};
 }
 
 // --- answers ---
@@ -201,7 +202,7 @@ expected<unit> kept_topic::receive(const identity& from, byte_view body, time_ms
 /// A keeper with one of the longest retentions has dropped only what nobody has to keep. Other logs confirm just the
 /// events after the last one that they lack.
 void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
-  const auto theirs = answer.medium == log_medium::keeper ? context_.company.retention_of(from) : std::nullopt;
+  const auto theirs = answer.medium == log_medium::replica ? context_.peers.retention_of(from) : std::nullopt;
   const bool is_longest = theirs && longest_retention_of(from);
   for (auto r = answer.receipts.begin(); r != answer.receipts.end(); ++r) {
     const auto& chain = r->chain;
@@ -209,12 +210,12 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
     const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
     if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
     // A keeper with this log's retention has dropped only what this log may drop, too.
-    if (theirs) log_->note_safe(theirs == context_.company.retention ? chain_range{chain, 1, r->seq} : held);
+    if (theirs) log_->note_safe(theirs == context_.peers.retention ? chain_range{chain, 1, r->seq} : held);
     if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that keeper may have ended since
     log_->note_receipt(*theirs, *r);
     const auto o = offered_.find(chain);
     if (o == offered_.end()) continue;
-    if (!log_->tops().marks.contains(chain) || log_->custody().owed_until({chain, o->second}, 0) == 0)
+    if (!log_->tops().marks.contains(chain) || log_->drop_guard().owed_until({chain, o->second}, 0) == 0)
       offered_.erase(o);
   }
 }
@@ -224,11 +225,11 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
 void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now) {
   fetch_.forget(from);
   if (ranges.empty()) return;
-  fetch_.add(from, context_.company.has_joined ? now : now + live_lead_ms);
-  if (!context_.company.has_joined || !std::exchange(may_skip_, false) || context_.company.retention) return;
+  fetch_.add(from, context_.peers.has_joined ? now : now + live_lead_ms);
+  if (!context_.peers.has_joined || !std::exchange(may_skip_, false) || context_.peers.retention) return;
   for (const auto& o : ranges) {
     const auto& chain = o.range.chain;
-    const auto live = context_.host.live_mark(chain), top = log_->tops().mark_of(chain);
+    const auto live = context_.host.live_watermark(chain), top = log_->tops().mark_of(chain);
     const auto last = live > top ? std::min(live, o.range.last) : o.range.last;
     if (last <= top || publishing_.is_open(chain)) continue;
     append_gap(gap_entry({chain, top + 1, last}, gap_reason::lost, o.stored_ms), now);
@@ -237,27 +238,27 @@ void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ran
 }
 
 void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
-  if (answer.ticket.reader == log_healing::reader) {
-    for (const auto& entry : healing_.take(from, std::move(answer), *log_, now))
+  if (answer.ticket.reader == log_repair::reader) {
+    for (const auto& entry : repair_.take(from, std::move(answer), *log_, now))
       if (survives(log_->append(entry, now))) news_ = {from, {entry->range.chain, entry->range.last}};
     return;
   }
   if (answer.ticket.reader != 0) return readers_.take(from, std::move(answer), now);
   if (!fetch_.expects(from, answer.ticket)) return;
-  const bool is_keeper = answer.medium == log_medium::keeper && context_.company.retention_of(from);
+  const bool is_replica = answer.medium == log_medium::replica && context_.peers.retention_of(from);
   take_receipts(from, answer);
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);
   for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
     if (!survives(log_->append(entry, now))) return fetch_.forget(from);
-    if (is_keeper) log_->note_safe(entry->range);
+    if (is_replica) log_->note_safe(entry->range);
     news_ = {from, {entry->range.chain, entry->range.last}};
   }
 }
 
-void kept_topic::take(const identity& from, const log_news& news, time_ms now) {
+void kept_topic::take(const identity& from, const log_notice& news, time_ms now) {
   note_ahead(from, news.mark, now);
-  healing_.note_news(from, now);
+  repair_.note_new_events(from, now);
 }
 
 // --- questions ---
@@ -290,7 +291,7 @@ void kept_topic::give_receipts(const identity& to, const log_ask& ask, log_answe
   }
   for (const auto& chain : ask.receipts) {
     if (log_->is_filling() || answer.receipts.size() + 2 > log_receipts_max) return;
-    const auto seq = healing_.receipt(to, {chain, log_->stored_top(chain)}, now);
+    const auto seq = repair_.receipt(to, {chain, log_->stored_top(chain)}, now);
     if (const auto missing = std::min(log_->last_missing(chain, now), seq); missing != 0)
       answer.receipts.push_back({chain, missing});
     answer.receipts.push_back({chain, seq});
@@ -301,10 +302,10 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
   auto* allowance = allowance_of(to, now);
   if (!allowance) return;
   log_answer a{ask.ticket};
-  a.medium = log_->label().kind == log_kind::whole ? log_medium::keeper
+  a.medium = log_->label().kind == log_kind::whole ? log_medium::replica
              : context_.host.has_disk              ? log_medium::disk
                                                    : log_medium::memory;
-  if (log_->take_change_of_holes()) healing_.review(log_->holes(now), now);
+  if (log_->take_change_of_holes()) repair_.review(log_->holes(now), now);
   give_receipts(to, ask, a, now);
   const auto few = std::min(join_history_max, context_.host.limits.kept_events.size());
   if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
@@ -312,8 +313,8 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
   if (!a.is_skip) {
     auto page = log_->read(ask.from, ask.page_bytes, ask.free_until_ms);
     if (!page) return static_cast<void>(survives(page.error()));
-    const bool is_catching_up = context_.company.retention && !readers_.is_current() && ask.ticket.reader != 0;
-    const bool may_fill = context_.is_healing && !page->obstacles.empty() && ask.ticket.reader != log_healing::reader;
+    const bool is_catching_up = context_.peers.retention && !readers_.is_current() && ask.ticket.reader != 0;
+    const bool may_fill = context_.is_repairing && !page->obstacles.empty() && ask.ticket.reader != log_repair::reader;
     if (page->entries.empty() && (is_catching_up || may_fill)) return; // the reader asks again
     a.page = *std::move(page);
   }

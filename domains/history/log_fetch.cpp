@@ -7,14 +7,14 @@ namespace hanse::internal {
 
 namespace {
 
-constexpr time_ms fetch_patience_ms = 400;       ///< then the next node is asked, too
-constexpr time_ms fetch_retry_ms = 1000;         ///< doubles with each try
-constexpr time_ms fetch_retry_max_ms = 30'000;   ///< an answer also counts for so long
-constexpr std::uint32_t fetch_tries_max = 3;     ///< at a node that nobody waits for
-constexpr time_ms others_patience_ms = 3000;     ///< how long a gap waits for nodes that are no keepers
-constexpr time_ms quick_page_ms = 2000;          ///< after a quicker page, the next one is twice as large
-constexpr time_ms stranger_patience_ms = 10'000; ///< an unknown publisher may turn out to be a new member
-constexpr time_ms lagging_patience_ms = 10'000;  ///< how long a gap waits for a keeper that has not got so far
+constexpr time_ms log_fetch_timeout_ms = 400;   ///< then the next node is asked, too
+constexpr time_ms fetch_retry_ms = 1000;        ///< doubles with each try
+constexpr time_ms fetch_retry_max_ms = 30'000;  ///< an answer also counts for so long
+constexpr std::uint32_t fetch_tries_max = 3;    ///< at a node that nobody waits for
+constexpr time_ms others_timeout_ms = 3000;     ///< how long a gap waits for nodes that are no keepers
+constexpr time_ms quick_page_ms = 2000;         ///< after a quicker page, the next one is twice as large
+constexpr time_ms stranger_timeout_ms = 10'000; ///< an unknown publisher may turn out to be a new member
+constexpr time_ms lagging_timeout_ms = 10'000;  ///< how long a gap waits for a keeper that has not got so far
 constexpr std::size_t fetch_strangers_max = 64;
 
 /// In a chain without a mark, the cursor's date may cover the first events.
@@ -28,28 +28,28 @@ bool has_gap(const std::vector<log_obstacle>& obstacles) {
 
 } // namespace
 
-std::optional<topic_retention> log_company::retention_of(const identity& node) const {
-  const auto has_disk = [](const auto& keeper) { return keeper.second; };
-  const auto keeper = keepers.find(node);
-  if (keeper == keepers.end() || (!keeper->second && std::ranges::any_of(keepers, has_disk))) return std::nullopt;
+std::optional<topic_retention> log_peers::retention_of(const identity& node) const {
+  const auto has_disk = [](const auto& replica) { return replica.second; };
+  const auto replica = replicas.find(node);
+  if (replica == replicas.end() || (!replica->second && std::ranges::any_of(replicas, has_disk))) return std::nullopt;
   return facts.at(node).retention;
 }
 
 std::vector<identity> log_context::partners(std::size_t count) {
-  auto nodes = company.near;
+  auto nodes = peers.near;
   for (auto i = nodes.size(); i > 1; --i) std::swap(nodes[i - 1], nodes[host.random.below(i)]);
-  std::stable_partition(nodes.begin(), nodes.end(), [this](const auto& n) { return company.keepers.contains(n); });
+  std::stable_partition(nodes.begin(), nodes.end(), [this](const auto& n) { return peers.replicas.contains(n); });
   nodes.resize(std::min(nodes.size(), count));
-  if (const auto keeper = nodes.empty() && company.has_joined ? any_keeper() : identity{}) nodes.push_back(keeper);
+  if (const auto replica = nodes.empty() && peers.has_joined ? any_replica() : identity{}) nodes.push_back(replica);
   return nodes;
 }
 
-identity log_context::any_keeper() {
+identity log_context::any_replica() {
   std::vector<identity> nodes;
-  for (const auto& node : company.near)
-    if (company.keepers.contains(node)) nodes.push_back(node);
+  for (const auto& node : peers.near)
+    if (peers.replicas.contains(node)) nodes.push_back(node);
   if (nodes.empty())
-    for (const auto& [node, has_disk] : company.keepers) nodes.push_back(node);
+    for (const auto& [node, has_disk] : peers.replicas) nodes.push_back(node);
   return nodes.empty() ? identity{} : nodes[host.random.below(nodes.size())];
 }
 
@@ -90,20 +90,21 @@ void log_fetch::clear() {
 /// A keeper that gets sync files speaks for its site. A subscriber that hears it does not wait for the keepers beyond
 /// those files, unless it insists.
 bool log_fetch::is_awaited(const identity& node) const {
-  const auto& company = context_.company;
-  const auto keeper = company.keepers.find(node);
-  if (reader_ == 0 || !is_stuck() || has_timed_out_ || keeper == company.keepers.end() || !keeper->second) return false;
+  const auto& peers = context_.peers;
+  const auto replica = peers.replicas.find(node);
+  if (reader_ == 0 || !is_stuck() || has_timed_out_ || replica == peers.replicas.end() || !replica->second)
+    return false;
   const auto has_only_files_of_it = [&](const auto& other) {
     const auto& [id, facts] = other;
     const auto s = sources_.find(id);
     const bool is_heard = !id || (s != sources_.end() && s->second.obstacles);
     return is_heard && id != node && facts.linked && std::ranges::count(*facts.linked, node) == 0;
   };
-  return insists_ || std::ranges::count(company.near, node) != 0 ||
-         std::ranges::none_of(company.facts, has_only_files_of_it);
+  return insists_ || std::ranges::count(peers.near, node) != 0 ||
+         std::ranges::none_of(peers.facts, has_only_files_of_it);
 }
 
-std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
+std::optional<std::pair<identity, log_request_tag>> log_fetch::next(time_ms now) {
   if (busy_ && now < busy_->second) return std::nullopt;
   busy_.reset();
   auto best = sources_.end();
@@ -120,15 +121,15 @@ std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
   if (s.number == 0) s.number = ++context_.last_ticket;
   if (s.tries == 0) {
     s.asked_ms = now;
-    busy_ = {node, now + std::max(fetch_patience_ms, 2 * round_trip_ms_)};
+    busy_ = {node, now + std::max(log_fetch_timeout_ms, 2 * round_trip_ms_)};
   }
   s.obstacles.reset();
   const auto pause_ms = std::max(fetch_retry_ms, 4 * round_trip_ms_) << std::min(s.tries++, 5U);
   s.ask_ms = now + std::min(pause_ms, fetch_retry_max_ms);
-  return std::pair{node, log_ticket{reader_, s.number}};
+  return std::pair{node, log_request_tag{reader_, s.number}};
 }
 
-log_ask log_fetch::ask(const log_ticket& ticket, const topic_cursor& from) const {
+log_ask log_fetch::ask(const log_request_tag& ticket, const topic_cursor& from) const {
   const auto page_bytes = std::min(page_bytes_, context_.host.limits.held_event_bytes.size());
   log_ask question{ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
   question.free_until_ms = free_until_ms();
@@ -138,12 +139,12 @@ log_ask log_fetch::ask(const log_ticket& ticket, const topic_cursor& from) const
 
 bool log_fetch::is_busy(time_ms now) const {
   const auto is_planned = [now](const auto& s) {
-    return s.second.tries == 0 && !s.second.obstacles && s.second.ask_ms <= now + fetch_patience_ms;
+    return s.second.tries == 0 && !s.second.obstacles && s.second.ask_ms <= now + log_fetch_timeout_ms;
   };
   return (busy_ && now < busy_->second) || std::ranges::any_of(sources_, is_planned);
 }
 
-std::vector<identity> log_fetch::silent_keepers() const {
+std::vector<identity> log_fetch::silent_replicas() const {
   std::vector<identity> nodes;
   for (const auto& [node, s] : sources_)
     if (s.tries > 1 && is_awaited(node)) nodes.push_back(node);
@@ -160,7 +161,7 @@ time_ms log_fetch::next_timer() const {
 
 // --- answers ---
 
-bool log_fetch::expects(const identity& from, const log_ticket& ticket) const {
+bool log_fetch::expects(const identity& from, const log_request_tag& ticket) const {
   const auto s = sources_.find(from);
   return s != sources_.end() && s->second.number != 0 && s->second.number == ticket.number;
 }
@@ -217,7 +218,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
   };
   const auto put_off = [&](time_ms pause_ms) { // only a keeper must be heard
     s = {now + pause_ms, ++last_rank_};
-    if (!context_.company.keepers.contains(from)) forget(from);
+    if (!context_.peers.replicas.contains(from)) forget(from);
     return std::vector<entry_ptr>{};
   };
   const auto blame = [&](const error& why) {
@@ -242,7 +243,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
         return blame({errc::bad_value, "a part of a large body is too small"});
       const auto had = body_.size();
       if (!complete_body(packed, answer))
-        return body_.size() > had ? std::vector<entry_ptr>{} : put_off(fetch_patience_ms / 4);
+        return body_.size() > had ? std::vector<entry_ptr>{} : put_off(log_fetch_timeout_ms / 4);
     }
     auto entry = open_entry(context_.host.topic, std::move(packed));
     if (!entry) return blame(entry.error());
@@ -250,7 +251,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
     mark = range.last;
   }
   if (const auto verified = verify(entries, are_stored); !verified) return blame(verified.error());
-  if (entries.empty()) return put_off(fetch_patience_ms / 4);
+  if (entries.empty()) return put_off(log_fetch_timeout_ms / 4);
   body_ = {};
   ask_the_blocked_again(now);
   return entries;
@@ -267,12 +268,12 @@ std::optional<std::vector<log_obstacle>> log_fetch::take_obstacles(const identit
 
 /// Returns until when a gap waits for nodes that are no keepers. A subscriber gives them that time at each new place,
 /// because a slow one takes longer than that to read what they have sent. Precondition: `is_stuck`.
-time_ms log_fetch::patience_end(const topic_cursor& at, time_ms now) {
+time_ms log_fetch::wait_deadline(const topic_cursor& at, time_ms now) {
   if (reader_ != 0 && halted_at_ != at.marks) {
     halted_at_ = at.marks;
     halted_ms_ = now;
   }
-  return std::max(*stuck_ms_, halted_ms_) + others_patience_ms;
+  return std::max(*stuck_ms_, halted_ms_) + others_timeout_ms;
 }
 
 /// Whether all nodes that can be reached have given an answer that fits the cursor. Asks those that have not.
@@ -282,43 +283,43 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
     return o.range.first <= mark || !continues(at, mark, o.range.first);
   };
   const bool is_new = !std::exchange(stuck_ms_, stuck_ms_.value_or(now));
-  for (const auto& [node, has_disk] : context_.company.keepers) {
+  for (const auto& [node, has_disk] : context_.peers.replicas) {
     const auto s = sources_.find(node);
     if ((is_new || has_disk) && (s == sources_.end() || s->second.ask_ms == UINT64_MAX)) add(node, now);
   }
-  const auto patience_ms = patience_end(at, now);
+  const auto wait_until_ms = wait_deadline(at, now);
   bool are_complete = true;
   for (auto i = sources_.begin(); i != sources_.end();) {
     const auto node = i->first;
     auto& s = i++->second;
     if (s.obstacles && (std::ranges::any_of(*s.obstacles, is_stale) ||
                         (s.is_refused && context_.host.may_publish(s.obstacles->front().range.chain.publisher)))) {
-      s = {now + fetch_patience_ms / 4, s.rank};
-      if (!context_.company.keepers.contains(node)) {
+      s = {now + log_fetch_timeout_ms / 4, s.rank};
+      if (!context_.peers.replicas.contains(node)) {
         forget(node);
         continue;
       }
     }
     if (s.obstacles && now < s.ask_ms) continue;
-    if (!is_awaited(node) && (now >= patience_ms || s.tries > 1)) continue;
-    if (s.tries > 1 && std::ranges::count(context_.company.near, node) == 0) continue; // see `absentees`
-    if (!is_awaited(node)) verdict_ms_ = patience_ms;
+    if (!is_awaited(node) && (now >= wait_until_ms || s.tries > 1)) continue;
+    if (s.tries > 1 && std::ranges::count(context_.peers.near, node) == 0) continue; // see `absentees`
+    if (!is_awaited(node)) verdict_ms_ = wait_until_ms;
     are_complete = false;
   }
   // A node that has just started may have missed a new keeper, so a subscriber first lets one member list the keepers.
-  const bool may_wait = reader_ != 0 && now < *stuck_ms_ + others_patience_ms;
+  const bool may_wait = reader_ != 0 && now < *stuck_ms_ + others_timeout_ms;
   if (are_complete && may_wait && context_.host.agreement(0) == keeper_agreement::none) {
-    verdict_ms_ = now + fetch_patience_ms / 4;
+    verdict_ms_ = now + log_fetch_timeout_ms / 4;
     return false;
   }
   return are_complete;
 }
 
-absent_keepers log_fetch::absentees(const std::vector<log_obstacle>& here, time_ms now) const {
-  absent_keepers absent{context_.company, insists_, now};
-  if (context_.company.retention) absent.note_answer({}, here);
+absent_replicas log_fetch::absentees(const std::vector<log_obstacle>& here, time_ms now) const {
+  absent_replicas absent{context_.peers, insists_, now};
+  if (context_.peers.retention) absent.note_answer({}, here);
   for (const auto& [node, s] : sources_) {
-    if (s.obstacles && context_.company.keepers.contains(node)) absent.note_answer(node, *s.obstacles);
+    if (s.obstacles && context_.peers.replicas.contains(node)) absent.note_answer(node, *s.obstacles);
     if (!s.obstacles && is_awaited(node)) absent.note_absence(node);
   }
   return absent;
@@ -331,7 +332,7 @@ std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
   for (const auto& [node, s] : sources_) {
     if (!s.obstacles || !s.is_refused) continue;
     const auto& range = s.obstacles->front().range;
-    const auto due_ms = strangers_.try_emplace(range.chain.publisher, now).first->second + stranger_patience_ms;
+    const auto due_ms = strangers_.try_emplace(range.chain.publisher, now).first->second + stranger_timeout_ms;
     if (due_ms > now)
       verdict_ms_ = std::min(verdict_ms_, due_ms);
     else if (refused.empty())
@@ -362,14 +363,14 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
   const auto note_old = [&old](const std::vector<log_obstacle>& obstacles) {
     for (const auto& o : obstacles) old.pass(o.range.chain, o.range.first - 1);
   };
-  note(here, heeds_all || context_.company.retention);
+  note(here, heeds_all || context_.peers.retention);
   note_old(here);
   for (const auto& [node, s] : sources_) {
     if (!s.obstacles) continue;
-    const bool is_keeper = context_.company.keepers.contains(node);
-    note(*s.obstacles, heeds_all || is_keeper);
-    if (is_keeper) note_old(*s.obstacles);
-    if (is_keeper && s.obstacles->size() == log_obstacles_max)
+    const bool is_replica = context_.peers.replicas.contains(node);
+    note(*s.obstacles, heeds_all || is_replica);
+    if (is_replica) note_old(*s.obstacles);
+    if (is_replica && s.obstacles->size() == log_obstacles_max)
       known_until = std::min(known_until.value_or(s.obstacles->back().range.chain), s.obstacles->back().range.chain);
   }
   std::vector<entry_ptr> gaps;
@@ -402,7 +403,7 @@ time_ms log_fetch::next_held_date(const std::vector<log_obstacle>& here) const {
 std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, const topic_cursor& at, time_ms now) {
   const auto asked = std::exchange(doubted_, {});
   if (asked.empty()) doubted_ms_ = now;
-  const bool is_patient = reader_ != 0 && !has_timed_out_ && now < doubted_ms_ + lagging_patience_ms;
+  const bool is_patient = reader_ != 0 && !has_timed_out_ && now < doubted_ms_ + lagging_timeout_ms;
   std::vector<entry_ptr> found;
   for (const auto& gap : gaps) {
     auto range = gap->range;
@@ -410,7 +411,7 @@ std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, 
     bool is_doubtful = false, lags = false;
     std::uint64_t old = 0;
     for (const auto& [node, s] : sources_) {
-      if (!s.obstacles || !context_.company.keepers.contains(node) || std::ranges::any_of(*s.obstacles, is_named))
+      if (!s.obstacles || !context_.peers.replicas.contains(node) || std::ranges::any_of(*s.obstacles, is_named))
         continue;
       is_doubtful = true;
       for (const auto& [chain, seq] : s.receipts) {
@@ -431,8 +432,8 @@ std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, 
   }
   if (!doubted_.empty())
     for (auto& [node, s] : sources_)
-      if (s.obstacles && context_.company.keepers.contains(node))
-        s = {asked.empty() ? now : now + fetch_patience_ms, s.rank};
+      if (s.obstacles && context_.peers.replicas.contains(node))
+        s = {asked.empty() ? now : now + log_fetch_timeout_ms, s.rank};
   return found;
 }
 
@@ -446,7 +447,7 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
     return {};
   }
   has_timed_out_ = stuck_ms_ && timeout_ms_ != 0 && now >= *stuck_ms_ + timeout_ms_;
-  if (!are_answers_complete(at, now) || (reader_ != 0 && context_.is_healing)) return {};
+  if (!are_answers_complete(at, now) || (reader_ != 0 && context_.is_repairing)) return {};
   const auto absent = absentees(here, now);
   auto found = absent.empty() ? refusals(now) : std::vector<entry_ptr>{};
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};

@@ -37,8 +37,8 @@ expected<carried_entry> decode_carried(byte_view wire) {
 
 } // namespace
 
-expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor,
-                                                    const std::optional<topic_cursor>& until) const {
+expected<std::vector<bytes>> kept_topic::sync_items_after(topic_cursor& cursor,
+                                                          const std::optional<topic_cursor>& until) const {
   for (const auto& [chain, top] : log_->tops().marks)
     if (until && cursor.mark_of(chain) >= until->mark_of(chain)) cursor.pass(chain, wire_number_max);
   HANSE_TRY(const auto page, log_->read(cursor, log_page_bytes_max, no_date_ms));
@@ -71,7 +71,7 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
     const auto top = log_->tops().mark_of(range.chain);
     if (!log_->lacks_some_of(range, now)) continue;
     if (carried.gap) {
-      if (range.first <= top + 1 && context_.company.keepers.contains(author))
+      if (range.first <= top + 1 && context_.peers.replicas.contains(author))
         append_gap(gap_entry(range, *carried.gap, now), now);
       continue;
     }
@@ -94,9 +94,9 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
 void kept_topic::take_holdings(const identity& author, const topic_cursor& tops, const topic_cursor& before,
                                const topic_cursor& after) {
   absence_.reset(); // the file has brought its writer's records
-  const auto theirs = context_.company.retention_of(author);
+  const auto theirs = context_.peers.retention_of(author);
   if (!theirs) return;
-  const bool is_as_long = theirs == context_.company.retention || log_->custody().is_longest(*theirs);
+  const bool is_as_long = theirs == context_.peers.retention || log_->drop_guard().is_longest(*theirs);
   for (const auto& [chain, top] : tops.marks) {
     const bool can_fill = !log_->has_none_between(chain, before.mark_of(chain), after.mark_of(chain));
     const auto confirmed = can_fill ? before.mark_of(chain) : top;

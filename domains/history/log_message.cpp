@@ -79,7 +79,7 @@ constexpr auto log_message_fields = overloaded{
     [](is<log_answer> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, list_of(m.page.entries, log_page_bytes_max / 128, packed_entry_fields),
         list_of(m.page.obstacles, log_obstacles_max, obstacle_fields), field(m.body_size, event_content_max),
-        field(m.body_offset, event_content_max), m.is_skip, field(m.medium, log_medium::keeper),
+        field(m.body_offset, event_content_max), m.is_skip, field(m.medium, log_medium::replica),
         list_of(m.receipts, log_receipts_max, chain_mark_fields));
     },
     [](is<log_start_ask> auto& m, const auto& f) {
@@ -88,7 +88,7 @@ constexpr auto log_message_fields = overloaded{
     [](is<log_start_answer> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, m.is_known, cursor_field(m.start));
     },
-    [](is<log_news> auto& m, const auto& f) { chain_mark_fields(m.mark, f); },
+    [](is<log_notice> auto& m, const auto& f) { chain_mark_fields(m.mark, f); },
 };
 
 constexpr auto check_log_message = overloaded{

@@ -144,10 +144,10 @@ void log_publishing::note_receipt(const chain_range& range) {
 
 /// Where no keeper has a disk, the topic lives in memory, so nobody waits for a disk.
 bool log_publishing::is_own_log_enough(const topic_log& log) const {
-  const auto has_disk = [](const auto& keeper) { return keeper.second; };
-  const auto& keepers = context_.company.keepers;
-  const bool has_keeper = log.label().kind == log_kind::whole || !keepers.empty();
-  return context_.host.has_disk || (has_keeper && std::ranges::none_of(keepers, has_disk));
+  const auto has_disk = [](const auto& replica) { return replica.second; };
+  const auto& replicas = context_.peers.replicas;
+  const bool has_replica = log.label().kind == log_kind::whole || !replicas.empty();
+  return context_.host.has_disk || (has_replica && std::ranges::none_of(replicas, has_disk));
 }
 
 bool log_publishing::awaits_receipts(const topic_log& log) const {

@@ -21,13 +21,13 @@ void log_readers::set_current() {
 
 // --- where a subscription begins ---
 
-void log_readers::open(std::uint64_t token, topic_cursor from, keeper_wait wait) {
+void log_readers::open(std::uint64_t token, topic_cursor from, replica_wait wait) {
   from.topic = context_.host.topic;
   readers_.try_emplace(token, reader{{context_, token, wait}, std::move(from)});
   context_.out.wakes = true;
 }
 
-expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, keeper_wait wait,
+expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, replica_wait wait,
                                  time_ms now) {
   auto& r = readers_.try_emplace(token, reader{{context_, token, wait}}).first->second;
   std::optional<topic_cursor> start;
@@ -58,7 +58,7 @@ void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
 }
 
 expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms, time_ms now) const {
-  if (history != 0 && context_.is_healing) return std::optional<topic_cursor>{};
+  if (history != 0 && context_.is_repairing) return std::optional<topic_cursor>{};
   HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now));
   if (!start && (log_->label().kind == log_kind::whole || !log_->has_gaps())) start = topic_cursor{context_.host.topic};
   return start;
@@ -83,7 +83,7 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
   }
   if (now >= s.round_ms) {
     for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
-    if (s.pause_ms != 0 && context_.company.has_joined) r.fetch.add(context_.any_keeper(), now);
+    if (s.pause_ms != 0 && context_.peers.has_joined) r.fetch.add(context_.any_replica(), now);
     s.pause_ms = std::clamp(2 * s.pause_ms, search_pause_ms, search_pause_max_ms);
     s.round_ms = now + s.pause_ms;
   }
@@ -95,7 +95,7 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
 void log_readers::take(const identity& from, log_start_answer answer) {
   if (const auto q = inquiries_.find(answer.ticket.reader);
       q != inquiries_.end() && q->second.ticket.number == answer.ticket.number) {
-    if (answer.is_known && context_.company.keepers.contains(from)) take_arrivals(q->second, from, answer.start);
+    if (answer.is_known && context_.peers.replicas.contains(from)) take_arrivals(q->second, from, answer.start);
     return;
   }
   const auto found = readers_.find(answer.ticket.reader);
@@ -104,7 +104,7 @@ void log_readers::take(const identity& from, log_start_answer answer) {
   r.fetch.forget(from);
   r.has_news = true;
   // A tail may have missed whole chains, which its cursor then includes from their beginnings.
-  if (r.searches->history != 0 && !context_.company.keepers.contains(from)) {
+  if (r.searches->history != 0 && !context_.peers.replicas.contains(from)) {
     std::uint64_t old_events = 0;
     if (const auto old = log_->stored_between(0, r.searches->began_ms))
       for (const auto& [chain, seq] : old->marks) old_events += seq - std::min(seq, answer.start.mark_of(chain));
@@ -123,7 +123,7 @@ expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) c
   for (const auto& [chain, seq] : offered) {
     const auto next = offered.upper_bound(chain);
     const bool has_ended = next != offered.end() && next->first.publisher == chain.publisher;
-    const auto live = has_ended ? 0 : context_.host.live_mark(chain);
+    const auto live = has_ended ? 0 : context_.host.live_watermark(chain);
     const auto believed = live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain)));
     start.pass(chain, std::max(believed, had.mark_of(chain)));
   }
@@ -161,7 +161,7 @@ void log_readers::begin_copying() noexcept {
 expected<std::optional<topic_cursor>> log_readers::arrivals_before(time_ms since_ms, time_ms at_ms) const {
   if (log_->label().kind != log_kind::whole) return std::optional<topic_cursor>{};
   HANSE_TRY(auto arrivals, log_->stored_between(0, at_ms));
-  const bool was_keeper = !is_new_keeper_ && (context_.company.keeping_ms <= at_ms || !arrivals.marks.empty());
+  const bool was_keeper = !is_new_keeper_ && (context_.peers.keeping_ms <= at_ms || !arrivals.marks.empty());
   if (!was_keeper && caught_up_ms_ >= at_ms) {
     if (caught_up_ms_ == UINT64_MAX) return std::optional<topic_cursor>{};
     HANSE_TRY(arrivals, log_->stored_between(0, caught_up_ms_ + 1));
@@ -185,7 +185,7 @@ void log_readers::take_arrivals(inquiry& q, const identity& from, const topic_cu
 }
 
 expected<unit> log_readers::inquire(time_ms now) {
-  const auto& company = context_.company;
+  const auto& peers = context_.peers;
   for (auto i = inquiries_.begin(); i != inquiries_.end();) {
     auto& [token, q] = *i;
     const bool is_due = now >= q.round_ms;
@@ -193,12 +193,12 @@ expected<unit> log_readers::inquire(time_ms now) {
       q.pause_ms = std::clamp(2 * q.pause_ms, search_pause_ms, search_pause_max_ms);
       q.round_ms = now + q.pause_ms;
     }
-    if (is_due && company.retention && !q.answered.contains({})) {
+    if (is_due && peers.retention && !q.answered.contains({})) {
       HANSE_TRY(const auto own, arrivals_before(q.since_ms, q.since_ms));
       if (own) take_arrivals(q, {}, *own);
     }
-    bool is_complete = !company.retention || q.answered.contains({});
-    for (const auto& [node, has_disk] : company.keepers) {
+    bool is_complete = !peers.retention || q.answered.contains({});
+    for (const auto& [node, has_disk] : peers.replicas) {
       if (q.answered.contains(node)) continue;
       is_complete = false;
       if (is_due)
@@ -359,12 +359,12 @@ expected<unit> log_readers::ask(time_ms now) {
   return inquire(now);
 }
 
-void log_readers::add_silent_keepers(std::set<identity>& keepers) const {
+void log_readers::add_silent_replicas(std::set<identity>& replicas) const {
   for (const auto token : asking_) {
     const auto& r = readers_.at(token);
-    for (const auto& node : r.fetch.silent_keepers()) keepers.insert(node);
+    for (const auto& node : r.fetch.silent_replicas()) replicas.insert(node);
     if (r.searches && r.searches->pause_ms > 8 * search_pause_ms)
-      for (const auto& [node, has_disk] : context_.company.keepers) keepers.insert(node);
+      for (const auto& [node, has_disk] : context_.peers.replicas) replicas.insert(node);
   }
 }
 

@@ -266,7 +266,7 @@ void topic_log::fill(const chain_key& key, chain& c, const entry_ptr& entry, tim
     if (last < h.row.last) put_hole(key, c, {last + 1, h.reason, h.row});
   }
   if (range.last <= c.top.last) note_seen(*entry);
-  custody_.forget_receipts(key); // a receipt passes the holes that this log could not fill
+  drop_guard_.forget_receipts(key); // a receipt passes the holes that this log could not fill
   changed_.insert(key);
   have_holes_changed_ = true;
   ++uncommitted_fills_;
@@ -420,7 +420,7 @@ std::vector<log_obstacle> topic_log::skippable(const topic_cursor& from, std::ui
 
 void topic_log::set_retention(const topic_retention& retention, const std::vector<topic_retention>& others,
                               std::uint64_t reserve_bytes) {
-  custody_.set_retentions(others, label_.kind == log_kind::whole ? std::optional{retention} : std::nullopt);
+  drop_guard_.set_retentions(others, label_.kind == log_kind::whole ? std::optional{retention} : std::nullopt);
   reserve_bytes_ = reserve_bytes;
   if (is_overdue_) trim_soon();
   if (std::exchange(retention_, retention) == retention) return;
@@ -436,13 +436,13 @@ void topic_log::suspend_expiry(bool is_suspended) {
 void topic_log::note_receipt(const topic_retention& of_giver, chain_mark mark) {
   const auto c = chains_.find(mark.chain);
   mark.seq = c == chains_.end() ? 0 : std::min(mark.seq, c->second.top.last);
-  if (custody_.note_receipt(of_giver, mark) && is_overdue_) trim_soon();
+  if (drop_guard_.note_receipt(of_giver, mark) && is_overdue_) trim_soon();
 }
 
 std::vector<chain_key> topic_log::owed_chains(const topic_retention& retention) const {
   std::vector<chain_key> keys;
   for (const auto& [key, c] : chains_)
-    if (c.totals.events != 0 && custody_.awaits(retention, {key, c.top.last})) keys.push_back(key);
+    if (c.totals.events != 0 && drop_guard_.awaits(retention, {key, c.top.last})) keys.push_back(key);
   return keys;
 }
 
@@ -504,7 +504,7 @@ expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
 }
 
 time_ms topic_log::owed_until(const chain_key& key, const entry_key& entry) const {
-  return entry.size == 0 ? 0 : custody_.owed_until({key, entry.last}, entry.stored_ms);
+  return entry.size == 0 ? 0 : drop_guard_.owed_until({key, entry.last}, entry.stored_ms);
 }
 
 /// Precondition: `first_of` has read that entry.
@@ -543,7 +543,7 @@ expected<bool> topic_log::forget_a_chain(time_ms now) {
   writes_.push_back({key_of(first_epoch_row, key.publisher.wire()), encode_array(next->first.epoch)});
   changed_.insert({key, next->first});
   for (auto* keys : {&heads_, &unsafe_}) keys->erase(key);
-  custody_.forget_receipts(key);
+  drop_guard_.forget_receipts(key);
   tops_.marks.erase(key);
   chains_.erase(oldest);
   return true;

@@ -68,7 +68,7 @@ expected<topic_log::stored_entry> topic_log::read_entry(const chain_key& key, co
 }
 
 expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max, time_ms free_until_ms) const {
-  struct lane {
+  struct chain_reader {
     const chain_key& key;
     const chain& of;
     std::uint64_t mark;
@@ -76,9 +76,10 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     std::deque<entry_key> keys = {};
     time_ms date_ms = 0; ///< of its next entry, once that was read
   };
-  std::multimap<std::pair<std::uint64_t, time_ms>, lane> lanes; // by the position and the date of their next entry
+  std::multimap<std::pair<std::uint64_t, time_ms>, chain_reader>
+      readers; // by the position and the date of their next entry
   std::map<chain_key, log_obstacle> obstacles;
-  const auto go_on = [&](lane l, std::size_t keys_ahead) -> expected<unit> {
+  const auto go_on = [&](chain_reader l, std::size_t keys_ahead) -> expected<unit> {
     if (l.mark >= l.of.stored) return ok();
     l.date_ms = 0;
     if (l.mark == l.of.stored_floor) {
@@ -88,7 +89,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       l.keys.assign(keys.begin(), keys.end());
     }
     const std::pair place{l.keys.front().position, l.keys.front().published_ms};
-    lanes.emplace(place, std::move(l));
+    readers.emplace(place, std::move(l));
     return ok();
   };
   for (const auto& [key, c] : chains_) {
@@ -105,16 +106,16 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   };
   // The position of a hole says what comes after its events, but not what comes before them. So an entry that fills a
   // hole waits while the lanes that it depends on go first.
-  std::vector<std::pair<lane, std::vector<chain_mark>>> waiting;
-  const auto lane_of = [&lanes](const std::vector<chain_mark>& needs) {
-    return std::ranges::find_if(lanes, [&needs](const auto& other) {
+  std::vector<std::pair<chain_reader, std::vector<chain_mark>>> waiting;
+  const auto reader_of = [&readers](const std::vector<chain_mark>& needs) {
+    return std::ranges::find_if(readers, [&needs](const auto& other) {
       const auto is_unread = [&l = other.second](const auto& need) { return need.chain == l.key && need.seq > l.mark; };
       return std::ranges::any_of(needs, is_unread);
     });
   };
-  const auto take_lane = [&] {
-    if (const auto next = waiting.empty() ? lanes.begin() : lane_of(waiting.back().second); next != lanes.end())
-      return std::move(lanes.extract(next).mapped());
+  const auto take_chain = [&] {
+    if (const auto next = waiting.empty() ? readers.begin() : reader_of(waiting.back().second); next != readers.end())
+      return std::move(readers.extract(next).mapped());
     auto resumed = std::move(waiting.back().first);
     waiting.pop_back();
     return resumed;
@@ -132,7 +133,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     const bool may_follow_loss = reason == gap_reason::lost || (reason == gap_reason::expired && has_had_losses_);
     return is_out_of_place || (label_.kind == log_kind::whole && may_follow_loss);
   };
-  const auto date_of = [this](lane& l) {
+  const auto date_of = [this](chain_reader& l) {
     if (l.date_ms == no_date_ms) l.date_ms = date_in(label_.topic, read_entry(l.key, l.keys.front()));
     return l.date_ms != no_date_ms ? l.date_ms : any_date_ms;
   };
@@ -140,18 +141,18 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   bool is_older_unread = false; // until it is read, its causes keep their turn; otherwise the loop may not end
   // Moves an older lane to the front. The waiting lanes follow it, because its clock may be behind and it may depend on
   // them.
-  const auto give_way = [&](lane l, auto older) {
-    const auto front = lanes.begin()->first;
-    auto first = lanes.extract(older);
-    lanes.emplace_hint(lanes.begin(), front, std::move(l));
+  const auto give_way = [&](chain_reader l, auto older) {
+    const auto front = readers.begin()->first;
+    auto first = readers.extract(older);
+    readers.emplace_hint(readers.begin(), front, std::move(l));
     for (; !waiting.empty(); waiting.pop_back())
-      lanes.emplace_hint(lanes.begin(), front, std::move(waiting.back().first));
-    lanes.emplace_hint(lanes.begin(), front, std::move(first.mapped()));
+      readers.emplace_hint(readers.begin(), front, std::move(waiting.back().first));
+    readers.emplace_hint(readers.begin(), front, std::move(first.mapped()));
     has_given_way = is_older_unread = true;
   };
   log_page page;
-  for (std::size_t size = 0; !lanes.empty() || !waiting.empty();) {
-    auto l = take_lane();
+  for (std::size_t size = 0; !readers.empty() || !waiting.empty();) {
+    auto l = take_chain();
     const auto next = l.keys.front();
     l.skips_old &= next.stored_ms < from.since_ms;
     if (!l.skips_old && free_until_ms == no_date_ms && !obstacles.empty() && next.size != 0) {
@@ -167,11 +168,11 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const auto is_older = [&](auto& other) { return date_of(other.second) < date_of(l); };
       if (!stored.gap && (waiting.empty() || !is_older_unread) &&
           (is_unordered({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_unordered)))
-        if (const auto older = std::ranges::find_if(lanes, is_older); older != lanes.end()) {
+        if (const auto older = std::ranges::find_if(readers, is_older); older != readers.end()) {
           give_way(std::move(l), older);
           continue;
         }
-      if ((is_out_of_place || has_given_way) && lane_of(stored.needs) != lanes.end()) {
+      if ((is_out_of_place || has_given_way) && reader_of(stored.needs) != readers.end()) {
         waiting.emplace_back(std::move(l), std::move(stored.needs));
         continue;
       }
@@ -281,24 +282,26 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
 /// it. Otherwise it has skipped or dropped some.
 expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std::uint64_t events,
                                                            std::uint64_t position) const {
-  struct lane {
+  struct chain_reader {
     const chain_key& key;
     const chain& of;
     std::uint64_t low = 0; ///< `keys` has the entries from here to the cursor
     std::vector<entry_key> keys = {};
   };
-  std::multimap<std::pair<time_ms, std::uint64_t>, lane, std::greater<>> lanes; // no earlier than their last entry
+  std::multimap<std::pair<time_ms, std::uint64_t>, chain_reader, std::greater<>>
+      readers; // no earlier than their last entry
   const auto end = at;
   const auto begin_at_end = [&, all = events, last = position] {
     std::tie(at, events, position) = std::tie(end, all, last);
-    lanes.clear();
-    for (const auto& [key, c] : chains_) lanes.emplace(std::pair{c.top.stored_ms, c.top.position}, lane{key, c});
+    readers.clear();
+    for (const auto& [key, c] : chains_)
+      readers.emplace(std::pair{c.top.stored_ms, c.top.position}, chain_reader{key, c});
   };
   begin_at_end();
   bool goes_by_dates = false;
   const bool may_lack_some = label_.kind == log_kind::tail && has_gaps();
-  while (events > 0 && !lanes.empty()) {
-    auto node = lanes.extract(lanes.begin());
+  while (events > 0 && !readers.empty()) {
+    auto node = readers.extract(readers.begin());
     auto& l = node.mapped();
     auto& mark = at.marks[l.key];
     if (mark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and keepers have not
@@ -336,7 +339,7 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
       const auto date_ms = goes_by_dates ? date_in(label_.topic, read_entry(l.key, entry)) : entry.published_ms;
       node.key() = {date_ms != no_date_ms ? date_ms : entry.stored_ms, entry.position};
     }
-    lanes.insert(std::move(node));
+    readers.insert(std::move(node));
   }
   if (events != 0) return std::optional<topic_cursor>{};
   // A filled hole can be older than events that the log has dropped. A reader that begins there needs their gap.

@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint8_t held_depth_max = 3; // 4096 hashes; more: fewer unchanged values travel with a changed one
 constexpr std::size_t held_ranges_max = 4096;
 constexpr std::size_t held_tips_max = 65'536;
-constexpr std::size_t news_item_bytes = std::size_t{256} * 1024;
+constexpr std::size_t sync_item_bytes = std::size_t{256} * 1024;
 constexpr std::size_t holdings_size_max = std::size_t{8} << 20;
 
 struct held_tip {
@@ -46,7 +46,7 @@ public:
   void add(byte_view wire) {
     wires_.push_back(wire);
     size_ += wire.size();
-    if (size_ >= news_item_bytes) finish();
+    if (size_ >= sync_item_bytes) finish();
   }
 
   void finish() {

@@ -1,4 +1,4 @@
-// domain_overlay: neighbours and their links. Bulletins and marks are in overlay_news.cpp.
+// domain_overlay: neighbours and their links. Bulletins and marks are in overlay_gossip.cpp.
 #include "hanse/domains/overlay/domain_overlay.hpp"
 
 #include <algorithm>

@@ -208,7 +208,7 @@ void shared_values::take_over(const shared_values& predecessor, bool is_late, ti
   if (!is_late)
     for (const auto& [key, value] : predecessor.map_.registers())
       if (!predecessor.decides(key) && !decides(key)) sign({.key = key, .value = value}, {}, now);
-  if (news_bytes_ > 0) sync_.changed(now);
+  if (update_bytes_ > 0) sync_.changed(now);
 }
 
 void shared_values::repeat(const std::string& key, const std::optional<bytes>& value, time_ms written_ms, time_ms now) {
@@ -315,9 +315,9 @@ void shared_values::assume_current() {
   caught_up(map_.founded_ms());
 }
 
-bool shared_values::is_catching_up(time_ms patience_ms, time_ms now) const {
+bool shared_values::is_catching_up(time_ms timeout_ms, time_ms now) const {
   const bool is_pulling = pull_ && !pull_->is_stuck(now);
-  return map_.has_entries() && !is_current() && (is_pulling || now < doubted_ms_ + patience_ms);
+  return map_.has_entries() && !is_current() && (is_pulling || now < doubted_ms_ + timeout_ms);
 }
 
 void shared_values::await(const identity& member, time_ms until) {
@@ -365,7 +365,7 @@ std::optional<time_ms> shared_values::next_timer() const {
   time_ms at = pull_ ? pull_->asks_again_at() : UINT64_MAX;
   if (!fading_.empty() && !pull_) at = std::min(at, fades_at_);
   if (!unchecked_.empty() && !pull_) at = std::min(at, checks_at_);
-  if (news_bytes_ > 0) at = std::min(at, rounds_.next());
+  if (update_bytes_ > 0) at = std::min(at, rounds_.next());
   return at == UINT64_MAX ? std::nullopt : std::optional{at};
 }
 

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t first_page_bytes = std::size_t{16} * 1024; // two seconds on a link of 64 kbit/s
 constexpr time_ms quick_answer_ms = 1'000;                       // a quicker answer doubles the next page
-constexpr time_ms patience_min_ms = 1'500;
+constexpr time_ms pull_timeout_min_ms = 1'500;
 constexpr unsigned pull_tries_max = 4;
 constexpr time_ms pull_turn_ms = 60'000;
 
@@ -68,7 +68,7 @@ values_answer answer_ask(const value_table& table, const values_ask& ask, value_
 
 value_pull::value_pull(const identity& from, const values_summary& summary, std::uint64_t first_number, time_ms now)
     : peer(from), since_ms(summary.since_ms), open_{{{}, summary.root}}, ask_{first_number, now, first_page_bytes},
-      began_ms_(now), patience_ms_(patience_min_ms) {}
+      began_ms_(now), timeout_ms_(pull_timeout_min_ms) {}
 
 std::optional<values_ask> value_pull::next_ask(const value_table& table, time_ms now) {
   ask_.ranges.clear();
@@ -91,7 +91,7 @@ bool value_pull::take(const values_answer& answer, time_ms now) {
   const auto waited_ms = now - std::min(now, asked_ms_);
   const auto page = waited_ms < quick_answer_ms ? 2 * ask_.page_bytes : ask_.page_bytes / 2;
   ask_.page_bytes = std::clamp(page, first_page_bytes, value_page_max);
-  patience_ms_ = std::clamp(3 * waited_ms, patience_min_ms, pull_turn_ms);
+  timeout_ms_ = std::clamp(3 * waited_ms, pull_timeout_min_ms, pull_turn_ms);
   open_.insert(open_.end(), answer.ranges.rbegin(), answer.ranges.rend());
   early += answer.early;
   return true;

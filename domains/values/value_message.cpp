@@ -26,7 +26,7 @@ constexpr auto value_message_fields = overloaded{
       f(m.number, list_of(m.entries, message_entries_max, value_entry_size_max),
         list_of(m.ranges, answered_ranges_max, hashed_range_fields), field(m.early, UINT32_MAX));
     },
-    [](is<values_news> auto& m, const auto& f) { f(list_of(m.entries, message_entries_max, value_entry_size_max)); },
+    [](is<values_update> auto& m, const auto& f) { f(list_of(m.entries, message_entries_max, value_entry_size_max)); },
 };
 
 constexpr auto check_value_message = [](const auto& m) {

@@ -55,7 +55,7 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
   const bool is_pulled = answer != nullptr && pull_ && pull_->peer == from;
   const bool is_vouched = is_pulled && map_.level_of(from) <= level_introducer;
   HANSE_TRY(const auto got,
-            take_entries(from, answer ? answer->entries : std::get<values_news>(message).entries, is_vouched, now));
+            take_entries(from, answer ? answer->entries : std::get<values_update>(message).entries, is_vouched, now));
   if (!got.knows_authors) compare_later(from); // when the next blocks have come
   if (is_pulled && pull_->take(*answer, now)) {
     pull_->is_complete &= got.knows_authors;
@@ -170,21 +170,21 @@ void shared_values::end_pull() {
 }
 
 void shared_values::add_news(const value_ptr& entry, const identity& from) {
-  news_bytes_ += entry->wire.size();
-  if (news_bytes_ <= value_news_bytes_max) news_.push_back({entry, from});
+  update_bytes_ += entry->wire.size();
+  if (update_bytes_ <= value_update_bytes_max) news_.push_back({entry, from});
 }
 
 void shared_values::send_news(time_ms now) {
   const auto& neighbours = sync_.overlay().neighbours;
-  const auto is_own = [](const news_item& item) { return !item.from; };
-  if (news_bytes_ == 0 || (now < rounds_.next() && std::none_of(news_.begin(), news_.end(), is_own))) return;
+  const auto is_own = [](const pending_update& item) { return !item.from; };
+  if (update_bytes_ == 0 || (now < rounds_.next() && std::none_of(news_.begin(), news_.end(), is_own))) return;
   if (!neighbours.empty()) rounds_.note_round(now);
-  const bool is_too_much = std::exchange(news_bytes_, 0) > value_news_bytes_max;
+  const bool is_too_much = std::exchange(update_bytes_, 0) > value_update_bytes_max;
   auto items = std::exchange(news_, {});
-  std::erase_if(items, [this](const news_item& item) { return !table_.contains(item.entry); });
+  std::erase_if(items, [this](const pending_update& item) { return !table_.contains(item.entry); });
   for (const auto& to : sync_.near_peers()) {
     const bool is_neighbour = std::binary_search(neighbours.begin(), neighbours.end(), to);
-    values_news news;
+    values_update news;
     for (const auto& item : items)
       if (is_own(item) || (is_neighbour && item.from != to && item.entry->author != to))
         news.entries.push_back(item.entry->wire.view());

@@ -10,7 +10,7 @@ namespace hanse::internal {
 namespace {
 
 /// How likely a candidate is to take the message; better comes first.
-enum class prospect : std::uint8_t {
+enum class candidate_grade : std::uint8_t {
   good,
   doubtful,    ///< it has just refused a message, or no engine is known; its advert may be late
   unreachable, ///< it has an engine, and may come back while the message waits
@@ -23,7 +23,7 @@ enum class member_health : std::uint8_t { good, paused, stalled };
 
 /// The criteria of ranking.hpp, in their order; smaller is better.
 struct standing {
-  prospect chances = prospect::good;
+  candidate_grade chances = candidate_grade::good;
   member_health health = member_health::good;
   bool is_remote = false;
   bool is_unconnected = false;
@@ -48,13 +48,13 @@ std::uint64_t mix(std::uint64_t tie, const identity& id) noexcept {
   return x ^ (x >> 32);
 }
 
-prospect prospect_of(const candidate_report& c, bool has_key) {
+candidate_grade prospect_of(const candidate_report& c, bool has_key) {
   const auto& status = c.status;
-  if (status.is_unreachable) return status.has_engine ? prospect::unreachable : prospect::gone;
-  if (status.has_engine) return status.has_refused ? prospect::doubtful : prospect::good;
-  if (c.local) return prospect::not_served;
+  if (status.is_unreachable) return status.has_engine ? candidate_grade::unreachable : candidate_grade::gone;
+  if (status.has_engine) return status.has_refused ? candidate_grade::doubtful : candidate_grade::good;
+  if (c.local) return candidate_grade::not_served;
   // Without a link, its adverts may not have come. Other callers know them, and send it the messages with its keys.
-  return has_key && !c.connected && !status.has_refused ? prospect::good : prospect::doubtful;
+  return has_key && !c.connected && !status.has_refused ? candidate_grade::good : candidate_grade::doubtful;
 }
 
 standing standing_of(const candidate_report& c, const route_request& request, destination_kind kind) {
@@ -107,9 +107,9 @@ void probe_slow_member(std::vector<standing>& all) {
 }
 
 std::string_view setback_of(const standing& s, const member_status& status) {
-  if (s.chances == prospect::not_served) return "no engine of this node takes the message";
+  if (s.chances == candidate_grade::not_served) return "no engine of this node takes the message";
   if (status.is_unreachable) return "its node cannot be dialled";
-  if (s.chances == prospect::doubtful)
+  if (s.chances == candidate_grade::doubtful)
     return status.has_engine ? "it has just refused a message" : "it advertises no engine for the protocol";
   if (s.health == member_health::stalled) return "its answers are overdue";
   if (s.health == member_health::paused) return "it has missed or failed calls, and gets a trial call after a pause";
@@ -138,8 +138,8 @@ std::vector<ranked_candidate> rank_candidates(std::span<const candidate_report> 
   for (const auto& s : all) {
     auto& place = ranked.emplace_back(ranked_candidate{s.index, setback_of(s, candidates[s.index].status)});
     // A call that no member serves must not wait for a member that is gone. A group needs the weights of all members.
-    if (kind == destination_kind::domain && s.chances >= prospect::not_served && s.chances > all.front().chances)
-      place.hopeless = s.chances == prospect::gone ? errc::unreachable : errc::engine_down;
+    if (kind == destination_kind::domain && s.chances >= candidate_grade::not_served && s.chances > all.front().chances)
+      place.hopeless = s.chances == candidate_grade::gone ? errc::unreachable : errc::engine_down;
   }
   return ranked;
 }

@@ -59,7 +59,7 @@ expected<engine_state::timer> engine_state::read_timer(std::string_view name) co
   return decode_timer(row);
 }
 
-expected<unit> engine_state::check_room_for_timer(std::string_view name, std::size_t size) const {
+expected<unit> engine_state::check_quota_for_timer(std::string_view name, std::size_t size) const {
   const auto row = row_key(row_kind::timer, name);
   HANSE_TRY(const auto old_size, rows_.size_of(row));
   return check_growth(name, row_growth(row, old_size, size + timer_row_overhead_bytes));

@@ -1,8 +1,8 @@
-// See internal/kept_messages.hpp. The stored envelope has the row's number as its id, which tail_rows.hpp needs.
+// See internal/kept_messages.hpp. The stored envelope has the row's number as its id, which overflow_rows.hpp needs.
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 
+#include "hanse/protocols/turn/internal/overflow_rows.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
-#include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -10,16 +10,16 @@ namespace {
 
 constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
 
-std::string question_prefix(const identity& asker, const question_id& question) {
+std::string kept_call_prefix(const identity& asker, const question_id& question) {
   return row_key(row_kind::index, as_text(asker.wire()), sortable(question.conversation), sortable(question.index));
 }
 
 /// Returns no key unless the message is a question.
-std::string question_row(const envelope& message, const std::string& row) {
+std::string kept_call_row(const envelope& message, const std::string& row) {
   if (message.kind != message_kind::ask) return {};
   const auto call = read_call(message.body.view());
-  const auto question = call ? arrived_question_of(message, call->header) : question_id{};
-  return question ? question_prefix(message.source, question) + row : std::string{};
+  const auto question = call ? arrived_call_of(message, call->header) : question_id{};
+  return question ? kept_call_prefix(message.source, question) + row : std::string{};
 }
 
 } // namespace
@@ -33,10 +33,10 @@ expected<unit> keep_message(engine_state& state, const std::string& prefix, std:
   auto message = in.message;
   const auto id = std::exchange(message.id, number);
   if (message.stream) message.stream->deps.clear();
-  for (auto& [key, value] : tail_rows_of(message)) state.replace(std::move(key), 0, std::move(value));
+  for (auto& [key, value] : overflow_rows_of(message)) state.replace(std::move(key), 0, std::move(value));
   const auto node = in.peer ? std::optional{in.peer} : std::nullopt;
   auto row = prefix + sortable(number);
-  if (auto found_by = question_row(message, row); !found_by.empty())
+  if (auto found_by = kept_call_row(message, row); !found_by.empty())
     state.replace(std::move(found_by), 0, encode_array());
   state.replace(std::move(row), 0, encode_array(id, node, hanse::encode(head_of(std::move(message)))));
   return state.change_share(in.peer, kept_cost(in.message));
@@ -51,7 +51,7 @@ expected<kept_message> read_kept_message(const turn_rows& rows, std::string row,
   HANSE_CHECK(in.finish());
   HANSE_TRY(auto head, decode_envelope(wire));
   kept_message kept{std::move(row), head.id, {}};
-  HANSE_TRY(kept.in.message, with_tail(std::move(head), rows));
+  HANSE_TRY(kept.in.message, with_overflow(std::move(head), rows));
   kept.in.message.id = id;
   kept.in.peer = node.value_or(identity{});
   kept.in.was_kept = true;
@@ -66,9 +66,9 @@ expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, c
   return std::optional{std::move(kept)};
 }
 
-expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, const identity& asker,
-                                                         const question_id& question) {
-  const auto prefix = question_prefix(asker, question);
+expected<std::optional<kept_message>> find_kept_call(const turn_rows& rows, const identity& asker,
+                                                     const question_id& question) {
+  const auto prefix = kept_call_prefix(asker, question);
   HANSE_TRY(const auto found, rows.scan(prefix, {}, 1));
   if (found.empty()) return std::optional<kept_message>{};
   auto row = found.front().first.substr(prefix.size());
@@ -79,12 +79,12 @@ expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, 
 }
 
 expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question) {
-  const auto row = question_row(question.in.message, question.row);
+  const auto row = kept_call_row(question.in.message, question.row);
   return row.empty() ? ok() : state.overwrite(row, encode_array(true));
 }
 
 expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept) {
-  const auto row = question_row(kept.in.message, kept.row);
+  const auto row = kept_call_row(kept.in.message, kept.row);
   if (row.empty()) return false;
   HANSE_TRY(const auto stored, rows.get(row));
   return stored == encode_array(true);
@@ -93,9 +93,9 @@ expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept) {
 expected<unit> erase_kept_message(engine_state& state, const kept_message& kept) {
   auto stored = kept.in.message;
   stored.id = kept.number;
-  for (auto& row : tail_keys_of(stored)) HANSE_CHECK(state.write(std::move(row), {}));
+  for (auto& row : overflow_keys_of(stored)) HANSE_CHECK(state.write(std::move(row), {}));
   HANSE_CHECK(state.write(kept.row, {}));
-  if (auto found_by = question_row(stored, kept.row); !found_by.empty())
+  if (auto found_by = kept_call_row(stored, kept.row); !found_by.empty())
     HANSE_CHECK(state.write(std::move(found_by), {}));
   return state.change_share(kept.in.peer, -kept_cost(kept.in.message));
 }

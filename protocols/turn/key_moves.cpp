@@ -8,14 +8,14 @@
 namespace hanse::internal {
 namespace {
 
-using spread_stage = key_spread::stage;
+using resharding_stage = resharding_state::stage;
 
 constexpr time_ms hello_pause_ms = 1000;
 constexpr std::size_t keys_swept_at_once = 64;
-constexpr std::size_t congested_lane_size = 256;                         ///< then a sweep slows down
+constexpr std::size_t congested_queue_size = 256;                        ///< then a sweep slows down
 constexpr time_ms congested_pause_ms = 20;                               ///< for each key
 constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< between two offers of a key that stays
-constexpr time_ms claim_patience_ms = 1000;   ///< a continuation waits so long for a claim, so that it can move, too
+constexpr time_ms claim_timeout_ms = 1000;    ///< a continuation waits so long for a claim, so that it can move, too
 constexpr std::size_t listed_key_bytes = 256; ///< in an error
 
 /// The payload of an offer whose object may have moved since the sender's backup. Hanse 0.6 ignores it.
@@ -23,9 +23,9 @@ bytes from_backup() {
   return encode_array(true);
 }
 
-question_id question_of_request(const envelope& message) {
+question_id call_id_of_request(const envelope& message) {
   const auto call = read_call(message.body.view());
-  return call ? arrived_question_of(message, call->header) : question_id{};
+  return call ? arrived_call_of(message, call->header) : question_id{};
 }
 
 /// Returns by how much the sender's clock is behind. A link has corrected the time of a message, but not its id.
@@ -36,16 +36,16 @@ time_ms lag_of_sender(const envelope& message) {
 /// Returns a list that places a key at the restored engine only if the engine has that key both before and after the
 /// change. The object of a key that it gains may still be at a sibling. The restored engine comes last, so a list
 /// that is cut short places no key at it.
-std::vector<identity> owners_for(const identity& restored, const key_spread& spread) {
-  auto owners = spread.others(restored);
-  if (std::ranges::binary_search(spread.from, restored) && std::ranges::binary_search(spread.to, restored))
+std::vector<identity> owners_for(const identity& restored, const resharding_state& resharding) {
+  auto owners = resharding.others(restored);
+  if (std::ranges::binary_search(resharding.from, restored) && std::ranges::binary_search(resharding.to, restored))
     owners.push_back(restored);
   return owners;
 }
 
-bool is_about_change(sibling_word word) {
-  return word != sibling_word::message && word != sibling_word::answer && word != sibling_word::keys_wanted &&
-         word != sibling_word::keys;
+bool is_about_change(sibling_message_kind word) {
+  return word != sibling_message_kind::message && word != sibling_message_kind::answer &&
+         word != sibling_message_kind::keys_wanted && word != sibling_message_kind::keys;
 }
 
 } // namespace
@@ -53,36 +53,37 @@ bool is_about_change(sibling_word word) {
 // --- the change ---
 
 expected<unit> key_moves::load() {
-  HANSE_TRY(spread_, read_spread(m_.rows));
-  if (spread_) take_up_spread();
+  HANSE_TRY(resharding_, read_resharding(m_.rows));
+  if (resharding_) resume_resharding();
   return ok();
 }
 
-void key_moves::take_up_spread() {
-  name_ = spread_->name();
-  const auto others = spread_->at == spread_stage::greeting ? spread_->others(engine_) : std::vector<identity>{};
+void key_moves::resume_resharding() {
+  name_ = resharding_->name();
+  const auto others =
+      resharding_->at == resharding_stage::greeting ? resharding_->others(engine_) : std::vector<identity>{};
   unheard_ = {others.begin(), others.end()};
   rules_.forget_others();
   swept_.clear();
   sweep_pause_ms_ = sweep_pause_min_ms;
-  sweep_ms_ = spread_->at == spread_stage::offered ? now() + sweep_pause_ms_ : 0;
+  sweep_ms_ = resharding_->at == resharding_stage::offered ? now() + sweep_pause_ms_ : 0;
 }
 
-expected<key_spread> key_moves::plan(const key_change& wish) const {
+expected<resharding_state> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto topics, m_.rows.scan(row_key(row_kind::subscription), {}, 1));
   if (!topics.empty())
     return error{errc::permission_denied, "the engine subscribes to a topic, so an object that moves could get an "
                                           "event twice; let another engine subscribe and send the messages"};
-  HANSE_TRY(auto next, next_spread(spread_, engine_, wish));
+  HANSE_TRY(auto next, next_resharding(resharding_, engine_, wish));
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
-  if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
+  if (next.at == resharding_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
-  if (next.at == spread_stage::greeting && m_.doubts.has_missed_change()) HANSE_CHECK(check_no_stale_objects(next));
+  if (next.at == resharding_stage::greeting && m_.doubts.has_missed_change()) HANSE_CHECK(check_no_stale_objects(next));
   return next;
 }
 
 /// Only the engine to which an object has moved can tell that a copy is stale. Any other engine would take it.
-expected<unit> key_moves::check_no_stale_objects(const key_spread& next) const {
+expected<unit> key_moves::check_no_stale_objects(const resharding_state& next) const {
   const bool is_other_change = !m_.doubts.is_about(next.name()) && !m_.doubts.is_about(name_);
   std::string from, stale;
   while (stale.size() < listed_key_bytes) {
@@ -102,39 +103,39 @@ expected<unit> key_moves::check_no_stale_objects(const key_spread& next) const {
 
 expected<unit> key_moves::change(const key_change& wish) {
   HANSE_TRY(const auto next, plan(wish));
-  if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
-  HANSE_CHECK(write_spread(m_.state, next));
+  if (resharding_ && next.name() == name_ && next.lost == resharding_->lost) return ok();
+  HANSE_CHECK(write_resharding(m_.state, next));
   m_.doubts.take_change(next);
   has_shared_old_keys_ = false;
-  spread_ = next;
-  take_up_spread();
+  resharding_ = next;
+  resume_resharding();
   return ok();
 }
 
-expected<unit> key_moves::reach(spread_stage next) {
-  if (spread_->at >= next) return ok();
-  m_.doubts.take_change(*spread_); // the record of an earlier change may have come while this engine was greeting
+expected<unit> key_moves::reach(resharding_stage next) {
+  if (resharding_->at >= next) return ok();
+  m_.doubts.take_change(*resharding_); // the record of an earlier change may have come while this engine was greeting
   // The version is above the numbers in every earlier backup. The record leaves before the first object does.
-  if (spread_->at == spread_stage::greeting)
+  if (resharding_->at == resharding_stage::greeting)
     publish_record(std::max(record_version_, m_.header.next_number(m_.now_us) / 1000) + 1);
-  spread_->at = next;
-  HANSE_CHECK(write_spread(m_.state, *spread_));
+  resharding_->at = next;
+  HANSE_CHECK(write_resharding(m_.state, *resharding_));
   remind_siblings();
-  if (next == spread_stage::finished) HANSE_CHECK(m_.doubts.finish_change(name_));
-  take_up_spread();
+  if (next == resharding_stage::finished) HANSE_CHECK(m_.doubts.finish_change(name_));
+  resume_resharding();
   return ok();
 }
 
 expected<unit> key_moves::check_finished() {
-  if (spread_->at != spread_stage::offered || !spread_->unfinished.empty()) return ok();
-  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, 1));
-  return marks.empty() ? reach(spread_stage::finished) : ok();
+  if (resharding_->at != resharding_stage::offered || !resharding_->unfinished.empty()) return ok();
+  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, {}, 1));
+  return marks.empty() ? reach(resharding_stage::finished) : ok();
 }
 
 void key_moves::compare_with(const std::optional<resharding_record>& known) {
-  if (known) m_.doubts.hear(*known, spread_);
+  if (known) m_.doubts.hear(*known, resharding_);
   if (known) record_version_ = std::max(record_version_, known->version);
-  if (!spread_ || spread_->at == spread_stage::greeting) return;
+  if (!resharding_ || resharding_->at == resharding_stage::greeting) return;
   if (!m_.header.was_restored) {
     const bool is_published = known && known->change == name_ && known->node == node_;
     if (!is_published && record_version_ == (known ? known->version : 0))
@@ -148,17 +149,17 @@ void key_moves::compare_with(const std::optional<resharding_record>& known) {
 void key_moves::publish_record(std::uint64_t version) {
   record_version_ = version;
   m_.doubts.note_own_record(version);
-  m_.publish({version, node_, name_, owners_for(engine_, *spread_)});
+  m_.publish({version, node_, name_, owners_for(engine_, *resharding_)});
 }
 
 /// A sibling waits for the answer to a claim that the forgotten incarnation has confirmed, until it hears of the
 /// restore.
 void key_moves::remind_siblings() {
   if (!m_.doubts.has_missed_change()) return;
-  for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::owners_wanted);
+  for (const auto& sibling : resharding_->others(engine_)) tell(sibling, sibling_message_kind::owners_wanted);
 }
 
-void key_moves::tell(const identity& sibling, sibling_word word, std::string_view key, byte_view payload) {
+void key_moves::tell(const identity& sibling, sibling_message_kind word, std::string_view key, byte_view payload) {
   const auto number = m_.header.next_number(m_.now_us);
   for (auto& p : sibling_posts(engine_, sibling, {word, name_, std::string{key}}, number, payload))
     m_.send(std::move(p));
@@ -173,21 +174,21 @@ expected<object_head> key_moves::head_of_key(std::string_view key) const {
 
 expected<key_moves::place> key_moves::place_of(std::string_view key) const {
   using kind = place::kind;
-  if (!spread_) return place{};
-  const auto at = spread_->at;
-  if (at == spread_stage::offering || at == spread_stage::offered) {
-    HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+  if (!resharding_) return place{};
+  const auto at = resharding_->at;
+  if (at == resharding_stage::offering || at == resharding_stage::offered) {
+    HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
     if (mark && mark->is_kept())
-      return place{.is = kind::leaving, .engine = mark->other, .has_detour = mark->is == key_mark::kind::detoured};
-    if (mark && mark->is == key_mark::kind::disputed) return place{.is_disputed = true};
-    if (mark) return place{mark->is == key_mark::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
+      return place{.is = kind::leaving, .engine = mark->other, .has_detour = mark->is == key_transfer::kind::detoured};
+    if (mark && mark->is == key_transfer::kind::disputed) return place{.is_disputed = true};
+    if (mark) return place{mark->is == key_transfer::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
   }
-  const auto owner = rendezvous(key, at == spread_stage::greeting ? spread_->from : spread_->to);
-  const auto former = spread_->unfinished.empty() ? engine_ : rendezvous(key, spread_->from);
-  if (owner == engine_ && !std::ranges::binary_search(spread_->unfinished, former)) return place{};
+  const auto owner = rendezvous(key, at == resharding_stage::greeting ? resharding_->from : resharding_->to);
+  const auto former = resharding_->unfinished.empty() ? engine_ : rendezvous(key, resharding_->from);
+  if (owner == engine_ && !std::ranges::binary_search(resharding_->unfinished, former)) return place{};
   HANSE_TRY(const auto head, head_of_key(key));
   if (head.born != 0 || head.postponed != 0) return place{};
-  if (at == spread_stage::greeting) return place{kind::unsettled, owner};
+  if (at == resharding_stage::greeting) return place{kind::unsettled, owner};
   return owner == engine_ ? place{kind::unclaimed, former} : place{kind::elsewhere, owner};
 }
 
@@ -216,7 +217,7 @@ expected<unit> key_moves::check_alive(byte_view message) const {
 // --- messages for objects ---
 
 expected<std::optional<bytes>> key_moves::open(std::string_view key) {
-  if (!spread_ && !m_.doubts.has_missed_change()) return m_.objects.open(key);
+  if (!resharding_ && !m_.doubts.has_missed_change()) return m_.objects.open(key);
   HANSE_TRY(auto at, place_for_turn(key));
   const bool takes_detour = must_detour(at); // it must not wait behind those that have come back
   if (takes_detour) at.is = place::kind::elsewhere;
@@ -237,7 +238,7 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     HANSE_CHECK(m_.objects.close(std::nullopt));
     return std::optional<bytes>{};
   };
-  if (blocks_claim) return wait(claim_patience_ms);
+  if (blocks_claim) return wait(claim_timeout_ms);
   if (at.is_disputed) {
     HANSE_TRY(const auto head, head_of_key(key));
     if (head.born != 0) turn_.disputed = key;
@@ -246,15 +247,15 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
   HANSE_TRY(const auto may_move, is_idle(key));
   if (!may_move) return state;
-  tell(at.engine, sibling_word::offer, key);
-  return wait(claim_patience_ms);
+  tell(at.engine, sibling_message_kind::offer, key);
+  return wait(claim_timeout_ms);
 }
 
 /// An operator who erases a disputed object chooses the other one. A handler that ends it does not.
 expected<unit> key_moves::finish_turn() {
   if (!turn_.disputed) return ok();
   HANSE_TRY(const auto head, head_of_key(*turn_.disputed));
-  return head.born == 0 ? erase_key_mark(m_.state, *turn_.disputed) : ok();
+  return head.born == 0 ? erase_key_transfer(m_.state, *turn_.disputed) : ok();
 }
 
 expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
@@ -270,8 +271,9 @@ bool key_moves::must_detour(const place& at) const {
 expected<unit> key_moves::keep(std::string_view key, const identity& owner) {
   HANSE_TRY(const auto at, place_of(key));
   const bool may_have_passed_on = at.is == place::kind::elsewhere || at.has_detour;
-  return write_key_mark(
-      m_.state, {std::string{key}, may_have_passed_on ? key_mark::kind::detoured : key_mark::kind::kept, owner});
+  return write_key_transfer(
+      m_.state,
+      {std::string{key}, may_have_passed_on ? key_transfer::kind::detoured : key_transfer::kind::kept, owner});
 }
 
 /// Ends the turn of an open object that is not here.
@@ -298,13 +300,13 @@ expected<unit> key_moves::pass_on(std::string_view key, const identity& to) {
     return error{errc::permission_denied, "the key has moved on since this engine's last change; ask " + to_string(to)};
   HANSE_TRY(const auto has_no_asker, m_.objects.let_go());
   HANSE_CHECK(prepare_to_leave(key, carried.in));
-  tell(to, sibling_word::message, key, encode(carried));
+  tell(to, sibling_message_kind::message, key, encode(carried));
   ++turn_.passed_on;
   if (!has_no_asker) return ok();
-  carried.in.message.body = notice_about({}, question_of_request(e), question_notice::parting).message.body;
+  carried.in.message.body = notice_about({}, call_id_of_request(e), durable_call_notice::parting).message.body;
   carried.in.message.kind = message_kind::tell;
   carried.in.message.protocol = actors_protocol();
-  tell(to, sibling_word::message, key, encode(carried));
+  tell(to, sibling_message_kind::message, key, encode(carried));
   return ok();
 }
 
@@ -312,8 +314,8 @@ expected<unit> key_moves::prepare_to_leave(std::string_view key, inbound& in) {
   auto& e = in.message;
   if (is_sibling(e.destination)) return ok();
   e.destination = engine_; // it may have been a domain
-  const auto question = question_of_request(e);
-  return question ? note_passed_question(m_.state, e.source, question, key) : ok();
+  const auto question = call_id_of_request(e);
+  return question ? note_forwarded_call(m_.state, e.source, question, key) : ok();
 }
 
 /// Makes a carried message one of this engine.
@@ -327,16 +329,16 @@ expected<unit> key_moves::settle_in(inbound& in, time_ms behind_ms) {
   }
   if (e.destination != engine_ && !is_sibling(e.destination))
     return error{errc::untrusted, "the message has come through an engine that has never shared keys with this one"};
-  const auto question = e.destination == engine_ ? question_of_request(e) : question_id{};
-  return question ? forget_passed_question(m_.state, e.source, question) : ok();
+  const auto question = e.destination == engine_ ? call_id_of_request(e) : question_id{};
+  return question ? forget_forwarded_call(m_.state, e.source, question) : ok();
 }
 
-expected<bool> key_moves::follow_question(const question_id& question) {
-  if (!spread_) return false;
+expected<bool> key_moves::follow_call(const question_id& question) {
+  if (!resharding_) return false;
   const auto& notice = m_.objects.message()->message;
   auto key = turn_.key ? turn_.key : m_.objects.key_of_turn();
   if (!is_sibling(notice.destination)) {
-    HANSE_TRY(key, key_of_passed_question(m_.rows, notice.source, question));
+    HANSE_TRY(key, key_of_forwarded_call(m_.rows, notice.source, question));
   }
   if (!key) return is_sibling(notice.destination);
   HANSE_TRY(auto at, place_of(*key));
@@ -353,8 +355,8 @@ expected<bool> key_moves::follow_question(const question_id& question) {
 
 std::vector<post> key_moves::relay(const post& answer) {
   const auto payload = encode_array(answer.reliable, encode(carried_message{{answer.message}}));
-  return sibling_posts(engine_, answer.message.source, {sibling_word::answer, name_}, m_.header.next_number(m_.now_us),
-                       payload);
+  return sibling_posts(engine_, answer.message.source, {sibling_message_kind::answer, name_},
+                       m_.header.next_number(m_.now_us), payload);
 }
 
 // --- what siblings say ---
@@ -363,13 +365,14 @@ std::vector<post> key_moves::relay(const post& answer) {
 /// greets has the keys of the change before.
 expected<unit> key_moves::answer_restored(const identity& from) {
   const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
-    const auto word = m_.doubts.has_missed_change() ? sibling_word::owners_of_backup : sibling_word::owners;
+    const auto word =
+        m_.doubts.has_missed_change() ? sibling_message_kind::owners_of_backup : sibling_message_kind::owners;
     m_.send(sibling_posts(engine_, from, {word, name}, 0, encode_array(owners)).front());
   };
-  if (is_sibling(from) && spread_->at != spread_stage::greeting)
-    answer(name_, owners_for(from, *spread_));
-  else if (is_sibling(from) && spread_->earlier != digest{})
-    answer(spread_->earlier, spread_->from);
+  if (is_sibling(from) && resharding_->at != resharding_stage::greeting)
+    answer(name_, owners_for(from, *resharding_));
+  else if (is_sibling(from) && resharding_->earlier != digest{})
+    answer(resharding_->earlier, resharding_->from);
   else
     answer({}, {});
   return is_sibling(from) ? repeat_claims(from) : ok();
@@ -378,11 +381,11 @@ expected<unit> key_moves::answer_restored(const identity& from) {
 /// Repeats the claims that a restored sibling may have forgotten. It does not wait for messages that are under way,
 /// because this may be the sibling's last reminder.
 expected<unit> key_moves::repeat_claims(const identity& from) {
-  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, SIZE_MAX));
+  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, {}, SIZE_MAX));
   for (const auto& [key, is, other] : marks) {
     if (other != from || is_congested(from)) continue;
-    if (is == key_mark::kind::claimed) tell(from, sibling_word::claim, key);
-    if (is == key_mark::kind::lent && !m_.state.exceeds_quota()) HANSE_CHECK(claim(from, key));
+    if (is == key_transfer::kind::claimed) tell(from, sibling_message_kind::claim, key);
+    if (is == key_transfer::kind::lent && !m_.state.exceeds_quota()) HANSE_CHECK(claim(from, key));
   }
   return ok();
 }
@@ -394,8 +397,8 @@ expected<std::optional<errc>> key_moves::screen(const envelope& message) const {
   const auto part = read_sibling_part(message);
   if (!part) return result{part.code()};
   const auto& [word, change, key] = part->of;
-  if (is_about_change(word) && change != name_ && change != spread_->earlier) return result{errc::queue_full};
-  if (word != sibling_word::object || part->payload.empty()) return result{};
+  if (is_about_change(word) && change != name_ && change != resharding_->earlier) return result{errc::queue_full};
+  if (word != sibling_message_kind::object || part->payload.empty()) return result{};
   HANSE_TRY(const auto head, head_of_key(key));
   return head.born == 0 ? result{} : result{errc::already_exists}; // only after a restore; its sender keeps it
 }
@@ -406,21 +409,22 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
   auto& [word, change, key] = part.of;
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
   if (!payload) return std::optional<inbound>{};
-  if (word == sibling_word::keys_wanted || word == sibling_word::keys) {
-    if (word == sibling_word::keys_wanted) HANSE_CHECK(give_keys(from));
+  if (word == sibling_message_kind::keys_wanted || word == sibling_message_kind::keys) {
+    if (word == sibling_message_kind::keys_wanted) HANSE_CHECK(give_keys(from));
     if (!payload->empty()) HANSE_CHECK(m_.keys.adopt(std::nullopt, *payload, lag_of_sender(message), now()));
     return std::optional<inbound>{};
   }
   const bool is_present = change == name_;
-  if (is_present && !is_greeting(word)) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
-  if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
-  if (word == sibling_word::answer) {
+  if (is_present && !is_greeting(word)) HANSE_CHECK(reach(resharding_stage::offering)); // its sender has begun
+  if (word == sibling_message_kind::message)
+    return take_carried(from, std::move(key), *payload, lag_of_sender(message));
+  if (word == sibling_message_kind::answer) {
     HANSE_CHECK(take_answer(*payload));
   } else if (is_present) {
     HANSE_CHECK(take_word(message, part.of, *payload));
     HANSE_CHECK(check_finished());
-  } else if (word == sibling_word::claim) { // of the last change; it has crossed `offered_all`
-    m_.send(sibling_posts(engine_, from, {sibling_word::object, change, key}, 0, {}).front());
+  } else if (word == sibling_message_kind::claim) { // of the last change; it has crossed `offered_all`
+    m_.send(sibling_posts(engine_, from, {sibling_message_kind::object, change, key}, 0, {}).front());
   }
   return std::optional<inbound>{};
 }
@@ -428,19 +432,19 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
 expected<unit> key_moves::take_word(const envelope& message, const sibling_message& said, byte_view payload) {
   const auto& from = message.source;
   switch (said.word) {
-  case sibling_word::offer:
+  case sibling_message_kind::offer:
     if (payload.empty() || equal(payload, from_backup())) return take_offer(from, said.key, !payload.empty());
     return m_.keys.adopt(said.key, payload, lag_of_sender(message), now());
-  case sibling_word::offered_all:
-    return std::erase(spread_->unfinished, from) > 0 ? write_spread(m_.state, *spread_) : ok();
-  case sibling_word::claim:
+  case sibling_message_kind::offered_all:
+    return std::erase(resharding_->unfinished, from) > 0 ? write_resharding(m_.state, *resharding_) : ok();
+  case sibling_message_kind::claim:
     return take_claim(from, said.key);
-  case sibling_word::object:
+  case sibling_message_kind::object:
     return take_object(said.key, payload, lag_of_sender(message));
-  case sibling_word::stays:
+  case sibling_message_kind::stays:
     return payload.empty() ? take_refusal(from, said.key)
                            : m_.keys.adopt(std::nullopt, payload, lag_of_sender(message), now());
-  case sibling_word::conflict:
+  case sibling_message_kind::conflict:
     return take_conflict(from, said.key);
   default:
     return take_greeting(from, said.word, payload);
@@ -451,26 +455,27 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
 /// another way, and would overtake it.
 bool key_moves::is_ready() const {
   const auto is_behind = [this](const identity& sibling) {
-    return !spread_->is_lost(sibling) && m_.outbox.has_sibling_messages_to(sibling);
+    return !resharding_->is_lost(sibling) && m_.outbox.has_sibling_messages_to(sibling);
   };
-  return spread_->at != spread_stage::greeting || std::ranges::none_of(spread_->from, is_behind);
+  return resharding_->at != resharding_stage::greeting || std::ranges::none_of(resharding_->from, is_behind);
 }
 
 /// An engine on Hanse 0.6 would begin the change as soon as it is welcome. It ignores today's `hello`.
-expected<unit> key_moves::take_greeting(const identity& from, sibling_word word, byte_view rules) {
+expected<unit> key_moves::take_greeting(const identity& from, sibling_message_kind word, byte_view rules) {
   if (!is_ready()) return ok();
-  const bool has_begun = spread_->at != spread_stage::greeting;
-  const bool is_welcome = word != sibling_word::welcome && (has_begun || !rules.empty());
-  if (is_welcome) tell(from, sibling_word::welcome, {}, rules_.greeting());
+  const bool has_begun = resharding_->at != resharding_stage::greeting;
+  const bool is_welcome = word != sibling_message_kind::welcome && (has_begun || !rules.empty());
+  if (is_welcome) tell(from, sibling_message_kind::welcome, {}, rules_.greeting());
   // An engine that was restored from a backup greets again.
-  if (is_welcome && spread_->at >= spread_stage::offered && !is_congested(from)) tell(from, sibling_word::offered_all);
+  if (is_welcome && resharding_->at >= resharding_stage::offered && !is_congested(from))
+    tell(from, sibling_message_kind::offered_all);
   if (has_begun) return ok();
   HANSE_CHECK(rules_.hear(from, rules));
   unheard_.erase(from);
   if (rules.empty()) unheard_.insert(from);
   if (!unheard_.empty()) return ok();
-  if (check_siblings()) return reach(spread_stage::offering);
-  const auto others = spread_->others(engine_);
+  if (check_siblings()) return reach(resharding_stage::offering);
+  const auto others = resharding_->others(engine_);
   unheard_ = {others.begin(), others.end()}; // one may come back with other rules
   return ok();
 }
@@ -480,7 +485,7 @@ expected<unit> key_moves::take_greeting(const identity& from, sibling_word word,
 expected<unit> key_moves::share_old_keys() {
   if (std::exchange(has_shared_old_keys_, true)) return ok();
   return m_.keys.for_each_old_page([this](byte_view records) {
-    for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::stays, {}, records);
+    for (const auto& sibling : resharding_->others(engine_)) tell(sibling, sibling_message_kind::stays, {}, records);
   });
 }
 
@@ -488,9 +493,9 @@ expected<unit> key_moves::share_old_keys() {
 /// object is here.
 expected<unit> key_moves::give_keys(const identity& to) {
   const auto may_be_away = [this](const auto& object) {
-    return !object || rendezvous(*object, spread_->to) != engine_;
+    return !object || rendezvous(*object, resharding_->to) != engine_;
   };
-  const auto give = [&](byte_view records) { tell(to, sibling_word::keys, {}, records); };
+  const auto give = [&](byte_view records) { tell(to, sibling_message_kind::keys, {}, records); };
   const bool is_first = supplied_.insert(to).second;
   if (is_first) HANSE_CHECK(m_.keys.for_each_old_page(give, may_be_away));
   if (is_first || !is_congested(to)) give({});
@@ -498,35 +503,35 @@ expected<unit> key_moves::give_keys(const identity& to) {
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key, bool is_from_backup) {
-  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
-  if (mark && (mark->is == key_mark::kind::claimed || mark->other != from)) return ok();
+  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
+  if (mark && (mark->is == key_transfer::kind::claimed || mark->other != from)) return ok();
   HANSE_TRY(const auto head, head_of_key(key));
   const bool has_object = head.born != 0 || head.postponed != 0;
-  if (is_from_backup && !mark && !has_object && !std::ranges::binary_search(spread_->unfinished, from)) {
-    tell(from, sibling_word::conflict, key); // the object has ended since that backup
+  if (is_from_backup && !mark && !has_object && !std::ranges::binary_search(resharding_->unfinished, from)) {
+    tell(from, sibling_message_kind::conflict, key); // the object has ended since that backup
     return ok();
   }
-  if (spread_->at == spread_stage::finished) { // one of the two was restored from a backup
-    spread_->at = spread_stage::offered;
-    HANSE_CHECK(write_spread(m_.state, *spread_));
+  if (resharding_->at == resharding_stage::finished) { // one of the two was restored from a backup
+    resharding_->at = resharding_stage::offered;
+    HANSE_CHECK(write_resharding(m_.state, *resharding_));
   }
-  if ((!mark || mark->is == key_mark::kind::disputed) && has_object) {
-    tell(from, sibling_word::conflict, key);
-    return write_key_mark(m_.state, {std::string{key}, key_mark::kind::disputed, from});
+  if ((!mark || mark->is == key_transfer::kind::disputed) && has_object) {
+    tell(from, sibling_message_kind::conflict, key);
+    return write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::disputed, from});
   }
   if (!m_.state.exceeds_quota()) return claim(from, key);
   if (!mark) m_.report({"key_stays", {errc::table_full, "the quota is too full for \"" + std::string{key} + '"'}});
-  return write_key_mark(m_.state, {std::string{key}, key_mark::kind::lent, from});
+  return write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::lent, from});
 }
 
 expected<unit> key_moves::claim(const identity& from, std::string_view key) {
-  tell(from, sibling_word::claim, key);
-  HANSE_CHECK(write_key_mark(m_.state, {std::string{key}, key_mark::kind::claimed, from}));
+  tell(from, sibling_message_kind::claim, key);
+  HANSE_CHECK(write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::claimed, from}));
   return m_.objects.hold_back(key, wire_number_max);
 }
 
 expected<bool> key_moves::is_idle(std::string_view key) const {
-  HANSE_TRY(const auto is_asking, m_.packer.has_conversation(key));
+  HANSE_TRY(const auto is_asking, m_.packer.has_workflow(key));
   return !is_asking && !m_.outbox.has_calls_of(key);
 }
 
@@ -535,24 +540,26 @@ bool key_moves::may_leave(const inbound& in) const {
   const auto& first = in.message.destination;
   const auto is_in = [&first](const std::vector<identity>& list) { return std::ranges::binary_search(list, first); };
   return !question_in(in.message.body.view()) && in.peer &&
-         (!is_sibling(first) || is_in(spread_->from) || is_in(spread_->to));
+         (!is_sibling(first) || is_in(resharding_->from) || is_in(resharding_->to));
 }
 
 expected<unit> key_moves::take_claim(const identity& from, std::string_view key) {
-  if (rendezvous(key, spread_->to) != from) return error{errc::bad_value, "an engine claims the key of another one"};
+  if (rendezvous(key, resharding_->to) != from)
+    return error{errc::bad_value, "an engine claims the key of another one"};
   HANSE_CHECK(share_old_keys());
   HANSE_TRY(const auto may_move, is_idle(key));
   HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
-  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
   const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
   const auto can_leave = [this](const carried_message& m) { // only this engine knows that a question is from a backup
-    const auto doubt = m_.doubts.about(m.in.message.source, question_of_request(m.in.message));
+    const auto doubt = m_.doubts.about(m.in.message.source, call_id_of_request(m.in.message));
     return may_leave(m.in) && doubt && *doubt == restore_doubts::doubt::none;
   };
-  const bool has_sent_nothing = is_new && !mark && spread_->at >= spread_stage::offered; // or the sweep had marked it
+  const bool has_sent_nothing =
+      is_new && !mark && resharding_->at >= resharding_stage::offered; // or the sweep had marked it
   if (!packed || (!may_move && !has_sent_nothing) || !std::ranges::all_of(packed->promised, can_leave) ||
       !std::ranges::all_of(packed->waiting, can_leave)) {
-    tell(from, sibling_word::stays, key);
+    tell(from, sibling_message_kind::stays, key);
     m_.doubts.keep_key(key);
     return keep(key, from);
   }
@@ -561,12 +568,12 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   while (true) { // Hanse 0.6 ignores the offer of a key that it has claimed
     HANSE_TRY(const auto records, m_.keys.hand_over(key));
     if (records.empty()) break;
-    tell(from, sibling_word::offer, key, records);
+    tell(from, sibling_message_kind::offer, key, records);
   }
-  tell(from, sibling_word::object, key, is_new ? bytes{} : encode(*packed));
+  tell(from, sibling_message_kind::object, key, is_new ? bytes{} : encode(*packed));
   turn_.passed_on += packed->waiting.size();
   HANSE_CHECK(m_.packer.erase(key));
-  return erase_key_mark(m_.state, key);
+  return erase_key_transfer(m_.state, key);
 }
 
 expected<unit> key_moves::take_object(std::string_view key, byte_view wire, time_ms behind_ms) {
@@ -577,22 +584,22 @@ expected<unit> key_moves::take_object(std::string_view key, byte_view wire, time
     for (const auto& m : packed.promised) m_.keys.reopen(m.in.message);
     HANSE_CHECK(m_.packer.unpack(key, packed));
   }
-  HANSE_CHECK(erase_key_mark(m_.state, key));
+  HANSE_CHECK(erase_key_transfer(m_.state, key));
   return m_.objects.go_on(key);
 }
 
 expected<unit> key_moves::take_refusal(const identity& from, std::string_view key) {
-  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
-  if (!mark || mark->is != key_mark::kind::claimed) return ok();
-  HANSE_CHECK(write_key_mark(m_.state, {std::string{key}, key_mark::kind::lent, from}));
+  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
+  if (!mark || mark->is != key_transfer::kind::claimed) return ok();
+  HANSE_CHECK(write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::lent, from}));
   return m_.objects.go_on(key);
 }
 
 expected<unit> key_moves::take_conflict(const identity& from, std::string_view key) {
   HANSE_TRY(const auto head, head_of_key(key));
   if (head.born == 0 && head.postponed == 0) {
-    tell(from, sibling_word::object, key);
-    return erase_key_mark(m_.state, key);
+    tell(from, sibling_message_kind::object, key);
+    return erase_key_transfer(m_.state, key);
   }
   m_.report({"key_has_two_objects",
              {errc::already_exists,
@@ -609,8 +616,8 @@ expected<std::optional<inbound>> key_moves::take_carried(const identity& from, s
   auto& in = carried.in;
   HANSE_CHECK(settle_in(in, behind));
   in.sender_node = {in.peer, limits_.unsent_bytes.is_established(in.peer) || in.peer == node_};
-  if (const auto question = question_of_request(in.message)) { // a sibling and its restore may both pass it on
-    HANSE_TRY(const auto kept, find_kept_question(m_.rows, in.message.source, question));
+  if (const auto question = call_id_of_request(in.message)) { // a sibling and its restore may both pass it on
+    HANSE_TRY(const auto kept, find_kept_call(m_.rows, in.message.source, question));
     if (kept) return std::optional<inbound>{};
   }
   if (m_.objects.refuse_if_late(in.message, now())) return std::optional<inbound>{};
@@ -631,7 +638,7 @@ expected<unit> key_moves::take_answer(byte_view wire) {
     return error{errc::bad_value, "only an answer can be sent in the name of another engine"};
   e.transport.patient = e.ttl_ms >= ttl_default_ms;
   if (const auto stored = is_answer_kind(e) ? errc::bad_type : read_stored_answer(e))
-    HANSE_CHECK(forget_passed_question(m_.state, e.destination, stored->first));
+    HANSE_CHECK(forget_forwarded_call(m_.state, e.destination, stored->first));
   m_.send(std::move(p));
   return ok();
 }
@@ -645,31 +652,31 @@ bool key_moves::begin_sweep() {
 }
 
 expected<unit> key_moves::sweep() {
-  switch (spread_->at) {
-  case spread_stage::greeting:
+  switch (resharding_->at) {
+  case resharding_stage::greeting:
     sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);
     if (!is_ready()) return ok();
-    for (const auto& sibling : unheard_) tell(sibling, sibling_word::hello, {}, rules_.greeting());
-    return unheard_.empty() ? reach(spread_stage::offering) : ok();
-  case spread_stage::offering:
+    for (const auto& sibling : unheard_) tell(sibling, sibling_message_kind::hello, {}, rules_.greeting());
+    return unheard_.empty() ? reach(resharding_stage::offering) : ok();
+  case resharding_stage::offering:
     return offer_next_objects();
-  case spread_stage::offered:
+  case resharding_stage::offered:
     return offer_again();
-  case spread_stage::finished:
+  case resharding_stage::finished:
     break;
   }
   return ok();
 }
 
 bool key_moves::is_congested(const identity& sibling) const {
-  return m_.outbox.count_to(sibling) >= congested_lane_size;
+  return m_.outbox.count_to(sibling) >= congested_queue_size;
 }
 
 /// An object without a row counts while its messages are undelivered, or while it has idempotency keys.
 expected<std::optional<std::string>> key_moves::next_key_to_sweep() const {
   auto key = m_.outbox.next_sender(swept_);
   HANSE_TRY(auto with_keys, m_.keys.next_object(swept_));
-  while (with_keys && rendezvous(*with_keys, spread_->from) != engine_) { // an earlier change has moved it
+  while (with_keys && rendezvous(*with_keys, resharding_->from) != engine_) { // an earlier change has moved it
     HANSE_TRY(with_keys, m_.keys.next_object(*with_keys + '\1'));
   }
   if (with_keys && (!key || with_keys < key)) key = std::move(with_keys);
@@ -694,12 +701,12 @@ expected<unit> key_moves::offer_next_objects() {
       break;
     }
     if (!next) {
-      for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::offered_all);
-      HANSE_CHECK(reach(spread_stage::offered));
+      for (const auto& sibling : resharding_->others(engine_)) tell(sibling, sibling_message_kind::offered_all);
+      HANSE_CHECK(reach(resharding_stage::offered));
       return check_finished();
     }
     const auto& key = *next;
-    const auto owner = rendezvous(key, spread_->to);
+    const auto owner = rendezvous(key, resharding_->to);
     if (owner != engine_ && is_congested(owner)) {
       sweep_ms_ = now() + congested_pause_ms;
       if (count > 0 || m_.outbox.is_failing(owner)) break;
@@ -708,27 +715,28 @@ expected<unit> key_moves::offer_next_objects() {
     if (owner == engine_) continue;
     HANSE_CHECK(keep(key, owner));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
-    tell(owner, sibling_word::offer, key, rival ? from_backup() : bytes{});
+    tell(owner, sibling_message_kind::offer, key, rival ? from_backup() : bytes{});
   }
   return ok();
 }
 
 expected<unit> key_moves::offer_again() {
-  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, swept_, keys_swept_at_once));
+  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, swept_, keys_swept_at_once));
   for (const auto& mark : marks) {
     const auto& [key, is, other] = mark;
-    if (spread_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
+    if (resharding_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
     if (!mark.is_kept() || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
-    if (may_move || rival) tell(other, sibling_word::offer, key, rival ? from_backup() : bytes{});
+    if (may_move || rival) tell(other, sibling_message_kind::offer, key, rival ? from_backup() : bytes{});
   }
   const bool is_at_end = marks.size() < keys_swept_at_once;
   swept_ = is_at_end ? std::string{} : marks.back().key + '\1';
   sweep_ms_ = now() + (is_at_end ? sweep_pause_ms_ : congested_pause_ms);
   if (is_at_end) sweep_pause_ms_ = std::min(2 * sweep_pause_ms_, sweep_pause_max_ms);
   if (is_at_end && m_.doubts.has_missed_change()) // their `offered_all` may have come after the backup
-    for (const auto& sibling : spread_->unfinished) tell(sibling, sibling_word::hello, {}, rules_.greeting());
+    for (const auto& sibling : resharding_->unfinished)
+      tell(sibling, sibling_message_kind::hello, {}, rules_.greeting());
   if (is_at_end) remind_siblings();
   return check_finished();
 }

@@ -2,7 +2,7 @@
 #include "hanse/protocols/turn/internal/message_balance.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 
@@ -24,7 +24,7 @@ bool has_taken_input(const open_turn& ended, const message_exits& exits) {
   if (!ended.input) return false;
   const auto& input = *ended.input;
   if (input.in.message.kind != message_kind::tell || !input.in.peer || input.is_from_sibling ||
-      input.notice != question_notice::none)
+      input.notice != durable_call_notice::none)
     return false;
   if (is_object_message(input.in.message)) return !exits.is_kept;
   if (input.carrier) return true;
@@ -35,7 +35,7 @@ bool has_taken_input(const open_turn& ended, const message_exits& exits) {
 } // namespace
 
 void audit_balance(turn_rows& rows, const open_turn& ended, const message_exits& exits) {
-  if (ended.is_chore) return; // an operator may erase messages
+  if (ended.is_maintenance) return; // an operator may erase messages
   std::vector<std::string> changed;
   for (const auto& [row, value] : rows.turn)
     if (is_row_of_waiting_message(row)) changed.push_back(row);
@@ -43,10 +43,11 @@ void audit_balance(turn_rows& rows, const open_turn& ended, const message_exits&
   const auto owned = count_only_copies(rows, changed) + (has_taken_input(ended, exits) ? 1 : 0);
   rows.turn = std::move(written);
   // A notice that has waited behind its question takes effect without a handler.
-  const bool is_kept_notice = ended.input && ended.input->in.was_kept && ended.input->notice != question_notice::none;
+  const bool is_kept_notice =
+      ended.input && ended.input->in.was_kept && ended.input->notice != durable_call_notice::none;
   const bool has_taken_effect = exits.has_taken_effect || (is_kept_notice && !exits.is_kept);
   const auto found = count_only_copies(rows, changed) + exits.passed_on + (has_taken_effect ? 1 : 0) +
-                     rows.next.count(given_up_key(exits.dead_letter));
+                     rows.next.count(dead_letter_key(exits.dead_letter));
   assert_that(owned <= found || rows.failure().code != errc::none,
               "a confirmed message takes effect, stays stored, goes to a sibling or is a dead letter");
 }

@@ -6,7 +6,7 @@
 namespace hanse::internal {
 namespace {
 
-constexpr char object_timer_mark = '\xff';
+constexpr char object_timer_tag = '\xff';
 
 std::optional<object_row_name> parse_after(char mark, std::string_view name) {
   const auto end = name.find('\0');
@@ -23,12 +23,12 @@ std::string object_row(std::string_view key, object_part part, std::string_view 
 }
 
 std::string object_timer_prefix(std::string_view key) {
-  return object_timer_mark + std::string{key} + '\0';
+  return object_timer_tag + std::string{key} + '\0';
 }
 
 std::string object_timer(std::string_view key, object_part part, std::string_view rest) {
   auto name = object_row(key, part, rest);
-  name.front() = object_timer_mark;
+  name.front() = object_timer_tag;
   return name;
 }
 
@@ -44,7 +44,7 @@ bool is_row_of_waiting_message(std::string_view row) {
 }
 
 std::optional<object_row_name> parse_object_timer(std::string_view name) {
-  return parse_after(object_timer_mark, name);
+  return parse_after(object_timer_tag, name);
 }
 
 bytes encode(const object_head& head) {
@@ -60,22 +60,22 @@ expected<object_head> decode_object_head(byte_view value) {
   return head;
 }
 
-bool conversation_row::is_complete() const {
+bool workflow_row::is_complete() const {
   const auto count = [this](heard what) { return static_cast<std::size_t>(std::ranges::count(outcomes, what)); };
   if (enough == 0) return count(heard::nothing) == 0;
   return count(heard::answer) >= enough || count(heard::answer) + count(heard::nothing) < enough;
 }
 
-bytes encode(const conversation_row& row) {
+bytes encode(const workflow_row& row) {
   assert(row.asked.size() == row.outcomes.size());
   return encode_array(row.key, row.enough, row.at, row.asked, row.outcomes);
 }
 
-expected<conversation_row> decode_conversation_row(byte_view value) {
-  conversation_row row;
+expected<workflow_row> decode_workflow_row(byte_view value) {
+  workflow_row row;
   msgpack_reader in{value};
-  read_array(in, field(row.key, object_key_size_max), row.enough, field(row.at, conversation_row::stage::timed_out),
-             list_of(row.asked, questions_max), list_of(row.outcomes, questions_max, conversation_row::heard::error));
+  read_array(in, field(row.key, object_key_size_max), row.enough, field(row.at, workflow_row::stage::timed_out),
+             list_of(row.asked, questions_max), list_of(row.outcomes, questions_max, workflow_row::heard::error));
   HANSE_CHECK(in.finish());
   if (row.asked.size() != row.outcomes.size()) return errc::bad_value;
   return row;

@@ -77,7 +77,7 @@ expected<packed_object> decode_packed_object(byte_view wire) {
   return o;
 }
 
-expected<bool> object_packer::has_conversation(std::string_view key) const {
+expected<bool> object_packer::has_workflow(std::string_view key) const {
   HANSE_TRY(const auto first,
             rows_.scan(row_key(row_kind::timer, object_timer(key, object_part::conversation)), {}, 1));
   return !first.empty();

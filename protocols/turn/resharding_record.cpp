@@ -7,11 +7,11 @@
 namespace hanse::internal {
 namespace {
 
-constexpr std::string_view resharding_mark = "hanse.resharding";
-constexpr std::size_t place_of_mark = 1, place_of_change = 2, place_of_owners = 3;
+constexpr std::string_view resharding_tag = "hanse.resharding";
+constexpr std::size_t place_of_tag = 1, place_of_change = 2, place_of_owners = 3;
 
-bool has_resharding_mark(const engine_advert& advert) {
-  return advert.protocols.size() > place_of_owners && advert.protocols[place_of_mark].name == resharding_mark;
+bool has_resharding_tag(const engine_advert& advert) {
+  return advert.protocols.size() > place_of_owners && advert.protocols[place_of_tag].name == resharding_tag;
 }
 
 } // namespace
@@ -26,7 +26,7 @@ signed_engine_advert sign_resharding_record(const resharding_record& record, con
   engine_advert advert{key.identity(),
                        record.node,
                        record.version,
-                       {hidden_protocol(), {std::string{resharding_mark}}, {to_hex(record.change.view())}},
+                       {hidden_protocol(), {std::string{resharding_tag}}, {to_hex(record.change.view())}},
                        to_string(engine.identity())};
   for (const auto& owner : record.owners) advert.protocols.push_back({to_string(owner)});
   while (check(advert).code() == errc::too_long) advert.protocols.pop_back();
@@ -34,13 +34,13 @@ signed_engine_advert sign_resharding_record(const resharding_record& record, con
 }
 
 identity engine_of_resharding_record(const engine_advert& advert) {
-  if (!has_resharding_mark(advert)) return {};
+  if (!has_resharding_tag(advert)) return {};
   const auto engine = identity::parse(advert.name);
   return engine ? *engine : identity{};
 }
 
 expected<resharding_record> read_resharding_record(const engine_advert& advert) {
-  if (!has_resharding_mark(advert)) return errc::bad_value;
+  if (!has_resharding_tag(advert)) return errc::bad_value;
   resharding_record record{advert.version, advert.node};
   HANSE_TRY(const auto change, from_hex(advert.protocols[place_of_change].name));
   if (change.size() != digest::size_bytes) return errc::bad_value;

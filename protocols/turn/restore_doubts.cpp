@@ -13,8 +13,8 @@ constexpr time_ms doubt_step_ms = 50; ///< between two such parts of a round
 constexpr time_ms doubt_pause_min_ms = 250, doubt_pause_max_ms = 60'000;
 constexpr time_ms overlap_ms = 3'600'000; ///< for which the old machine may go on before it is fenced
 
-using doubted_question = std::pair<identity, question_id>;
-constexpr std::size_t doubted_question_size = identity::size_bytes + 16;
+using doubted_call = std::pair<identity, question_id>;
+constexpr std::size_t doubted_call_size = identity::size_bytes + 16;
 
 std::string summary_row() {
   return row_key(row_kind::restored, "s");
@@ -32,11 +32,11 @@ std::string kept_key_row(std::string_view key) {
   return row_key(row_kind::restored, "k", key);
 }
 
-expected<doubted_question> read_doubted_question(std::string_view text) {
-  if (text.size() < doubted_question_size) return errc::truncated;
+expected<doubted_call> read_doubted_call(std::string_view text) {
+  if (text.size() < doubted_call_size) return errc::truncated;
   HANSE_TRY(const auto asker, identity::decode_unchecked(as_byte_view(text.substr(0, identity::size_bytes))));
   text.remove_prefix(identity::size_bytes);
-  return doubted_question{asker, {from_sortable(text), static_cast<std::uint32_t>(from_sortable(text.substr(8)))}};
+  return doubted_call{asker, {from_sortable(text), static_cast<std::uint32_t>(from_sortable(text.substr(8)))}};
 }
 
 bytes encode_doubt(restore_doubts::doubt state) {
@@ -58,24 +58,24 @@ bytes restore_doubts::summary() const {
   return encode_array(header_.restores, forgotten_number_, known_version_, change_, owners_, false);
 }
 
-expected<bool> restore_doubts::load(const restore_news& news, const std::optional<key_spread>& spread) {
+expected<bool> restore_doubts::load(const restore_info& info, const std::optional<resharding_state>& resharding) {
   HANSE_TRY(const auto stored, rows_.get(summary_row()));
   if (!stored.empty()) {
     msgpack_reader in{stored};
     bool unused = false;
     read_array(in, field(header_.restores, rising_number::restores_max), forgotten_number_, known_version_, change_,
-               list_of(owners_, 2 * spread_engines_max), unused);
+               list_of(owners_, 2 * resharding_engines_max), unused);
     HANSE_CHECK(in.finish());
   }
-  has_questions_ = header_.was_restored = !stored.empty();
+  has_calls_ = header_.was_restored = !stored.empty();
   HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
-  if (!news.has_gone_back && mark.empty()) return false;
+  if (!info.has_gone_back && mark.empty()) return false;
 
   header_.was_restored = true;
   // The count keeps new numbers above forgotten ones if the clock was ahead. But a receiver on Hanse 0.6 that has seen
   // a count drops all numbers without one, and this engine would send those if its node went back to 0.6. For the same
   // reason, an engine that has a count must keep it.
-  if (header_.restores != 0 || !news.knows_older_node) {
+  if (header_.restores != 0 || !info.knows_older_node) {
     HANSE_TRY(const auto least, only_number_in(mark));
     restores_of_backup_ = header_.restores;
     header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
@@ -83,12 +83,12 @@ expected<bool> restore_doubts::load(const restore_news& news, const std::optiona
   known_version_ = header_.last_number / 1000;
   forgotten_number_ = std::max(header_.last_number, now_us_ + 1000 * overlap_ms);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);
-  HANSE_CHECK(doubt_questions());
+  HANSE_CHECK(doubt_calls());
   HANSE_TRY(const auto kept_keys, rows_.scan(kept_key_row({})));
   for (const auto& [row, value] : kept_keys) rows_.next[row] = {};
-  if (spread && spread->at != key_spread::stage::finished) {
-    change_ = spread->name();
-    owners_ = spread->to;
+  if (resharding && resharding->at != resharding_state::stage::finished) {
+    change_ = resharding->name();
+    owners_ = resharding->to;
   }
   rows_.next[gone_back_row(0).first] = {};
   rows_.next[summary_row()] = summary();
@@ -103,14 +103,14 @@ void restore_doubts::count_restores_of_node(std::uint64_t count) {
 }
 
 time_ms restore_doubts::next_timer() const noexcept {
-  return has_questions_ ? ask_ms_ : UINT64_MAX;
+  return has_calls_ ? ask_ms_ : UINT64_MAX;
 }
 
 expected<std::vector<kept_message>> restore_doubts::end_waiting() {
   std::vector<kept_message> questions;
   HANSE_TRY(const auto all, rows_.scan(doubt_prefix()));
   for (const auto& [row, value] : all) {
-    HANSE_TRY(const auto doubted, read_doubted_question(row.substr(doubt_prefix().size())));
+    HANSE_TRY(const auto doubted, read_doubted_call(row.substr(doubt_prefix().size())));
     HANSE_TRY(auto kept, settle(doubted.first, doubted.second, false));
     if (kept) questions.push_back(*std::move(kept));
   }
@@ -121,28 +121,28 @@ expected<std::vector<kept_message>> restore_doubts::end_waiting() {
 // --- questions ---
 
 /// A promised question has been handled, and one for which nobody waits cannot have been reported as withdrawn.
-expected<unit> restore_doubts::doubt_questions() {
+expected<unit> restore_doubts::doubt_calls() {
   for (const auto kind : {identity_kind::individual, identity_kind::composite}) {
     HANSE_TRY(const auto index, rows_.scan(row_key(row_kind::index, std::string(1, static_cast<char>(kind)))));
     for (const auto& [row, value] : index) {
-      HANSE_TRY(const auto doubted, read_doubted_question(row.substr(1)));
-      if (value == encode_array() && is_row_of_waiting_message(row.substr(1 + doubted_question_size)))
+      HANSE_TRY(const auto doubted, read_doubted_call(row.substr(1)));
+      if (value == encode_array() && is_row_of_waiting_message(row.substr(1 + doubted_call_size)))
         rows_.next[doubt_row(doubted.first, doubted.second)] = encode_doubt(doubt::open);
     }
   }
-  has_questions_ = true;
+  has_calls_ = true;
   return ok();
 }
 
 expected<std::vector<post>> restore_doubts::ask() {
   std::vector<post> posts;
-  if (!has_questions_ || now() < ask_ms_) return posts;
+  if (!has_calls_ || now() < ask_ms_) return posts;
   HANSE_TRY(const auto page, rows_.scan(doubt_prefix(), asked_until_, doubts_at_once));
-  has_questions_ = !page.empty() || !asked_until_.empty();
+  has_calls_ = !page.empty() || !asked_until_.empty();
   for (const auto& [row, value] : page) {
-    HANSE_TRY(const auto doubted, read_doubted_question(row.substr(doubt_prefix().size())));
+    HANSE_TRY(const auto doubted, read_doubted_call(row.substr(doubt_prefix().size())));
     const auto& [asker, question] = doubted;
-    HANSE_TRY(const auto kept, find_kept_question(rows_, asker, question));
+    HANSE_TRY(const auto kept, find_kept_call(rows_, asker, question));
     if (!kept && rows_.turn.empty())
       rows_.next[row] = {};
     else if (value == encode_doubt(doubt::open))
@@ -159,14 +159,14 @@ expected<std::set<identity>> restore_doubts::awaited_askers() const {
   std::set<identity> askers;
   HANSE_TRY(const auto page, rows_.scan(doubt_prefix(), {}, doubts_at_once));
   for (const auto& [row, value] : page) {
-    HANSE_TRY(const auto doubted, read_doubted_question(row.substr(doubt_prefix().size())));
+    HANSE_TRY(const auto doubted, read_doubted_call(row.substr(doubt_prefix().size())));
     if (value == encode_doubt(doubt::open)) askers.insert(doubted.first);
   }
   return askers;
 }
 
 expected<restore_doubts::doubt> restore_doubts::about(const identity& asker, const question_id& question) const {
-  if (!has_questions_ || !question) return doubt::none;
+  if (!has_calls_ || !question) return doubt::none;
   HANSE_TRY(const auto stored, rows_.get(doubt_row(asker, question)));
   if (stored.empty()) return doubt::none;
   return stored == encode_doubt(doubt::open) ? doubt::open : doubt::unwanted;
@@ -177,7 +177,7 @@ expected<std::optional<kept_message>> restore_doubts::settle(const identity& ask
   HANSE_TRY(const auto state, about(asker, question));
   if (state != doubt::open) return std::optional<kept_message>{};
   rows_.turn[doubt_row(asker, question)] = is_wanted ? bytes{} : encode_doubt(doubt::unwanted);
-  return find_kept_question(rows_, asker, question);
+  return find_kept_call(rows_, asker, question);
 }
 
 void restore_doubts::forget(const identity& asker, const question_id& question) {
@@ -186,11 +186,11 @@ void restore_doubts::forget(const identity& asker, const question_id& question) 
 
 // --- keys ---
 
-void restore_doubts::hear(const resharding_record& record, const std::optional<key_spread>& spread) {
+void restore_doubts::hear(const resharding_record& record, const std::optional<resharding_state>& resharding) {
   if (!header_.was_restored || record.version <= known_version_) return;
   known_version_ = record.version;
   // The engine signs a finished change again when it moves to another node.
-  if (!spread || spread->name() != record.change || spread->at != key_spread::stage::finished) {
+  if (!resharding || resharding->name() != record.change || resharding->at != resharding_state::stage::finished) {
     change_ = record.change;
     owners_ = record.owners;
   }
@@ -204,8 +204,8 @@ void restore_doubts::note_own_record(std::uint64_t version) {
 }
 
 /// The change that the operator gives a restored engine takes the place of the one that it has missed.
-void restore_doubts::take_change(const key_spread& next) {
-  if (!has_missed_change() || next.at != key_spread::stage::greeting) return;
+void restore_doubts::take_change(const resharding_state& next) {
+  if (!has_missed_change() || next.at != resharding_state::stage::greeting) return;
   change_ = next.name();
   owners_ = next.to;
   rows_.turn[summary_row()] = summary();

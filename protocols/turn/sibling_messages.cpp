@@ -11,8 +11,8 @@ constexpr std::size_t sibling_part_bytes = body_size_max / 2;
 constexpr std::uint32_t sibling_parts_max = 4 * message_size_max / sibling_part_bytes;
 
 constexpr auto sibling_part_fields = [](auto& p, const auto& f) {
-  f(field(p.of.word, sibling_word::causes), p.of.change, field(p.of.key, object_key_size_max), p.number, p.index,
-    field(p.count, sibling_parts_max), field(p.payload, sibling_part_bytes));
+  f(field(p.of.word, sibling_message_kind::causes), p.of.change, field(p.of.key, object_key_size_max), p.number,
+    p.index, field(p.count, sibling_parts_max), field(p.payload, sibling_part_bytes));
 };
 
 } // namespace
@@ -49,7 +49,7 @@ expected<sibling_part> read_sibling_part(const envelope& e) {
 expected<std::optional<bytes>> join_sibling_parts(const turn_rows& rows, engine_state& state, const identity& from,
                                                   const sibling_part& part) {
   if (part.count == 1) return std::optional{to_bytes(part.payload)};
-  const auto prefix = row_key(row_kind::spread, "p").append(as_text(from.wire())) + sortable(part.number);
+  const auto prefix = row_key(row_kind::resharding, "p").append(as_text(from.wire())) + sortable(part.number);
   HANSE_CHECK(state.overwrite(prefix + sortable(part.index), encode_array(part.payload)));
   HANSE_TRY(const auto last, rows.get(prefix + sortable(part.count - 1)));
   HANSE_TRY(const auto parts, last.empty() ? turn_rows::list{} : rows.scan(prefix));

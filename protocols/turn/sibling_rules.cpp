@@ -46,7 +46,7 @@ void sibling_rules::forget_others() {
 
 /// A rule may list the siblings and their nodes, because these can speak for any caller anyway. The node of a sibling
 /// that has not greeted may be any of the listed identities.
-bool sibling_rules::is_within(const rule& inner, const rule& outer, const key_spread& change) const {
+bool sibling_rules::is_within(const rule& inner, const rule& outer, const resharding_state& change) const {
   if (!inner.handler.empty() && inner.handler != outer.handler) return false;
   if (inner.domain && (inner.domain != outer.domain || inner.level_max > outer.level_max)) return false;
   const auto has_greeted = [this](const identity& sibling) { return engines_.contains(sibling); };
@@ -58,7 +58,7 @@ bool sibling_rules::is_within(const rule& inner, const rule& outer, const key_sp
   });
 }
 
-expected<unit> sibling_rules::check(const key_spread& change) const {
+expected<unit> sibling_rules::check(const resharding_state& change) const {
   for (const auto& [sibling, heard] : engines_)
     if (!heard.node && !change.is_lost(sibling))
       return error{errc::unsupported_version,

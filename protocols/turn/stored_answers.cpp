@@ -16,32 +16,32 @@ bool is_note_between_actors(const envelope& message) {
 
 } // namespace
 
-post notice_about(const identity& asked, const question_id& question, question_notice what) {
+post notice_about(const identity& asked, const question_id& question, durable_call_notice what) {
   const call_header header{
       .kind = call_kind::answer, .handler = static_cast<std::uint64_t>(what), .question = question};
   auto p = note_to({}, asked, actors_protocol(), shared_bytes{hanse::encode(header)});
-  p.reliable = p.is_patient = what != question_notice::inquiry && what != question_notice::unwanted;
+  p.reliable = p.is_patient = what != durable_call_notice::inquiry && what != durable_call_notice::unwanted;
   return p;
 }
 
 /// A notice of a later release counts as an inquiry, which changes nothing.
-question_notice notice_in(const envelope& message, const call_header& header) {
-  if (header.kind != call_kind::answer || !is_note_between_actors(message)) return question_notice::none;
-  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::unwanted);
-  return is_known ? static_cast<question_notice>(header.handler) : question_notice::inquiry;
+durable_call_notice notice_in(const envelope& message, const call_header& header) {
+  if (header.kind != call_kind::answer || !is_note_between_actors(message)) return durable_call_notice::none;
+  const bool is_known = header.handler <= static_cast<std::uint64_t>(durable_call_notice::unwanted);
+  return is_known ? static_cast<durable_call_notice>(header.handler) : durable_call_notice::inquiry;
 }
 
 bool is_notice(const envelope& message) {
   if (!is_note_between_actors(message)) return false;
   const auto call = read_call(message.body.view());
-  return call && notice_in(message, call->header) != question_notice::none;
+  return call && notice_in(message, call->header) != durable_call_notice::none;
 }
 
 fault_body withdrawal() {
   return fault_of({errc::cancelled, "the wait has ended, so the durable call was withdrawn before it was handled"});
 }
 
-question_id arrived_question_of(const envelope& message, const call_header& header) {
+question_id arrived_call_of(const envelope& message, const call_header& header) {
   if (message.kind != message_kind::ask || !message.stream || message.idempotency_key()) return {};
   return header.kind == call_kind::call && header.position.number != 0 ? header.question : question_id{};
 }

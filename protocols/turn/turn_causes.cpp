@@ -65,8 +65,9 @@ bool is_out_of_time(const lasting_cause& cause, time_ms now) {
 std::optional<envelope> answer_of_deleted_engine(const envelope& question) {
   const auto call = read_call(question.body.view());
   const auto part = call && is_sibling_message(question, call->header) ? read_sibling_part(question) : errc::bad_type;
-  if (!part || part->of.word != sibling_word::causes_wanted) return std::nullopt;
-  auto answer = sibling_posts(question.destination, question.source, {sibling_word::causes}, 0, part->payload).front();
+  if (!part || part->of.word != sibling_message_kind::causes_wanted) return std::nullopt;
+  auto answer =
+      sibling_posts(question.destination, question.source, {sibling_message_kind::causes}, 0, part->payload).front();
   answer.message.id = question.id;
   answer.message.sent_ms = question.sent_ms;
   return std::move(answer.message);
@@ -221,7 +222,7 @@ std::vector<identity> turn_causes::followers_at(const identity& receiver) const 
 
 // --- what is settled ---
 
-post turn_causes::word_to(const identity& engine, sibling_word word, const causes& about) const {
+post turn_causes::word_to(const identity& engine, sibling_message_kind word, const causes& about) const {
   return sibling_posts(engine_, engine, {word}, 0, encode_causes(about)).front();
 }
 
@@ -239,7 +240,8 @@ std::vector<post> turn_causes::ask(time_ms now) {
     if (now >= rising_number::time_of(cause.number) / 1000 + 2 * cause_pause_min_ms) // its sender may be gone
       by_engine[cause.destination].push_back(cause);
   }
-  for (const auto& [engine, some] : by_engine) questions.push_back(word_to(engine, sibling_word::causes_wanted, some));
+  for (const auto& [engine, some] : by_engine)
+    questions.push_back(word_to(engine, sibling_message_kind::causes_wanted, some));
   pause_ms_ = std::clamp(2 * pause_ms_, cause_pause_min_ms, cause_pause_max_ms);
   ask_ms_ = now + pause_ms_;
   return questions;
@@ -255,13 +257,13 @@ std::uint64_t turn_causes::settled_part_of(const lasting_cause& cause) const {
 std::optional<post> turn_causes::hear(const identity& from, const sibling_part& part) {
   auto about = decode_causes(part.payload);
   if (!about) return std::nullopt;
-  if (part.of.word == sibling_word::causes_wanted) {
+  if (part.of.word == sibling_message_kind::causes_wanted) {
     for (auto& cause : *about) {
       const auto settled = settled_part_of(cause);
       if (settled != cause.number) note_follower(from, cause);
       cause.number = settled;
     }
-    return word_to(from, sibling_word::causes, *about);
+    return word_to(from, sibling_message_kind::causes, *about);
   }
   std::erase_if(*about, [&from](const auto& said) { return said.source != from && said.destination != from; });
   forget([&](const lasting_cause& cause) {

@@ -53,7 +53,7 @@ void turn_input::read_header() {
   is_answer = is_stored_answer(in.message, call->header);
   is_from_sibling = !in.was_kept && is_sibling_message(in.message, call->header);
   notice = notice_in(in.message, call->header);
-  question = notice == question_notice::none ? arrived_question_of(in.message, call->header) : call->header.question;
+  question = notice == durable_call_notice::none ? arrived_call_of(in.message, call->header) : call->header.question;
   if (in.delivery) position = call->header.position;
   lacks_pieces = call->header.transfer && position.number != 0;
 }
@@ -107,7 +107,7 @@ void turn_inputs::add(inbound&& in, time_ms now) {
   input.kind = kind_on_arrival(input);
   if (const auto& m = input.in.message; input.in.delivery) {
     const auto number = input.position.number;
-    input.name = row_key(row_kind::mark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
+    input.name = row_key(row_kind::watermark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
     input.made_ms = number != 0 ? rising_number::time_of(number) / 1000 : m.sent_ms;
   }
   if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) {
@@ -209,7 +209,7 @@ expected<unit> turn_inputs::add_notice(inbound pattern, const shared_bytes& body
   }
   HANSE_TRY(const auto stored, rows_.get(cursor));
   HANSE_TRY(const auto told, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
-  const auto given_up = row_key(row_kind::given_up);
+  const auto given_up = row_key(row_kind::dead_letter);
   HANSE_TRY(const auto news, rows_.scan(given_up, given_up + sortable(told + 1), 1));
   if (news.empty()) return ok();
   const auto& first = news.front().first;
@@ -236,10 +236,10 @@ expected<bool> turn_inputs::subscribe(const identity& topic, time_ms since_ms) {
   return true;
 }
 
-expected<topic_place> turn_inputs::place_in(const identity& topic) const {
+expected<topic_position> turn_inputs::place_in(const identity& topic) const {
   HANSE_TRY(const auto stored, rows_.get(row_key(row_kind::subscription, as_text(topic.wire()))));
   if (stored.empty()) return errc::not_found;
-  topic_place place{{topic}};
+  topic_position place{{topic}};
   msgpack_reader in{stored};
   const auto numbers = in.array(2);
   place.cursor.since_ms = in.unsigned_integer();
@@ -262,7 +262,7 @@ expected<topic_place> turn_inputs::place_in(const identity& topic) const {
   return place;
 }
 
-expected<unit> turn_inputs::set_place(const topic_place& place) {
+expected<unit> turn_inputs::set_place(const topic_position& place) {
   const auto& cursor = place.cursor;
   rows_.turn[row_key(row_kind::subscription, as_text(cursor.topic.wire()))] =
       place.began_ms == 0 ? encode_array(cursor.since_ms) : encode_array(cursor.since_ms, place.began_ms);

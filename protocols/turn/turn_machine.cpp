@@ -11,7 +11,7 @@ namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
 constexpr time_ms members_poll_ms = 20;    ///< how often an engine looks whether its node is ready
-constexpr std::size_t words_in_chores_max = 256; ///< their senders repeat the others
+constexpr std::size_t sibling_requests_max = 256; ///< their senders repeat the others
 
 /// Whether the input stands for a message that the engine has skipped or postponed.
 bool is_stored_message(const turn_input& input) {
@@ -40,7 +40,7 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(keys_.load());
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(moves_.load());
-  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.restore, moves_.spread()));
+  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.restore, moves_.resharding()));
   if (has_gone_back) commits_.require(now_us_);
   HANSE_CHECK(sender_.load());
   reopen_keys();
@@ -59,7 +59,7 @@ void turn_machine::describe(engine_entry& entry) {
   entry.streams = marks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
-  gate_.describe(entry, protocol);
+  access_.describe(entry, protocol);
   own_message_.message = note_to(config_.engine, config_.engine, protocol, {}).message;
   own_message_.peer = config_.node;
 }
@@ -71,7 +71,7 @@ void turn_machine::start() {
 
 void turn_machine::pause() {
   if (is_closed()) return;
-  life_ = life::paused;
+  phase_ = run_phase::paused;
   for (const auto& input : std::exchange(inputs_.all(), {})) // the senders of reliable messages repeat them
     if (!input.in.delivery) turn_away(input.in);
   flush();
@@ -104,8 +104,8 @@ void turn_machine::finish(turn_action done) {
     return;
   }
   at_end_.push_back(std::move(done));
-  if (life_ != life::open) return;
-  life_ = life::ending;
+  if (phase_ != run_phase::open) return;
+  phase_ = run_phase::ending;
   is_started_ = true;
   while (inputs_.front()) refuse_at_end(inputs_.pop());
   inputs_.forget_events();
@@ -122,8 +122,8 @@ void turn_machine::refuse_at_end(turn_input input) {
 }
 
 bool turn_machine::revive(std::uint64_t quota_bytes) {
-  if (life_ != life::ending || turn_) return false;
-  life_ = life::open;
+  if (phase_ != run_phase::ending || turn_) return false;
+  phase_ = run_phase::open;
   is_started_ = false;
   failures_ = 0;
   notice_.reset();
@@ -133,8 +133,8 @@ bool turn_machine::revive(std::uint64_t quota_bytes) {
 }
 
 void turn_machine::shut() {
-  life_ = life::closed;
-  chores_.clear();
+  phase_ = run_phase::closed;
+  maintenance_.clear();
   inputs_.all().clear();
   inputs_.forget_events();
   sender_.close();
@@ -151,7 +151,7 @@ bool turn_machine::survives(const expected<unit>& read) {
 }
 
 bool turn_machine::may_begin() const {
-  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_ && !is_node_unheard_;
+  return is_started_ && phase_ == run_phase::open && !commits_.is_full() && !is_disk_behind_ && !is_node_unheard_;
 }
 
 bool turn_machine::may_work() const {
@@ -163,7 +163,7 @@ bool turn_machine::may_work() const {
 void turn_machine::push(std::vector<inbound> messages) {
   if (is_closed()) return;
   for (auto& in : messages) {
-    if (life_ == life::paused && !in.delivery)
+    if (phase_ == run_phase::paused && !in.delivery)
       turn_away(in);
     else if (!in.delivery && takes_word_at_once(in))
       continue;
@@ -172,7 +172,7 @@ void turn_machine::push(std::vector<inbound> messages) {
     else
       inputs_.add(std::move(in), now());
   }
-  while (life_ == life::ending && inputs_.front()) refuse_at_end(inputs_.pop());
+  while (phase_ == run_phase::ending && inputs_.front()) refuse_at_end(inputs_.pop());
   ready_.wakes = true;
 }
 
@@ -197,7 +197,7 @@ void turn_machine::committed(bool is_durable) {
 
 void turn_machine::tick() {
   if (is_started_) sender_.tick();
-  if (is_started_ && life_ == life::open) {
+  if (is_started_ && phase_ == run_phase::open) {
     for (auto& notice : sender_.callers().tick(now())) ready_.effects.emplace_back(std::move(notice));
     inputs_.tell_of_work(config_.engine, turn_ && turn_->input ? &*turn_->input : nullptr, now(), ready_.effects);
     auto inquiries = waits_.inquire();
@@ -210,7 +210,7 @@ void turn_machine::tick() {
     if (!doubts) return halt(doubts.error());
     for (auto& doubt : *doubts) ready_.effects.emplace_back(std::move(doubt));
     for (auto& question : sender_.causes().ask(now())) ready_.effects.emplace_back(std::move(question));
-    if (moves_.begin_sweep()) chores_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
+    if (moves_.begin_sweep()) maintenance_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
   woken_ms_ = now();
@@ -219,9 +219,9 @@ void turn_machine::tick() {
 
 turn_ready turn_machine::take_ready() {
   if (rows_.failure().code != errc::none) halt(rows_.failure());
-  do_chores();
-  if (life_ == life::ending && !turn_) sender_.outbox()->give_up_requests();
-  if (life_ == life::ending && !turn_ && sender_.outbox()->is_empty() && commits_.is_empty()) {
+  do_maintenance();
+  if (phase_ == run_phase::ending && !turn_) sender_.outbox()->give_up_requests();
+  if (phase_ == run_phase::ending && !turn_ && sender_.outbox()->is_empty() && commits_.is_empty()) {
     has_delivered_ = rows_.next.empty();
     if (has_delivered_) shut();
     if (!has_delivered_) submit();
@@ -236,39 +236,39 @@ void turn_machine::audit() {
   if (!audits_are_on || is_closed()) return;
   assert_that(turn_ || rows_.turn.empty(), "no write of a turn outlives the turn");
   assert_that(suspect_ == suspect::none || !commits_.is_empty(), "a suspect input waits for a commit that will come");
-  if (life_ != life::paused) inputs_.audit();
+  if (phase_ != run_phase::paused) inputs_.audit();
   sender_.outbox().audit_if_due();
 }
 
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), sender_.outbox().next_timer());
-  if (life_ == life::open) {
+  if (phase_ == run_phase::open) {
     due = std::min(due, std::min(sender_.callers().next_timer(), inputs_.next_notices_ms()));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
     due = std::min(due, sender_.causes().next_timer());
     if (!is_node_unheard_) due = std::min(due, doubts_.next_timer());
   }
-  if (gate_.lacks_members() || is_node_unheard_) due = std::min(due, woken_ms_ + members_poll_ms);
+  if (access_.lacks_members() || is_node_unheard_) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), inputs_.next_retry_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
   return due;
 }
 
-expected<unit> turn_machine::run_between_turns(std::function<expected<unit>(turn_machine&)> chore) {
-  if (life_ != life::open) return error{errc::engine_down, "the engine has stopped"};
-  chores_.push_back(std::move(chore));
+expected<unit> turn_machine::run_between_turns(std::function<expected<unit>(turn_machine&)> task) {
+  if (phase_ != run_phase::open) return error{errc::engine_down, "the engine has stopped"};
+  maintenance_.push_back(std::move(task));
   return ok();
 }
 
-void turn_machine::do_chores() {
-  if (turn_ || chores_.empty()) return;
-  while (!chores_.empty()) {
-    const auto chore = std::move(chores_.front());
-    chores_.pop_front();
+void turn_machine::do_maintenance() {
+  if (turn_ || maintenance_.empty()) return;
+  while (!maintenance_.empty()) {
+    const auto task = std::move(maintenance_.front());
+    maintenance_.pop_front();
     turn_ = open_turn{};
-    turn_->is_chore = true;
-    const auto done = chore(*this);
+    turn_->is_maintenance = true;
+    const auto done = task(*this);
     if (done && survives(ok())) {
       end_turn();
       continue;
@@ -284,7 +284,7 @@ void turn_machine::do_chores() {
 // --- beginning a turn ---
 
 bool turn_machine::begin() {
-  if (turn_ || life_ != life::open) return false;
+  if (turn_ || phase_ != run_phase::open) return false;
   turn_ = open_turn{};
   turn_->is_start = !is_actor_ || !is_started_;
   return true;
@@ -292,12 +292,12 @@ bool turn_machine::begin() {
 
 std::optional<inbound> turn_machine::begin_next(std::uint64_t before) {
   while (!turn_ && may_begin() && survives(inputs_.add_due_timers(own_message_, now()))) {
-    if (notice_ && sender_.dead().take_news())
+    if (notice_ && sender_.dead().take_notice_due())
       survives(inputs_.add_notice(own_message_, *notice_, header_.last_number));
     inputs_.add_due_events(now());
     survives(inputs_.add_skipped());
     auto* input = inputs_.front();
-    if (!input || input->arrival >= before || (gate_.lacks_members() && is_stored_message(*input)) ||
+    if (!input || input->arrival >= before || (access_.lacks_members() && is_stored_message(*input)) ||
         !is_cleared(*input))
       break;
     if (auto in = begin_with(inputs_.pop())) return in;
@@ -326,12 +326,12 @@ bool turn_machine::is_cleared(turn_input& input) {
 bool turn_machine::is_settled_without_turn(const turn_input& input) {
   const auto& in = input.in;
   auto result = marks_.screen(in, input.position, now());
-  const bool is_question = static_cast<bool>(input.question);
-  if (is_question && result == errc::replayed) { // its answer is stored
+  const bool is_durable_call = static_cast<bool>(input.question);
+  if (is_durable_call && result == errc::replayed) { // its answer is stored
     sender_.after_commit(acceptance_of(config_.engine, in.message));
     result = errc::none;
   }
-  if (is_question && !result) { // it gets a stored answer even if its turn fails
+  if (is_durable_call && !result) { // it gets a stored answer even if its turn fails
     const auto any_answer = acceptance_of(config_.engine, in.message);
     if (!sender_.outbox()->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
   }
@@ -357,7 +357,7 @@ void turn_machine::take_stored_answer(const inbound& in) {
     const auto waits = waits_.waits_for(call->header.question);
     if (!waits) return halt(waits.error());
     auto word = notice_about(in.message.source, call->header.question,
-                             *waits ? question_notice::inquiry : question_notice::unwanted);
+                             *waits ? durable_call_notice::inquiry : durable_call_notice::unwanted);
     word.message.source = config_.engine;
     send(std::move(word));
   }
@@ -386,13 +386,13 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
     send(std::move(p));
     return ok();
   };
-  if (const bool is_wanted = notice.notice == question_notice::inquiry;
-      is_wanted || notice.notice == question_notice::unwanted) {
+  if (const bool is_wanted = notice.notice == durable_call_notice::inquiry;
+      is_wanted || notice.notice == durable_call_notice::unwanted) {
     HANSE_TRY(const auto doubted, doubts_.settle(asker, notice.question, is_wanted));
     if (doubted || !is_wanted) return doubted ? try_again(*doubted) : ok();
   }
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
-  const auto what = is_numbered ? notice.notice : question_notice::inquiry;
+  const auto what = is_numbered ? notice.notice : durable_call_notice::inquiry;
   if (!notice.question || sender_.outbox()->has_answer(asker, notice.question)) return ok();
   const auto withdraw = [&](std::uint64_t stored_number) {
     if (!doubts_.may_have_forgotten(std::min(stored_number, notice.question.conversation)))
@@ -400,16 +400,16 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
     return reply({fault_of({errc::in_doubt, "the engine was restored, and may have had the durable call before"})},
                  true);
   };
-  if (what == question_notice::placeholder) return withdraw(UINT64_MAX);
-  HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
-  const bool is_awaited = what != question_notice::parting;
+  if (what == durable_call_notice::placeholder) return withdraw(UINT64_MAX);
+  HANSE_TRY(const auto kept, find_kept_call(rows_, asker, notice.question));
+  const bool is_awaited = what != durable_call_notice::parting;
   if (!kept) {
-    HANSE_TRY(const auto has_gone, moves_.follow_question(notice.question));
+    HANSE_TRY(const auto has_gone, moves_.follow_call(notice.question));
     if (has_gone || !is_awaited) return ok();
     HANSE_TRY(const auto given, sender_.given().recollect(asker, notice.question));
     return given ? reply(*given, false) : ok();
   }
-  if (what == question_notice::inquiry) return ok();
+  if (what == durable_call_notice::inquiry) return ok();
   const auto of_object = parse_object_row(kept->row);
   if (of_object && of_object->part == object_part::promise)
     return is_awaited
@@ -478,8 +478,9 @@ bool turn_machine::takes_word_at_once(const inbound& in) {
     return true;
   }
   if (!part || !is_about_owners(part->of.word)) return false;
-  if (part->of.word == sibling_word::owners_wanted && life_ == life::open && chores_.size() < words_in_chores_max)
-    chores_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.answer_restored(from); });
+  if (part->of.word == sibling_message_kind::owners_wanted && phase_ == run_phase::open &&
+      maintenance_.size() < sibling_requests_max)
+    maintenance_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.answer_restored(from); });
   return true;
 }
 
@@ -514,14 +515,14 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
     return std::nullopt;
   }
   if (!open_with(std::move(input))) return std::nullopt;
-  if (turn_->input->notice != question_notice::none) {
+  if (turn_->input->notice != durable_call_notice::none) {
     take_notice();
     return std::nullopt;
   }
   if (is_doubted()) return std::nullopt;
-  const auto decided = gate_.judge(turn_->input->in);
+  const auto decided = access_.judge(turn_->input->in);
   if (!decided) {
-    refuse_at_gate(decided.why);
+    refuse_access(decided.why);
     return std::nullopt;
   }
   auto in = for_handlers(turn_->input->in, decided.admitted());
@@ -616,7 +617,7 @@ bool turn_machine::open_with(turn_input&& input) {
 }
 
 /// A refused event must not fill the places of those that are set aside.
-void turn_machine::refuse_at_gate(const error& why) {
+void turn_machine::refuse_access(const error& why) {
   const auto& input = *turn_->input;
   if (!input.is_event(config_.engine)) return reject(turn_result::declined, why);
   ready_.effects.emplace_back(turn_report{"event_refused", why, false, input.in.message.source});
@@ -668,7 +669,7 @@ expected<unit> turn_machine::put(std::string_view key, bytes value) {
 expected<unit> turn_machine::set_timer(std::string_view name, time_ms delay_ms, byte_view body) {
   HANSE_CHECK(check_turn());
   HANSE_CHECK(engine_state::check_entry(name, body.size(), body_size_max));
-  HANSE_CHECK(state_.check_room_for_timer(name, body.size()));
+  HANSE_CHECK(state_.check_quota_for_timer(name, body.size()));
   return timers_.set(name, delay_ms, body);
 }
 
@@ -679,7 +680,7 @@ expected<unit> turn_machine::cancel_timer(std::string_view name) {
 
 expected<bool> turn_machine::subscribe(const identity& topic, time_ms since_ms) {
   HANSE_CHECK(check_turn());
-  if (moves_.spread())
+  if (moves_.resharding())
     return error{errc::permission_denied,
                  "an engine that shares its keys cannot subscribe, because an object that moves "
                  "could get an event twice; let another engine subscribe and send the messages"};
@@ -804,7 +805,7 @@ expected<unit> turn_machine::commit() {
   survives(ok());
   HANSE_CHECK(check_turn());
   if (turn_->spoiled.code != errc::none) return turn_->spoiled;
-  if (turn_->given_up) HANSE_CHECK(check_room_for_dead_letter());
+  if (turn_->given_up) HANSE_CHECK(check_quota_for_dead_letter());
   HANSE_CHECK(finish_handling());
   const auto room = sender_.check_room(*turn_);
   turn_->lacks_room = !room;
@@ -882,7 +883,7 @@ void turn_machine::end_turn() {
   traces_.note_waits(ended);
   sender_.send_outputs(ended, is_kept, caused_by);
   if (marked) sender_.after_commit(handled{*marked->delivery, ended.result});
-  if (life_ != life::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
+  if (phase_ != run_phase::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
 }
 
 void turn_machine::undo_writes() {
@@ -893,7 +894,7 @@ void turn_machine::undo_writes() {
 }
 
 /// A sibling or a topic keeps its message while the sender's share has no room. Other dead letters have their room.
-expected<unit> turn_machine::check_room_for_dead_letter() const {
+expected<unit> turn_machine::check_quota_for_dead_letter() const {
   const auto& in = turn_->input->in;
   const auto size = static_cast<std::size_t>(kept_cost(in.message));
   if (kind_of_turn() == input_kind::event) return state_.check_share({in.message.destination, false}, size);
@@ -911,8 +912,8 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
   if (may_wait && why.code == errc::table_full) return turn_result::quota_full;
   if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
   const auto result = !may_retry && turn_->is_declined_with(why) ? turn_result::declined : turn_result::failed;
-  const bool needs_room = may_wait && fate_of(kind, result) == fate::dead_letter;
-  return needs_room && !check_room_for_dead_letter() ? turn_result::quota_full : result;
+  const bool needs_quota = may_wait && fate_of(kind, result) == fate::dead_letter;
+  return needs_quota && !check_quota_for_dead_letter() ? turn_result::quota_full : result;
 }
 
 /// Undoing an object's turn does not restart the engine, because the object has all its state in rows.
@@ -928,8 +929,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
   auto undone = *std::exchange(turn_, std::nullopt);
   auto& input = undone.input;
   if (input && !undone.has_outcome) {
-    const bool lacks_any_room = why.code == errc::table_full || why.code == errc::rate_limited;
-    input->outcome = lacks_any_room ? request_outcome::unhandled : request_outcome::failed;
+    const bool lacks_any_capacity = why.code == errc::table_full || why.code == errc::rate_limited;
+    input->outcome = lacks_any_capacity ? request_outcome::unhandled : request_outcome::failed;
   }
   undo_writes();
   sender_.discard(std::move(undone.outputs));
@@ -960,7 +961,7 @@ void turn_machine::meet(fate next, turn_input input, turn_result result, const s
   case fate::done:
     return;
   case fate::wait:
-    return wait_for_room(std::move(input));
+    return wait_for_quota(std::move(input));
   case fate::try_again:
     if (!input.is_counted) inputs_.count_try(input, now());
     input.is_counted = false;
@@ -976,7 +977,7 @@ void turn_machine::meet(fate next, turn_input input, turn_result result, const s
 
 /// A timer fires again, and a sender repeats its message. The cursor stays before an event, so that comes again after
 /// a crash, too.
-void turn_machine::wait_for_room(turn_input input) {
+void turn_machine::wait_for_quota(turn_input input) {
   inputs_.forget_tries(input.name);
   if (const auto& delivery = input.delivered().delivery)
     return sender_.after_commit(handled{*delivery, errc::table_full});
@@ -1004,9 +1005,9 @@ turn_input turn_machine::undo_without_handler() {
 void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
   if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
   if (const auto held = objects_.hold(key, why); !held) {
-    const bool may_wait = kind_of_turn() == input_kind::event || !check_room_for_dead_letter();
+    const bool may_wait = kind_of_turn() == input_kind::event || !check_quota_for_dead_letter();
     if (may_wait && result_of_turn(held.error(), false) == turn_result::quota_full)
-      return wait_for_room(undo_without_handler());
+      return wait_for_quota(undo_without_handler());
     return reject(turn_result::failed, why);
   }
   if (survives(finish_handling())) end_turn();
@@ -1026,7 +1027,7 @@ void turn_machine::reject(turn_result result, const error& why) {
 /// the table decides whether `end_turn` keeps it as a dead letter.
 void turn_machine::set_aside(turn_result result, const error& why) {
   const auto& input = *turn_->input;
-  sender_.dead().note_set_aside(input.in.message, why, now());
+  sender_.dead().note_failed(input.in.message, why, now());
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
   if (fate_of(kind_of_turn(), result) == fate::dead_letter) keep_as_dead_letter(why);
 }
@@ -1062,11 +1063,11 @@ void turn_machine::refuse(const inbound& in, const error& why, std::optional<req
 expected<unit> turn_machine::on_given_up(byte_view body) {
   HANSE_CHECK(check_turn());
   notice_ = shared_bytes::copy_of(body);
-  sender_.dead().note_news();
+  sender_.dead().set_notice_due();
   return ok();
 }
 
-expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sends_again) {
+expected<dead_letter> turn_machine::read_dead_letter(std::uint64_t number, bool sends_again) {
   HANSE_TRY(auto kept, sender_.dead().read(number));
   if (sends_again && kept.is_for_object()) HANSE_CHECK(moves_.check_alive(kept.message.message.body.view()));
   return kept;
@@ -1075,7 +1076,7 @@ expected<dead_letter> turn_machine::read_given_up(std::uint64_t number, bool sen
 /// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
 expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {
   HANSE_CHECK(check_turn());
-  HANSE_TRY(auto kept, read_given_up(number, sends_again));
+  HANSE_TRY(auto kept, read_dead_letter(number, sends_again));
   HANSE_CHECK(sender_.dead().erase(kept));
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
@@ -1090,8 +1091,8 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
 }
 
 expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, bool sends_again) {
-  if (life_ != life::open) return error{errc::cancelled, "the engine has stopped"};
-  HANSE_TRY(auto kept, read_given_up(number, sends_again));
+  if (phase_ != run_phase::open) return error{errc::cancelled, "the engine has stopped"};
+  HANSE_TRY(auto kept, read_dead_letter(number, sends_again));
   if (kept.node || (sends_again && kept.is_for_object()))
     return run_between_turns([number, sends_again](turn_machine& m) { return m.take_given_up(number, sends_again); });
   if (sends_again) {

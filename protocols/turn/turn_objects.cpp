@@ -1,9 +1,9 @@
 // See internal/turn_objects.hpp.
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
-#include "hanse/protocols/turn/internal/key_spread.hpp"
+#include "hanse/protocols/turn/internal/overflow_rows.hpp"
+#include "hanse/protocols/turn/internal/resharding_state.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
-#include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -31,7 +31,7 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   auto p = reply_to(request.destination, request, shared_bytes{std::move(body)});
   if (outcome.fault) p.message.kind = message_kind::fault;
   p.reliable = request.stream.has_value();
-  const auto question = call ? arrived_question_of(request, call->header) : question_id{};
+  const auto question = call ? arrived_call_of(request, call->header) : question_id{};
   return question ? as_stored_answer(p, question) : p;
 }
 
@@ -49,7 +49,7 @@ expected<std::optional<post>> last_answer_in(const turn_rows& rows, const std::s
     HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(value)}));
     if (!is_any_answer(head)) return std::optional<post>{};
     post unsent;
-    HANSE_TRY(unsent.message, with_tail(std::move(head), rows));
+    HANSE_TRY(unsent.message, with_overflow(std::move(head), rows));
     return std::optional{std::move(unsent)};
   }
   const auto of_object = parse_object_row(row);
@@ -198,7 +198,7 @@ expected<unit> turn_objects::erase(std::string_view key) {
   if (object.stored_size == 0) return error{errc::not_found, "there is no object \"" + std::string{key} + '"'};
   HANSE_CHECK(erase_belongings(object));
   // After a restore, the key's new engine may have a copy of each postponed request.
-  HANSE_TRY(const auto mark, read_key_mark(rows_, key));
+  HANSE_TRY(const auto mark, read_key_transfer(rows_, key));
   const auto code = mark && header_.was_restored ? errc::in_doubt : errc::cancelled;
   const question_outcome refusal{fault_of({code, "an operator has erased the object"})};
   for (; object.head.postponed > 0; --object.head.postponed) {

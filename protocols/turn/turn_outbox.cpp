@@ -2,14 +2,14 @@
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/turn/internal/tail_rows.hpp"
+#include "hanse/protocols/turn/internal/overflow_rows.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse::internal {
 namespace {
 
 constexpr std::size_t rows_loaded_at_once = 8; ///< each may have a MiB
-constexpr std::size_t lane_places_max = 8192;
+constexpr std::size_t queue_places_max = 8192;
 
 /// An older message could arrive when its receiver has forgotten whether it was handled.
 constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
@@ -42,14 +42,14 @@ shared_bytes with_position(const shared_bytes& body, const outbox_position& posi
 
 /// Whether a node refuses with this code before it has looked whether the message is a repetition. Its rules or its
 /// engine may have changed since the first copy.
-bool precedes_marks(errc code) {
+bool precedes_watermarks(errc code) {
   return code == errc::permission_denied || code == errc::unsupported_protocol || code == errc::unsupported_version ||
          code == errc::untrusted;
 }
 
 expected<envelope> read_unsent(bytes row, const turn_rows& rows, const capacity& limits) {
   HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(row)}));
-  auto whole = with_tail(std::move(head), rows, unsent_size_max(limits));
+  auto whole = with_overflow(std::move(head), rows, unsent_size_max(limits));
   if (whole.code() != errc::too_long) return whole;
   return error{errc::too_long, "an undelivered message is too large for limits.memory_bytes; raise that bound until "
                                "the message is delivered or dropped"};
@@ -125,8 +125,8 @@ bool turn_outbox::exceeds_share(const account& node, std::size_t size) const {
 }
 
 /// Returns what the message would take. An empty outbox has room for a call of any size.
-turn_outbox::charge turn_outbox::find_room(const post& p, const account& holder, bool is_call, const turn_cause& cause,
-                                           bool may_use_reserve) {
+turn_outbox::charge turn_outbox::find_quota(const post& p, const account& holder, bool is_call, const turn_cause& cause,
+                                            bool may_use_reserve) {
   const auto size = unsent_overhead_bytes + p.message.body.size();
   const auto& [user, is_established] = holder;
   const auto& party = is_call && cause.node.node ? cause.node : holder;
@@ -171,7 +171,7 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     const bool is_call = !is_any_answer(p.message);
     // The turn's calls may exceed its caller's share of an empty outbox. Waiting would never make room for the answer.
     const bool may_use_reserve = cause.payer || (was_empty && !is_call && i > 0);
-    const auto room = find_room(p, holder_of(p.message.destination, is_call), is_call, cause, may_use_reserve);
+    const auto room = find_quota(p, holder_of(p.message.destination, is_call), is_call, cause, may_use_reserve);
     if (!room.to)
       refused = &p.message;
     else if (i + 1 < messages.size())
@@ -195,7 +195,7 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
   const auto number = message.message.id;
   auto& u = unsent_.emplace_hint(unsent_.end(), number, unsent{std::move(message)})->second;
   const auto& e = u.message.message;
-  auto& l = lanes_[e.destination];
+  auto& l = queues_[e.destination];
   ++l.size;
   u.is_numbered = !is_answer_kind(e);
   if (e.kind == message_kind::ask || (u.is_numbered && e.protocol.name == actors_protocol().name))
@@ -205,7 +205,7 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
       u.is_for_sibling = is_sibling_message(e, call->header);
       if (e.kind == message_kind::ask) u.part = {e.destination, question, role::question};
       if (!u.is_numbered) u.part = {e.destination, question, role::answer};
-      if (notice_in(e, call->header) == question_notice::recall) u.part = {e.destination, question, role::recall};
+      if (notice_in(e, call->header) == durable_call_notice::recall) u.part = {e.destination, question, role::recall};
       if (!question) u.part.reset();
     }
   if (u.is_numbered) l.calls.insert(number);
@@ -222,7 +222,7 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
 /// Precondition: the message has all of its body.
 void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
   u.holder = holder_of(u.message.message.destination, u.is_numbered);
-  u.paid = find_room(u.message, u.holder, u.is_numbered, cause, true);
+  u.paid = find_quota(u.message, u.holder, u.is_numbered, cause, true);
   take(u.paid);
   auto& body = u.message.message.body;
   u.body_size = body.size();
@@ -269,12 +269,12 @@ void turn_outbox::erase(std::uint64_t number) {
   forget_part(gone);
   if (gone.sender && --(*gone.sender)->second == 0) senders_.erase(*gone.sender);
   loaded_calls_ -= gone.is_loaded_call ? 1 : 0;
-  auto& l = lanes_.at(to);
+  auto& l = queues_.at(to);
   l.sibling_messages -= gone.is_for_sibling ? 1 : 0;
   l.calls.erase(number);
   if (--l.size != 0) return;
   if (l.retry_ms) retries_.erase({*l.retry_ms, to});
-  lanes_.erase(to);
+  queues_.erase(to);
 }
 
 std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us now) {
@@ -288,7 +288,7 @@ std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us 
   const auto number = e.id = rising_number::with_restores(header_.next_number(now), header_.restores);
   e.sent_ms = now / 1000;
   rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(head_of(e));
-  for (auto& [key, value] : tail_rows_of(e)) rows_.next[key] = std::move(value);
+  for (auto& [key, value] : overflow_rows_of(e)) rows_.next[key] = std::move(value);
   insert(std::move(message), cause);
   // After a restart, this row says which node to charge. A nearly empty outbox omits it, to save writes.
   const auto& places = limits_.unsent_messages;
@@ -313,29 +313,29 @@ bool turn_outbox::expects_answer(const identity& caller, message_id request) con
   return open_requests_.contains({caller, request});
 }
 
-bool turn_outbox::has_question(const identity& asked, const question_id& question) const {
+bool turn_outbox::has_durable_call(const identity& asked, const question_id& question) const {
   return parts_.contains({asked, question, role::question});
 }
 
 bool turn_outbox::is_failing(const identity& destination) const {
-  const auto found = lanes_.find(destination);
-  return found != lanes_.end() && found->second.pause_ms != 0;
+  const auto found = queues_.find(destination);
+  return found != queues_.end() && found->second.pause_ms != 0;
 }
 
 std::size_t turn_outbox::count_to(const identity& destination) const {
-  const auto found = lanes_.find(destination);
-  return found == lanes_.end() ? 0 : found->second.size;
+  const auto found = queues_.find(destination);
+  return found == queues_.end() ? 0 : found->second.size;
 }
 
 std::vector<identity> turn_outbox::destinations() const {
   std::vector<identity> all;
-  for (const auto& [destination, l] : lanes_) all.push_back(destination);
+  for (const auto& [destination, l] : queues_) all.push_back(destination);
   return all;
 }
 
 std::uint64_t turn_outbox::first_call_to(const identity& destination) const {
-  const auto found = lanes_.find(destination);
-  return found == lanes_.end() || found->second.calls.empty() ? UINT64_MAX : *found->second.calls.begin();
+  const auto found = queues_.find(destination);
+  return found == queues_.end() || found->second.calls.empty() ? UINT64_MAX : *found->second.calls.begin();
 }
 
 bool turn_outbox::is_held_up(std::uint64_t number) const {
@@ -360,7 +360,7 @@ bool turn_outbox::has_number_in(std::uint64_t after, std::uint64_t until) const 
 std::vector<lasting_cause> turn_outbox::calls_before(std::uint64_t number, const identity& except,
                                                      std::size_t most) const {
   std::vector<lasting_cause> calls;
-  for (auto l = lanes_.begin(); l != lanes_.end() && most-- > 0; ++l) {
+  for (auto l = queues_.begin(); l != queues_.end() && most-- > 0; ++l) {
     const auto next = l->second.calls.lower_bound(number);
     if (l->first == except || next == l->second.calls.begin()) continue;
     const auto& e = unsent_.at(*std::prev(next)).message.message;
@@ -370,8 +370,8 @@ std::vector<lasting_cause> turn_outbox::calls_before(std::uint64_t number, const
 }
 
 bool turn_outbox::has_sibling_messages_to(const identity& sibling) const {
-  const auto found = lanes_.find(sibling);
-  return found != lanes_.end() && found->second.sibling_messages != 0;
+  const auto found = queues_.find(sibling);
+  return found != queues_.end() && found->second.sibling_messages != 0;
 }
 
 std::optional<std::string> turn_outbox::next_sender(std::string_view from) const {
@@ -393,13 +393,13 @@ expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& q
   if (reading.failure.code != errc::none) return reading.failure;
   if (std::exchange(u.has_cause_row, false)) rows_.next[cause_key(number)] = {};
   if (u.at == stage::waiting && !u.may_be_handled) {
-    lanes_.at(asked).waiting.erase(number);
+    queues_.at(asked).waiting.erase(number);
     erase(number);
     return false;
   }
   give_back(u);
   u.piece_bytes = 0;
-  auto placeholder = notice_about(asked, question, question_notice::placeholder);
+  auto placeholder = notice_about(asked, question, durable_call_notice::placeholder);
   placeholder.message.id = number;
   placeholder.message.source = u.message.message.source;
   placeholder.message.sent_ms = u.message.message.sent_ms;
@@ -417,7 +417,7 @@ void turn_outbox::give_up_requests() {
 /// Lets the message's lane pause until that time, unless it pauses already.
 void turn_outbox::wait(std::uint64_t number, time_ms until) {
   auto& u = unsent_.at(number);
-  auto& l = lanes_.at(u.message.message.destination);
+  auto& l = queues_.at(u.message.message.destination);
   u.at = stage::waiting;
   l.waiting.insert(number);
   if (l.retry_ms) return;
@@ -432,7 +432,7 @@ bool turn_outbox::is_overdue(const envelope& e, time_ms now) const {
 
 /// Sends the waiting messages of a lane as far as its window allows, and ends those that are too old.
 void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects& out) {
-  for (auto found = lanes_.find(destination); found != lanes_.end(); found = lanes_.find(destination)) {
+  for (auto found = queues_.find(destination); found != queues_.end(); found = queues_.find(destination)) {
     auto& l = found->second;
     if (l.waiting.empty()) return;
     const auto number = *l.waiting.begin();
@@ -445,7 +445,7 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     if (!ends && (l.retry_ms || l.given_up != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
     if (u.is_on_disk && out.read_bytes >= window.size()) return wait(number, now + outbox_retry_min_ms);
-    if (!ends && !has_room_for_pieces(u)) return wait(number, now + outbox_retry_min_ms);
+    if (!ends && !has_quota_for_pieces(u)) return wait(number, now + outbox_retry_min_ms);
     l.waiting.erase(number);
     if (ends)
       end(number, l.is_retired ? for_retired_key() : unconfirmed("the receiver or this engine was away"), false, out);
@@ -455,20 +455,20 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
 }
 
 /// A message that travels in pieces is in memory until its last piece has arrived.
-bool turn_outbox::has_room_for_pieces(const unsent& u) const {
+bool turn_outbox::has_quota_for_pieces(const unsent& u) const {
   const auto& room = limits_.sent_piece_bytes;
   return u.body_size <= body_size_max || room.used() == 0 || room.has_room_in_book(u.holder, u.body_size);
 }
 
 /// Precondition: the message is under way.
 void turn_outbox::leave_window(unsent& u) {
-  lanes_.at(u.message.message.destination).window_bytes -= u.window_bytes;
+  queues_.at(u.message.message.destination).window_bytes -= u.window_bytes;
   limits_.sent_piece_bytes.give_back(u.holder.node, std::exchange(u.piece_bytes, 0));
 }
 
 void turn_outbox::transmit(std::uint64_t number, time_ms now, outbox_effects& out) {
   auto& u = unsent_.at(number);
-  auto& l = lanes_.at(u.message.message.destination);
+  auto& l = queues_.at(u.message.message.destination);
   u.at = stage::under_way;
   u.tried_ms = now;
   auto& p = out.posts.emplace_back(whole(u, out));
@@ -491,9 +491,9 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   auto& u = unsent_.at(number);
   auto message = is_answer_kind(u.message.message) ? u.message : whole(u, out);
   const auto& e = message.message;
-  const bool answers_question = !u.is_numbered && !is_answer_kind(e);
+  const bool answers_durable_call = !u.is_numbered && !is_answer_kind(e);
   const auto is_unwanted = [&] {
-    if (answers_question) return u.is_dropped || !account_of_(e.destination).established;
+    if (answers_durable_call) return u.is_dropped || !account_of_(e.destination).established;
     return is_answer_kind(e) || is_notice(e);
   };
   const bool is_given_up = !is_delivered && !is_unwanted();
@@ -505,18 +505,18 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
       {std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause, answered});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
-  ++lanes_.at(u.message.message.destination).given_up;
+  ++queues_.at(u.message.message.destination).given_up;
 }
 
 void turn_outbox::erase_rows(const envelope& message) {
   rows_.next[row_key(row_kind::unsent, sortable(message.id))] = {};
-  for (const auto& key : tail_keys_of(message)) rows_.next[key] = {};
+  for (const auto& key : overflow_keys_of(message)) rows_.next[key] = {};
 }
 
 void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out) {
   auto& u = unsent_.at(number);
   const auto destination = u.message.message.destination;
-  auto& l = lanes_.at(destination);
+  auto& l = queues_.at(destination);
   if (u.at == stage::given_up) {
     --l.given_up;
     erase(number);
@@ -535,20 +535,20 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   if (found == unsent_.end() || found->second.at != stage::under_way) return;
   const auto& e = found->second.message.message;
   const auto destination = e.destination;
-  auto& l = lanes_.at(destination);
+  auto& l = queues_.at(destination);
   leave_window(found->second);
   const auto failure = outcome.fault && outcome.from != destination ? outcome.fault->code : errc::none;
   if (!may_pass(failure)) {
-    l.places = std::min(l.places + 1, lane_places_max);
+    l.places = std::min(l.places + 1, queue_places_max);
     l.pause_ms = 0;
     if (failure == errc::replayed)
       outcome.fault = fault_of({errc::in_doubt, "the request was handled, but its answer was lost"});
-    if (outcome.fault && found->second.may_be_handled && precedes_marks(outcome.fault->code))
+    if (outcome.fault && found->second.may_be_handled && precedes_watermarks(outcome.fault->code))
       outcome.fault = fault_of({errc::in_doubt, "it may have been handled before its repetition was refused with " +
                                                     to_string(error{outcome.fault->code, outcome.fault->detail})});
     end(number, std::move(outcome), failure == errc::none || failure == errc::replayed, out);
   } else {
-    l.places = failure == errc::queue_full ? 1 : std::min(l.places, lane_places_at_first);
+    l.places = failure == errc::queue_full ? 1 : std::min(l.places, queue_places_at_first);
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);
     auto& u = found->second;
@@ -573,7 +573,7 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
 void turn_outbox::tick(time_ms now, outbox_effects& out) {
   while (next_timer() <= now) {
     const auto destination = retries_.extract(retries_.begin()).value().second;
-    lanes_.at(destination).retry_ms.reset();
+    queues_.at(destination).retry_ms.reset();
     pump(destination, now, out);
   }
 }
@@ -584,7 +584,7 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
     auto& [number, u] = *next++;
     if (u.is_for_sibling || (u.holder.node != holder && u.paid.cause != holder)) continue;
     if (u.at != stage::waiting && u.at != stage::under_way) continue;
-    auto& l = lanes_.at(*destinations.insert(u.message.message.destination).first);
+    auto& l = queues_.at(*destinations.insert(u.message.message.destination).first);
     if (u.at == stage::under_way) leave_window(u);
     l.waiting.erase(number);
     u.is_dropped = true;
@@ -594,8 +594,8 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
 }
 
 void turn_outbox::give_up_on(const identity& destination, time_ms now, outbox_effects& out) {
-  const auto found = lanes_.find(destination);
-  if (found == lanes_.end()) return;
+  const auto found = queues_.find(destination);
+  if (found == queues_.end()) return;
   found->second.is_retired = true;
   pump(destination, now, out);
 }
@@ -606,7 +606,7 @@ std::vector<post> turn_outbox::clear() {
     give_back(u);
     all.push_back(std::move(u.message));
   }
-  lanes_.clear();
+  queues_.clear();
   retries_.clear();
   open_requests_.clear();
   parts_.clear();
@@ -618,8 +618,8 @@ std::vector<post> turn_outbox::clear() {
 void turn_outbox::audit() {
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
-    const auto own = lanes_.find(u.message.message.destination);
-    assert_that(own != lanes_.end() && own->second.calls.contains(number) == u.is_numbered &&
+    const auto own = queues_.find(u.message.message.destination);
+    assert_that(own != queues_.end() && own->second.calls.contains(number) == u.is_numbered &&
                     own->second.waiting.contains(number) == (u.at == stage::waiting),
                 "a message is in the sets of its lane");
     auto& l = own->second.audited;
@@ -635,7 +635,7 @@ void turn_outbox::audit() {
     assert_that(found != unsent_.end() && found->second.part == part, "an outbox finds its questions");
   }
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
-  for (auto& [destination, l] : lanes_) {
+  for (auto& [destination, l] : queues_) {
     const auto c = std::exchange(l.audited, {});
     assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
                 "a lane has the messages to its destination");

@@ -11,8 +11,8 @@ namespace {
 constexpr std::uint64_t engine_header_version = 1;
 constexpr std::size_t rows_per_read = 1024;
 constexpr std::size_t recent_bytes_max = 256 * 1024, recent_value_max = 1024, recent_row_overhead = 128;
-constexpr std::array recent_kinds{row_kind::value,        row_kind::object,  row_kind::ordered, row_kind::timer,
-                                  row_kind::conversation, row_kind::outcome, row_kind::share};
+constexpr std::array recent_kinds{row_kind::value,    row_kind::object,  row_kind::ordered, row_kind::timer,
+                                  row_kind::workflow, row_kind::outcome, row_kind::share};
 
 bool is_of_recent_kind(std::string_view key) {
   return !key.empty() && std::ranges::find(recent_kinds, static_cast<row_kind>(key.front())) != recent_kinds.end();

@@ -2,7 +2,7 @@
 #include "hanse/protocols/turn/internal/turn_sender.hpp"
 
 #include "hanse/protocols/routing/open_calls.hpp"
-#include "hanse/protocols/turn/internal/tail_rows.hpp"
+#include "hanse/protocols/turn/internal/overflow_rows.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -80,7 +80,7 @@ expected<unit> turn_sender::check_room(open_turn& turn) {
       stored.push_back(p);
   const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
   const auto caused_by = cause_of(turn);
-  if (std::ranges::any_of(stored, is_call)) HANSE_CHECK(dead_.check_room_for_calls(caused_by.node));
+  if (std::ranges::any_of(stored, is_call)) HANSE_CHECK(dead_.check_quota_for_calls(caused_by.node));
   post doubt; // stands for the answer that `end_turn` stores if the turn has given none
   if (stored.empty() && turn.has_reliable_request()) {
     doubt.message.kind = message_kind::fault;
@@ -292,7 +292,7 @@ void turn_sender::follow(outbox_effects&& effects) {
     m_.commits.suggest(now());
     if (ended.is_given_up && ended.cause && !ended.is_dropped) dead_.blame(ended.cause, ended.message.message);
     if (ended.question) {
-      end_question(std::move(ended));
+      end_durable_call(std::move(ended));
       continue;
     }
     auto& [p, outcome, is_given_up, question, is_dropped, cause, answered] = ended;
@@ -312,13 +312,14 @@ void turn_sender::follow(outbox_effects&& effects) {
 
 /// Gives a question's conversation the outcome, unless a stored answer follows. A question that was not delivered is
 /// kept as a given-up message if no conversation waits for it.
-void turn_sender::end_question(ended_message&& ended) {
+void turn_sender::end_durable_call(ended_message&& ended) {
   const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
   if (!fault) m_.waits.note_reply(ended.message.message.destination, reply.view());
   if (!outcome) return outbox_->erase_rows(ended.message.message);
-  m_.add_chore([this, id = ended.question, question = std::move(ended.message.message), outcome = *std::move(outcome),
-                is_given_up = ended.is_given_up, is_dropped = ended.is_dropped]() -> expected<unit> {
+  m_.add_maintenance([this, id = ended.question, question = std::move(ended.message.message),
+                      outcome = *std::move(outcome), is_given_up = ended.is_given_up,
+                      is_dropped = ended.is_dropped]() -> expected<unit> {
     HANSE_TRY(const auto is_heard, m_.waits.take_outcome(id, question.destination, outcome));
     outbox_->erase_rows(question);
     if (!is_given_up) return ok();

@@ -72,7 +72,7 @@ std::vector<post> waiting_callers::tick(time_ms now) {
   if (now < next_timer()) return notices;
   for (auto caller = waiting_.begin(); caller != waiting_.end();) {
     auto& [request, node, due_ms] = caller->second;
-    if (now >= request.sent_ms + waiting_caller_patience_ms) {
+    if (now >= request.sent_ms + waiting_caller_timeout_ms) {
       caller = erase(caller);
       continue;
     }

@@ -100,7 +100,7 @@ digest statement_of_chunk(const identity& to, byte_view chunk) {
 // --- sending ---
 
 /// Begins a chunk unless the last one can take so many bytes. So a frame that fits a chunk is read without a copy.
-bytes& ordered_session::chunk_with_room(std::size_t size, time_ms now) {
+bytes& ordered_session::chunk_with_capacity(std::size_t size, time_ms now) {
   size = std::min(size, session_chunk_size);
   if (chunks_.empty() || chunks_.back().is_sealed ||
       chunks_.back().wire->size() + size > chunk_head_size + session_chunk_size) {
@@ -115,7 +115,7 @@ bytes& ordered_session::chunk_with_room(std::size_t size, time_ms now) {
 void ordered_session::write(byte_view data, time_ms now) {
   unconfirmed_bytes_ += data.size();
   while (!data.empty()) {
-    auto& wire = chunk_with_room(1, now);
+    auto& wire = chunk_with_capacity(1, now);
     const auto size = std::min(data.size(), chunk_head_size + session_chunk_size - wire.size());
     append(wire, data.first(size));
     data = data.subspan(size);
@@ -131,7 +131,7 @@ void ordered_session::add(const session_frame& frame, std::initializer_list<byte
   for (const auto& part : more) size += part.size();
   assert_that(size <= UINT32_MAX, "the length of a frame fits its field");
   put_big_endian(head_.data(), frame_length_size, size - frame_prefix_size);
-  burst_ = {.frame_at = chunk_with_room(size, now).size()};
+  burst_ = {.frame_at = chunk_with_capacity(size, now).size()};
   write(head_, now);
   write(frame.body.view(), now);
   for (const auto& part : more) write(part, now);

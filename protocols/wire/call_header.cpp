@@ -11,7 +11,7 @@ namespace {
 constexpr std::array call_magic{std::byte{0xc1}, std::byte{'h'}, std::byte{'c'}, std::byte{1}}; // msgpack reserves 0xc1
 constexpr std::size_t call_prefix_size = call_magic.size() + 2;                                 // with the length
 constexpr std::size_t call_field_count = 7;
-constexpr std::size_t call_header_room = 128; ///< bytes; enough for a header without lineages and type names
+constexpr std::size_t call_header_capacity = 128; ///< bytes; enough for a header without lineages and type names
 constexpr std::size_t deadline_field = 13, form_field = 14;
 constexpr std::size_t call_field_count_max = 15; ///< earlier releases refuse more
 
@@ -104,10 +104,10 @@ expected<unit> read_call_header(byte_view header, call_header& h) {
   if (has_position) h.position = {in.unsigned_integer(wire_number_max), in.unsigned_integer(wire_number_max)};
   const bool has_lineages = count >= call_field_count + 4;
   if (has_lineages) read_lineages(in, h);
-  const bool has_question = count >= call_field_count + 6;
-  if (has_question)
+  const bool has_durable_call = count >= call_field_count + 6;
+  if (has_durable_call)
     h.question = {in.unsigned_integer(wire_number_max), static_cast<std::uint32_t>(in.unsigned_integer(UINT32_MAX))};
-  const auto known = call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_question ? 2 : 0);
+  const auto known = call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_durable_call ? 2 : 0);
   for (auto i = known; i < count; ++i) {
     if (i == deadline_field && in.peek() == token_kind::boolean)
       h.has_deadline = in.boolean();
@@ -122,15 +122,15 @@ expected<unit> read_call_header(byte_view header, call_header& h) {
 } // namespace
 
 bytes encode(const call_header& h) {
-  auto out = msgpack_writer::with_capacity(call_header_room);
+  auto out = msgpack_writer::with_capacity(call_header_capacity);
   out.raw(call_magic);
   out.raw(std::array<std::byte, 2>{}); // the length is filled in last
   const bool has_form = h.form != call_form::with_result;
   const bool has_deadline = has_form || h.has_deadline;
-  const bool has_question = h.question || has_deadline;
-  const bool has_lineages = has_question || h.named || !h.passed.empty();
+  const bool has_durable_call = h.question || has_deadline;
+  const bool has_lineages = has_durable_call || h.named || !h.passed.empty();
   const bool has_position = has_lineages || h.position.number != 0;
-  out.array(call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_question ? 2 : 0) +
+  out.array(call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_durable_call ? 2 : 0) +
             (has_deadline ? 1 : 0) + (has_form ? 1 : 0));
   out.unsigned_integer(static_cast<std::uint8_t>(h.kind));
   write_reference(out, h.target);
@@ -150,7 +150,7 @@ bytes encode(const call_header& h) {
     out.unsigned_integer(h.position.previous);
   }
   if (has_lineages) write_lineages(out, h);
-  if (has_question) {
+  if (has_durable_call) {
     out.unsigned_integer(h.question.conversation);
     out.unsigned_integer(h.question.index);
   }

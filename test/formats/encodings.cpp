@@ -204,10 +204,10 @@ void add_topics(collection& out) {
   const internal::log_page page{{{{chain, 1, 1}, parcel.wire}}, {{{chain, 2, 9}, gap_reason::expired, now_ms}}};
   const std::pair<const char*, internal::log_message> of_logs[] = {
       {"ask", internal::log_ask{{2, 7}, cursor, 65'536, 0, true, {chain}}},
-      {"answer", internal::log_answer{{2, 7}, page, 0, 0, false, internal::log_medium::keeper, {{chain, 9}}}},
+      {"answer", internal::log_answer{{2, 7}, page, 0, 0, false, internal::log_medium::replica, {{chain, 9}}}},
       {"start_ask", internal::log_start_ask{{2, 7}, 10, now_ms, 5}},
       {"start_answer", internal::log_start_answer{{2, 7}, true, cursor}},
-      {"news", internal::log_news{{chain, 9}}}};
+      {"news", internal::log_notice{{chain, 9}}}};
   for (const auto& [name, message] : of_logs) out.add(std::string{"log_message/"} + name, encode(message));
 
   const internal::seen_entry seen{1000 * now_ms, 5};
@@ -218,7 +218,7 @@ void add_topics(collection& out) {
       {"summary", internal::values_summary{entry->id, now_ms, true, false}},
       {"ask", internal::values_ask{7, now_ms, 65'536, {{range, true, {entry->id}}}}},
       {"answer", internal::values_answer{7, {entry->wire.view()}, {{range, entry->id}}, 1}},
-      {"news", internal::values_news{{entry->wire.view()}}}};
+      {"news", internal::values_update{{entry->wire.view()}}}};
   for (const auto& [name, message] : of_values) out.add(std::string{"value_message/"} + name, encode(message));
 
   topic_advert advert;

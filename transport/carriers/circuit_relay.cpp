@@ -23,7 +23,7 @@ void pay(std::uint64_t& paid_at_us, std::size_t size, std::uint64_t rate, time_m
 }
 
 /// Returns the head of a message to the receiver of a lane.
-circuit_message along(const circuit_lane& id) {
+circuit_message along(const circuit_direction& id) {
   return {true, id.from, id.number};
 }
 
@@ -37,26 +37,27 @@ circuit_relay::circuit_relay(const circuit_rates& rates, std::size_t memory_byte
   grants_ = quota<>{std::min(relayed_grants_max, memory_bytes / 8)};
 }
 
-expected<unit> circuit_relay::open(const circuit_lane& id, bool is_established, time_ms now, messages& out) {
+expected<unit> circuit_relay::open(const circuit_direction& id, bool is_established, time_ms now, messages& out) {
   assert(id.from != id.to);
-  if (lanes_.contains(id)) return error{errc::already_exists, "a circuit has this number"};
+  if (directions_.contains(id)) return error{errc::already_exists, "a circuit has this number"};
   if (opens_.take_for({id.from, is_established}, now) != 0) return error{errc::rate_limited, "too many new circuits"};
-  const auto first = lanes_.lower_bound({id.from, id.to, 0}), last = lanes_.upper_bound({id.from, id.to, UINT64_MAX});
+  const auto first = directions_.lower_bound({id.from, id.to, 0}),
+             last = directions_.upper_bound({id.from, id.to, UINT64_MAX});
   if (static_cast<std::size_t>(std::distance(first, last)) >= relayed_circuits_per_pair_max)
-    end(circuit_lane{first->first}, {errc::table_full, "too many circuits between these two nodes"}, out);
+    end(circuit_direction{first->first}, {errc::table_full, "too many circuits between these two nodes"}, out);
   if (!places_.take(id.from, 1, is_established)) return error{errc::table_full, "the relay has too many circuits"};
-  lanes_[id].is_of_opener = true;
-  lanes_[id].is_established = lanes_[id.reversed()].is_established = is_established;
-  ++senders_[id.from].lanes;
-  ++senders_[id.to].lanes;
+  directions_[id].is_of_opener = true;
+  directions_[id].is_established = directions_[id.reversed()].is_established = is_established;
+  ++senders_[id.from].directions;
+  ++senders_[id.to].directions;
   return ok();
 }
 
-bool circuit_relay::start(const circuit_lane& id) {
-  const auto found = lanes_.find(id);
-  if (found == lanes_.end() || found->second.is_started) return false;
+bool circuit_relay::start(const circuit_direction& id) {
+  const auto found = directions_.find(id);
+  if (found == directions_.end() || found->second.is_started) return false;
   for (const auto& each : {id, id.reversed()}) {
-    auto& l = lanes_.at(each);
+    auto& l = directions_.at(each);
     l.is_started = true;
     if (l.waiting() > 0) set_ready(each);
   }
@@ -64,14 +65,14 @@ bool circuit_relay::start(const circuit_lane& id) {
 }
 
 expected<unit> circuit_relay::take(const identity& from, const circuit_message& m, messages& out) {
-  const circuit_lane id{from, m.other, m.number};
-  const auto found = lanes_.find(id);
-  if (found == lanes_.end() || found->second.closes) return ok();
+  const circuit_direction id{from, m.other, m.number};
+  const auto found = directions_.find(id);
+  if (found == directions_.end() || found->second.closes) return ok();
   if (m.what == circuit_message::kind::close) {
     close(id, m.reason(), out);
     return ok();
   }
-  if (lanes_.at(id.reversed()).closes) return ok(); // nobody listens any more
+  if (directions_.at(id.reversed()).closes) return ok(); // nobody listens any more
   if (m.what == circuit_message::kind::data ? take_data(id, found->second, m) : take_ack(id.reversed(), m, out))
     return ok();
   const error why{errc::bad_value, "a message of the circuit is missing, or beyond its window"};
@@ -79,7 +80,7 @@ expected<unit> circuit_relay::take(const identity& from, const circuit_message& 
   return why;
 }
 
-bool circuit_relay::take_data(const circuit_lane& id, lane& l, const circuit_message& m) {
+bool circuit_relay::take_data(const circuit_direction& id, direction_state& l, const circuit_message& m) {
   const auto received = l.sent + l.waiting();
   if (m.value != received || received + m.data.size() > l.told.taken + l.told.granted) return false;
   if (l.is_started && l.waiting() == 0 && !m.data.empty()) set_ready(id);
@@ -88,8 +89,8 @@ bool circuit_relay::take_data(const circuit_lane& id, lane& l, const circuit_mes
 }
 
 /// Passes on an ack for the data of this lane, with no larger a window than the relay can hold.
-bool circuit_relay::take_ack(const circuit_lane& id, const circuit_message& m, messages& out) {
-  auto& l = lanes_.at(id);
+bool circuit_relay::take_ack(const circuit_direction& id, const circuit_message& m, messages& out) {
+  auto& l = directions_.at(id);
   const auto ack = m.ack();
   if (!ack || ack->taken > l.sent) return false;
   auto next = l.told;
@@ -104,9 +105,9 @@ bool circuit_relay::take_ack(const circuit_lane& id, const circuit_message& m, m
 }
 
 /// The sender of this lane has left. The other end learns that after the data that still waits.
-void circuit_relay::close(const circuit_lane& id, const error& why, messages& out) {
-  auto& l = lanes_.at(id);
-  auto& back = lanes_.at(id.reversed());
+void circuit_relay::close(const circuit_direction& id, const error& why, messages& out) {
+  auto& l = directions_.at(id);
+  auto& back = directions_.at(id.reversed());
   if (l.is_started && l.waiting() > 0 && !back.closes) {
     l.closes = why;
     set_idle(id.reversed());
@@ -118,36 +119,36 @@ void circuit_relay::close(const circuit_lane& id, const error& why, messages& ou
   remove(id);
 }
 
-void circuit_relay::end(const circuit_lane& id, const error& why, messages& out) {
-  if (!lanes_.contains(id)) return;
+void circuit_relay::end(const circuit_direction& id, const error& why, messages& out) {
+  if (!directions_.contains(id)) return;
   for (const auto& each : {id, id.reversed()}) out.push_back({each.to, along(each).encoded_with(why)});
   remove(id);
 }
 
 void circuit_relay::link_lost(const identity& node, messages& out) {
-  std::vector<circuit_lane> own;
-  for (auto i = lanes_.lower_bound({node, {}, 0}); i != lanes_.end() && i->first.from == node; ++i)
+  std::vector<circuit_direction> own;
+  for (auto i = directions_.lower_bound({node, {}, 0}); i != directions_.end() && i->first.from == node; ++i)
     if (!i->second.closes) own.push_back(i->first);
   for (const auto& id : own) close(id, {errc::link_closed, "the relay has lost its link to that node"}, out);
 }
 
-void circuit_relay::remove(const circuit_lane& id) {
+void circuit_relay::remove(const circuit_direction& id) {
   for (const auto& each : {id, id.reversed()}) {
     set_idle(each);
-    const auto gone = lanes_.extract(each);
+    const auto gone = directions_.extract(each);
     if (gone.mapped().is_of_opener) places_.give_back(each.from);
     if (const auto granted = gone.mapped().told.granted - circuit_window_min) grants_.give_back(each.from, granted);
-    if (--senders_.at(each.from).lanes == 0) senders_.erase(each.from);
+    if (--senders_.at(each.from).directions == 0) senders_.erase(each.from);
   }
 }
 
-void circuit_relay::set_ready(const circuit_lane& id) {
+void circuit_relay::set_ready(const circuit_direction& id) {
   auto& ready = senders_.at(id.from).ready;
   if (ready.empty()) turns_.push_back(id.from);
   ready.push_back(id);
 }
 
-void circuit_relay::set_idle(const circuit_lane& id) {
+void circuit_relay::set_idle(const circuit_direction& id) {
   auto& ready = senders_.at(id.from).ready;
   if (std::erase(ready, id) > 0 && ready.empty()) std::erase(turns_, id.from);
 }
@@ -167,7 +168,7 @@ void circuit_relay::send_piece(sender& s, time_ms now, messages& out) {
   const auto id = s.ready.front();
   s.ready.push_back(id);
   s.ready.pop_front();
-  auto& l = lanes_.at(id);
+  auto& l = directions_.at(id);
   assert(l.is_started && l.waiting() > 0);
   const auto share = std::min<std::uint64_t>(rates_.per_node, rates_.in_all / turns_.size());
   const auto piece = std::clamp<std::uint64_t>(share / pieces_per_second, circuit_piece_min, circuit_data_max);

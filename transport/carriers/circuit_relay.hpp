@@ -24,12 +24,12 @@ struct circuit_rates {
 };
 
 /// One direction of a circuit.
-struct circuit_lane {
+struct circuit_direction {
   identity from, to;
   std::uint64_t number = 0;
 
-  circuit_lane reversed() const { return {to, from, number}; }
-  friend auto operator<=>(const circuit_lane&, const circuit_lane&) = default;
+  circuit_direction reversed() const { return {to, from, number}; }
+  friend auto operator<=>(const circuit_direction&, const circuit_direction&) = default;
 };
 
 /// Not thread-safe.
@@ -42,17 +42,17 @@ public:
 
   /// Takes a new circuit, whose data waits until `start`. An established opener may use the reserves of places and of
   /// windows. Errors: `already_exists`, `table_full`, `rate_limited`.
-  expected<unit> open(const circuit_lane& id, bool is_established, time_ms now, messages& out);
+  expected<unit> open(const circuit_direction& id, bool is_established, time_ms now, messages& out);
 
   /// The caller passes the `open` on now. Returns false if the circuit has ended meanwhile.
-  bool start(const circuit_lane& id);
+  bool start(const circuit_direction& id);
 
   /// Takes data, an ack or a close, and ignores those of a circuit that has ended. Error: `bad_value`, if the sender
   /// breaks the rules. That ends the circuit.
   expected<unit> take(const identity& from, const circuit_message& m, messages& out);
 
   /// Ends a circuit at once, and tells both ends why.
-  void end(const circuit_lane& id, const error& why, messages& out);
+  void end(const circuit_direction& id, const error& why, messages& out);
 
   /// Closes the circuits of a node. What it has sent still arrives.
   void link_lost(const identity& node, messages& out);
@@ -61,7 +61,7 @@ public:
   std::optional<time_ms> next_timer() const;
 
 private:
-  struct lane {
+  struct direction_state {
     bool is_of_opener = false;
     bool is_established = false; ///< its opener is
     bool is_started = false;
@@ -74,21 +74,21 @@ private:
     std::size_t waiting() const noexcept { return queue.size() - head; }
   };
   struct sender {
-    std::uint64_t paid_at_us = 0;   ///< when its rate will have covered all that was passed on
-    std::deque<circuit_lane> ready; ///< its started lanes with data, which take turns
-    std::size_t lanes = 0;
+    std::uint64_t paid_at_us = 0;        ///< when its rate will have covered all that was passed on
+    std::deque<circuit_direction> ready; ///< its started lanes with data, which take turns
+    std::size_t directions = 0;
   };
 
-  bool take_data(const circuit_lane& id, lane& l, const circuit_message& m);
-  bool take_ack(const circuit_lane& id, const circuit_message& m, messages& out);
-  void close(const circuit_lane& id, const error& why, messages& out);
-  void remove(const circuit_lane& id);
-  void set_ready(const circuit_lane& id);
-  void set_idle(const circuit_lane& id);
+  bool take_data(const circuit_direction& id, direction_state& l, const circuit_message& m);
+  bool take_ack(const circuit_direction& id, const circuit_message& m, messages& out);
+  void close(const circuit_direction& id, const error& why, messages& out);
+  void remove(const circuit_direction& id);
+  void set_ready(const circuit_direction& id);
+  void set_idle(const circuit_direction& id);
   void send_piece(sender& s, time_ms now, messages& out);
 
   circuit_rates rates_;
-  std::map<circuit_lane, lane> lanes_;
+  std::map<circuit_direction, direction_state> directions_;
   std::map<identity, sender> senders_;
   std::deque<identity> turns_; ///< the senders that have ready lanes
   std::uint64_t paid_at_us_ = 0;

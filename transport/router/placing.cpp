@@ -66,15 +66,15 @@ void engine_restarted(router_parts& r, const identity& engine) {
 
 /// Messages that the engine has not finished are in doubt.
 static void close_streams(router_parts& r, const identity& engine, bool moves) {
-  const bool keeps_marks = r.engines.find(engine)->is_durable;
+  const bool keeps_watermarks = r.engines.find(engine)->is_durable;
   with_streams(r, [&](auto& fx) {
-    if (keeps_marks && moves) { // its streams go on at its next node, so nothing in them is in doubt
+    if (keeps_watermarks && moves) { // its streams go on at its next node, so nothing in them is in doubt
       r.streams.flush(r.now(), fx);
       r.streams.release_durable(engine, r.now(), fx);
     }
     r.streams.engine_removed(engine, r.now(), fx);
     r.streams.flush(r.now(), fx);
-    if (keeps_marks) r.streams.release_durable(engine, r.now(), fx);
+    if (keeps_watermarks) r.streams.release_durable(engine, r.now(), fx);
   });
 }
 

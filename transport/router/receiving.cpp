@@ -29,7 +29,7 @@ static void note_hop(router_parts& r, const inbound& in, const identity& to);
 static expected<unit> check_ban(const router_parts& r, const inbound& in);
 static void to_engine(router_parts& r, inbound&& in);
 static expected<identity> choose_member(router_parts& r, const inbound& in, const reading& call);
-static verdict ask_gate(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call);
+static verdict check_access(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call);
 static void to_engine_once(router_parts& r, inbound in, const admission& pass);
 static void to_service(router_parts& r, const receiver& service, inbound&& in);
 static void to_node(router_parts& r, inbound&& in);
@@ -134,7 +134,7 @@ static bool waits_for_domains(const router_parts& r, const inbound& in) {
   const auto& m = in.message;
   const auto* engine = r.are_domains_loading ? r.engines.find(m.destination) : nullptr;
   return engine && (m.routing.scope == scope_kind::domain ||
-                    ask_gate(r, *engine, in, read_call(m.body.view())).is == verdict::kind::not_yet);
+                    check_access(r, *engine, in, read_call(m.body.view())).is == verdict::kind::not_yet);
 }
 
 /// A message that must stay in a domain must come from a member and go to a member. `peer` hosts the message's source.
@@ -171,7 +171,7 @@ static void check_replay(router_parts& r, inbound&& in) {
   // Its id is above the mark on the disk, so a restart would let a copy pass. An answer waits only for the sake of the
   // order: a crash ends its request, so nobody would take a copy of it.
   const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
-  if (is_answer && !r.waiting.has_room_early(in.peer, from)) return dispatch(r, std::move(in));
+  if (is_answer && !r.waiting.has_capacity_early(in.peer, from)) return dispatch(r, std::move(in));
   hold_early(r, early_for::replay_mark, std::move(in));
 }
 
@@ -258,7 +258,7 @@ static void to_engine(router_parts& r, inbound&& in) {
   const auto* engine = r.engines.find(target);
   if (!engine) return turn_away(r, in, {errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
   // The gate comes first, so that only an admitted caller learns that the engine is busy, or what it speaks.
-  const auto decided = ask_gate(r, *engine, in, call);
+  const auto decided = check_access(r, *engine, in, call);
   if (!decided) return turn_away(r, in, decided.why, decided.why.code);
   if (is_window_barrier(m, call)) return take_barrier(r, {{target}}, in, call);
   const bool is_for_actors = m.protocol.name == actors_protocol().name;
@@ -287,7 +287,7 @@ static void to_engine(router_parts& r, inbound&& in) {
 /// Returns the engine whose turn it is, among those that serve the domain and admit the caller.
 static expected<identity> choose_member(router_parts& r, const inbound& in, const reading& call) {
   const auto& m = in.message;
-  auto serving = serving_engine(r, m, [&](const engine_entry& e) { return ask_gate(r, e, in, call); });
+  auto serving = serving_engine(r, m, [&](const engine_entry& e) { return check_access(r, e, in, call); });
   if (!serving) return serving;
   if (m.idempotency_key()) // the sender's group table has not seen it if this node serves the domain itself
     return error{errc::constraint, "an idempotency key is for one engine: a domain may choose another one"};
@@ -298,7 +298,7 @@ static expected<identity> choose_member(router_parts& r, const inbound& in, cons
 }
 
 /// Refuses what an engine's rules forbid, before the node stores anything for it.
-static verdict ask_gate(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call) {
+static verdict check_access(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call) {
   const auto& m = in.message;
   return gate_of(r, engine).decide_at_node([&] {
     auto v = visit_of(m, in.peer, call);

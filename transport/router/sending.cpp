@@ -57,7 +57,7 @@ void take_posts(router_parts& r, std::vector<post> posts) {
     } else if (r.flow.key_of_lingering(e.source) && !r.departed.key_of(e.source)) {
       // An engine that was removed must be silent. Its key is only kept for the messages that wait already.
       refuse_for_removed(r, p);
-    } else if (p.follows_reliable && r.waiting.has_room_behind_streams()) {
+    } else if (p.follows_reliable && r.waiting.has_capacity_behind_streams()) {
       // It takes no stream, so it would overtake the reliable messages to that node and its engines.
       const auto leads_there = [&r, node = e.destination](const identity&, const identity& to) {
         return to == node || r.known.host_of(to) == node;

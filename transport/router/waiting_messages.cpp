@@ -56,7 +56,7 @@ std::vector<std::function<void()>> waiting_messages::take_followers(const reliab
   return due;
 }
 
-bool waiting_messages::has_room_early(const identity& peer, const account& from) const {
+bool waiting_messages::has_capacity_early(const identity& peer, const account& from) const {
   return early_shares_.has_room(peer, 1, from.established);
 }
 

@@ -11,9 +11,9 @@ namespace hanse::internal {
 inline constexpr std::size_t piece_size = 256 * 1024; ///< larger: other messages of the same sender wait longer
 inline constexpr std::size_t pieces_under_way_min = 8, pieces_under_way_max = 24; ///< per message, by its path
 /// How long pieces wait for the next one, or for their message. A sender waits at least as long for room.
-inline constexpr time_ms piece_patience_ms = 60'000;
+inline constexpr time_ms piece_timeout_ms = 60'000;
 /// The same while the pieces of other messages come from that peer, because they may be ahead on a slow link.
-inline constexpr time_ms piece_patience_max_ms = 600'000;
+inline constexpr time_ms piece_timeout_max_ms = 600'000;
 
 /// What a sender of pieces needs of its node.
 struct piece_outlet {

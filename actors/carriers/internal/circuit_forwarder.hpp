@@ -24,10 +24,10 @@ public:
   void link_lost(transport_host& host, const identity& node);
 
 private:
-  expected<unit> open(transport_host& host, const circuit_lane& id);
-  void dial(transport_host& host, const circuit_lane& id, const std::vector<weighted_address>& addresses);
-  void pass_on_open(transport_host& host, const circuit_lane& id, std::uint32_t ttl_ms);
-  void end(transport_host& host, const circuit_lane& id, const error& why);
+  expected<unit> open(transport_host& host, const circuit_direction& id);
+  void dial(transport_host& host, const circuit_direction& id, const std::vector<weighted_address>& addresses);
+  void pass_on_open(transport_host& host, const circuit_direction& id, std::uint32_t ttl_ms);
+  void end(transport_host& host, const circuit_direction& id, const error& why);
   void flush(transport_host& host);
 
   const bool forwards_;

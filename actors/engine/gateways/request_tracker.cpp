@@ -41,7 +41,7 @@ bool request_tracker::begin(std::uint64_t number, bool may_refuse) {
   auto* r = open_.find(number);
   if (!r || (r->is_given_up && !may_refuse)) return true;
   const auto now = context_->services->now_ms();
-  if (!r->is_given_up && (!may_refuse || !punctuality_.is_late(r->message.ttl_ms, r->deadline_ms, now))) {
+  if (!r->is_given_up && (!may_refuse || !shedder_.is_late(r->message.ttl_ms, r->deadline_ms, now))) {
     r->began_ms = now;
     return true;
   }
@@ -50,7 +50,7 @@ bool request_tracker::begin(std::uint64_t number, bool may_refuse) {
   if (late.is_given_up) return false;
   if (!late.credits.empty() && late.credits.back()) late.credits.back()->add_cost(1); // see backlog_table::charge
   context_->services->counters.drop(errc::expired);
-  fail(late, punctuality::refusal(), nullptr);
+  fail(late, load_shedder::refusal(), nullptr);
   return false;
 }
 
@@ -76,7 +76,7 @@ void request_tracker::answered(std::uint64_t number, const caf::message& content
   auto found = open_.take(number);
   if (!found || found->is_given_up) return guard.unlock();
   auto& r = *found;
-  if (r.began_ms != 0) punctuality_.note_handler(context_->services->now_ms() - r.began_ms);
+  if (r.began_ms != 0) shedder_.note_handler(context_->services->now_ms() - r.began_ms);
   guard.unlock();
   const caf::message nothing;
   r.replies->note_handled(r, by ? content : nothing);

@@ -7,7 +7,7 @@
 
 #include "hanse/actors/engine/gateways/reply_channel.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
-#include "hanse/protocols/routing/punctuality.hpp"
+#include "hanse/protocols/routing/load_shedder.hpp"
 
 namespace hanse::internal {
 
@@ -65,7 +65,7 @@ private:
   std::atomic<std::uint64_t> due_marker_ = 0;
   std::mutex mutex_; ///< guards the members below
   open_calls<open_request> open_;
-  punctuality punctuality_; ///< from `begin` to the answer
+  load_shedder shedder_; ///< from `begin` to the answer
   bool is_ticking_ = false;
 };
 

@@ -52,15 +52,16 @@ caf::strong_actor_ptr make_sink(caf::actor_system& system, std::function<void(ca
 /// Errors: those of `work`, and `unsupported_protocol` if a program has implemented the engine itself.
 expected<unit> with_machine(durable_engine& engine, const std::function<expected<unit>(turn_machine&)>& work);
 
-inline constexpr time_ms chore_patience_ms = 5000; ///< less than a command waits for its node
+inline constexpr time_ms maintenance_timeout_ms = 5000; ///< less than a command waits for its node
 
 /// Runs `chore` between two turns of an engine, and waits for its commit. Errors: `engine_down`, `timed_out` (the open
 /// turn does not end, and the chore never runs), and that of the chore, which is then undone.
-expected<unit> run_chore(const node_core& core, const identity& engine,
-                         std::function<expected<unit>(turn_machine&)> chore, time_ms patience_ms = chore_patience_ms);
+expected<unit> run_maintenance(const node_core& core, const identity& engine,
+                               std::function<expected<unit>(turn_machine&)> task,
+                               time_ms timeout_ms = maintenance_timeout_ms);
 
 /// Lets no more turns begin once the open one has ended. Errors: `timed_out` (the engine goes on), `engine_down`.
-expected<unit> pause_between_turns(const node_core& core, const identity& engine, time_ms patience_ms);
+expected<unit> pause_between_turns(const node_core& core, const identity& engine, time_ms timeout_ms);
 
 /// Runs a chore that changes objects. If it returns `not_found`, nothing is logged or undone.
 expected<unit> change_objects(const node_core& core, const identity& engine,

@@ -16,7 +16,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::string_view handler_mark = "h:"; ///< begins the name of a handler; see actors/engine/body.hpp
+constexpr std::string_view handler_name_prefix = "h:"; ///< begins the name of a handler; see actors/engine/body.hpp
 
 /// A "$map" takes three levels of JSON for one of the body, and a spelling such as "$bytes" takes one more.
 constexpr std::size_t body_text_depth_max = 3 * arguments_depth_max + 1;
@@ -270,7 +270,7 @@ expected<bytes> body_from_text(std::string_view text, std::string_view handler) 
   if (!handler.empty() || arguments_of(out.view()).size() != out.size()) {
     const auto arguments = std::exchange(out, msgpack_writer{});
     out.array(2);
-    out.blob(to_bytes(std::string{handler_mark} + std::string{handler}));
+    out.blob(to_bytes(std::string{handler_name_prefix} + std::string{handler}));
     out.raw(arguments.view());
   }
   HANSE_CHECK(check_body(out.view(), out.size()));
@@ -307,7 +307,7 @@ byte_view arguments_of(byte_view body) {
   msgpack_reader in{body, body.size()};
   in.allow_arguments();
   if (in.array(2) != 2 || in.peek() != token_kind::blob) return body;
-  if (!as_text(in.blob(body.size())).starts_with(handler_mark) || in.peek() != token_kind::array) return body;
+  if (!as_text(in.blob(body.size())).starts_with(handler_name_prefix) || in.peek() != token_kind::array) return body;
   const auto arguments = in.raw();
   return in.finish() ? arguments : body;
 }

@@ -11,7 +11,7 @@ std::vector<std::string> distinct_identities(const std::vector<node_summary>& no
   return all;
 }
 
-expected<hearing> hear_once(cluster& nodes, step_scope& scope) {
+expected<checked_testimony> check_testimony_once(cluster& nodes, step_scope& scope) {
   const auto all = nodes.nodes();
   std::vector<std::vector<sim::testimony>> by_node(all.size());
   HANSE_CHECK(run_in_parallel(all.size(), nodes.platform().starts_at_once, [&](std::size_t i) -> expected<unit> {
@@ -19,7 +19,7 @@ expected<hearing> hear_once(cluster& nodes, step_scope& scope) {
     HANSE_TRY(by_node[i], read_testimony(file, static_cast<std::uint32_t>(all.size())));
     return ok();
   }));
-  hearing heard{judge_for(nodes.plan())};
+  checked_testimony heard{checker_for(nodes.plan())};
   sim::hear(heard.judge, by_node);
   for (const auto& a : nodes.plan().actions)
     if (!a.aim.round.empty()) heard.round_fields[a.aim.round] = 0;
@@ -43,7 +43,7 @@ bool needs_work_engine(const scenario_file& plan) {
 expected<unit> give_orders(cluster& nodes, step_scope& scope) {
   const auto& plan = nodes.plan();
   const auto& s = plan.scenario;
-  agent_orders orders;
+  agent_config orders;
   orders.names = node_names(s);
   orders.identities = distinct_identities(nodes.nodes());
   for (const auto& text : plan.named_at_start) {
@@ -69,7 +69,7 @@ expected<unit> give_orders(cluster& nodes, step_scope& scope) {
   return ok();
 }
 
-sim::checker judge_for(const scenario_file& plan) {
+sim::checker checker_for(const scenario_file& plan) {
   sim::checker judge{plan.scenario.node_count()};
   judge.set_names(node_names(plan.scenario));
   judge.expect(plan.scenario.expect);
@@ -87,9 +87,9 @@ expected<unit> verdict_of(const sim::checker& judge) {
 
 /// The nodes write while their files are read, so one file may have an effect whose cause another still lacks. A
 /// violation counts when two hearings in a row find it. The files only grow, so none can be lost that way.
-expected<hearing> hear_agents(cluster& nodes, step_scope& scope) {
+expected<checked_testimony> check_testimony(cluster& nodes, step_scope& scope) {
   for (std::string before;;) {
-    HANSE_TRY(auto heard, hear_once(nodes, scope));
+    HANSE_TRY(auto heard, check_testimony_once(nodes, scope));
     const auto& broken = heard.judge.verdict();
     if (!broken || std::exchange(before, broken->text) == broken->text || !scope.pause()) return heard;
   }

@@ -23,12 +23,12 @@ bool needs_work_engine(const scenario_file& plan);
 expected<unit> give_orders(cluster& nodes, step_scope& scope);
 
 /// Returns a judge that knows the names of the nodes, what the scenario expects, and who lies.
-sim::checker judge_for(const scenario_file& plan);
+sim::checker checker_for(const scenario_file& plan);
 
 /// Returns `bad_value` with the violation that a judge has found, if there is one.
 expected<unit> verdict_of(const sim::checker& judge);
 
-struct hearing {
+struct checked_testimony {
   sim::checker judge;
   std::uint64_t delivered = 0, planned_deliveries = 0;
   sim::counts hits = {};         ///< of misdeeds
@@ -37,6 +37,6 @@ struct hearing {
 };
 
 /// Judges all that the agents have testified so far. Errors: those of reading their files.
-expected<hearing> hear_agents(cluster& nodes, step_scope& scope);
+expected<checked_testimony> check_testimony(cluster& nodes, step_scope& scope);
 
 } // namespace hanse::app

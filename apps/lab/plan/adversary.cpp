@@ -26,7 +26,7 @@ public:
 
   /// Returns the facts that nobody has reported before. Returns none until two nodes have made the same report of this
   /// event, because the others never reach an event that is a node's own business.
-  std::set<std::string> news_of(std::uint32_t node, const std::string& event, std::set<std::string> facts) {
+  std::set<std::string> new_facts_of(std::uint32_t node, const std::string& event, std::set<std::string> facts) {
     if (!shared_events_.contains(event) && first_reporters_.try_emplace(facts, node).first->second != node)
       shared_events_.insert(event);
     std::erase_if(facts, [this](const std::string& fact) { return !known_facts_.insert(fact).second; });
@@ -80,7 +80,7 @@ public:
       means_.keeper = any_node;
       *secret_end_ = std::min(*secret_end_, now + 1);
     }
-    auto news = events_.news_of(node, event, std::move(facts));
+    auto news = events_.new_facts_of(node, event, std::move(facts));
     if (!advance_to(now) || news.empty() || means_.keeper != any_node || !means_.talks(node)) return;
     const auto [share, is_first] = hidden_shares_.try_emplace(event);
     if (is_first) share->second = means_.chance(hides_) ? means_.one_of({50, 100, 100}) : 0;
@@ -143,7 +143,7 @@ private:
     if (!moves_quorum || means_.chance(20)) tactics_.push_back(make_lossy_steps(means_, moves_quorum));
   }
 
-  adversary_means means_;
+  adversary_context means_;
   std::vector<std::unique_ptr<tactic>> tactics_;
   time_ms origin_ = 0, begin_ = 0, now_ = 0; ///< of the schedule, of the adversary, and of the last message
   std::vector<std::pair<decided_message, message_fate>> log_;
@@ -159,12 +159,12 @@ private:
 
 } // namespace
 
-time_ms adversary_means::any_timeout() const {
+time_ms adversary_context::any_timeout() const {
   const auto least_ms = 1 + (duration_ms >> (2 + below(4)));
   return least_ms + below(least_ms);
 }
 
-node_set adversary_means::talkers(const std::function<bool(std::uint32_t)>& holds) const {
+node_set adversary_context::talkers(const std::function<bool(std::uint32_t)>& holds) const {
   node_set nodes;
   for (std::uint32_t node = 0; node < group_of.size(); ++node)
     if (talks(node) && holds(node)) nodes.insert(node);

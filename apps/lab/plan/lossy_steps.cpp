@@ -6,7 +6,7 @@ namespace {
 
 class lossy_steps final : public tactic {
 public:
-  lossy_steps(adversary_means& means, bool is_light) : means_(means), is_light_(is_light) {}
+  lossy_steps(adversary_context& means, bool is_light) : means_(means), is_light_(is_light) {}
 
   void reconsider(time_ms now) override {
     spares_ = is_light_ ? means_.one_of({60, 80}) : means_.one_of({10, 30, 50});
@@ -57,7 +57,7 @@ private:
   /// The messages that share one fate.
   enum class reach : std::uint8_t { link, sender, receiver };
 
-  struct treatment {
+  struct fault_chances {
     std::uint64_t loses = 0, delays = 0;
     std::uint64_t crashes = 0;     ///< of the sender, right after the message
     bool crashes_receiver = false; ///< instead, after it has answered
@@ -66,12 +66,12 @@ private:
     time_ms spell_ms = 1; ///< so long a fate lasts, so that repeating a message does not help at once
   };
 
-  struct spell {
+  struct fate_period {
     message_fate fate = {};
     time_ms until = 0;
   };
 
-  const treatment& treatment_of(const std::string& kind) {
+  const fault_chances& treatment_of(const std::string& kind) {
     const auto [known, is_new] = treatments_.try_emplace(means_.kinds.contains(kind) ? kind : "");
     auto& t = known->second;
     if (!is_new) return t;
@@ -87,7 +87,7 @@ private:
     return t;
   }
 
-  spell draw_spell(const treatment& t, time_ms now) {
+  fate_period draw_spell(const fault_chances& t, time_ms now) {
     const auto drawn = means_.below(100);
     if (drawn >= t.loses + t.delays) return {{}, now + t.spell_ms};
     if (drawn < t.loses) return {{.is_lost = true}, now + t.spell_ms};
@@ -95,19 +95,19 @@ private:
     return {{.held_until = std::make_shared<const time_ms>(release)}, std::min(release, now + t.spell_ms)};
   }
 
-  adversary_means& means_;
+  adversary_context& means_;
   const bool is_light_;
   std::uint64_t spares_ = 0, delays_ = 0, crashes_ = 0; ///< chances for each kind
   bool rests_ = false;                                  ///< while a node has a secret, so that the others get on
   time_ms timeout_ms_ = 1, episode_ms_ = 0, episode_end_ = 0, next_crash_ = 0;
-  std::map<std::string, treatment> treatments_;                                           ///< of this episode, by kind
+  std::map<std::string, fault_chances> treatments_;                                       ///< of this episode, by kind
   std::map<std::pair<std::uint32_t, std::string>, std::vector<std::uint64_t>> positions_; ///< of each node's last step
-  std::map<std::tuple<std::string, std::uint32_t, std::uint32_t, std::vector<std::uint64_t>>, spell> spells_;
+  std::map<std::tuple<std::string, std::uint32_t, std::uint32_t, std::vector<std::uint64_t>>, fate_period> spells_;
 };
 
 } // namespace
 
-std::unique_ptr<tactic> make_lossy_steps(adversary_means& means, bool is_light) {
+std::unique_ptr<tactic> make_lossy_steps(adversary_context& means, bool is_light) {
   return std::make_unique<lossy_steps>(means, is_light);
 }
 

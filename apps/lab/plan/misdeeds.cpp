@@ -5,10 +5,10 @@
 namespace hanse::sim {
 namespace {
 
-constexpr std::uint64_t misdeeds_per_way_max = 3;   ///< more: a faulty replica is hardly ever listened to
-constexpr std::uint64_t length_halvings_max = 5;    ///< of the period, for the shortest misdeeds
-constexpr std::uint64_t delay_halvings_max = 10;    ///< the same for delays, which must also fit into one round
-constexpr std::uint64_t misdeeds_in_a_row_max = 64; ///< more: shrinking takes longer
+constexpr std::uint64_t actions_per_way_max = 3;   ///< more: a faulty replica is hardly ever listened to
+constexpr std::uint64_t length_halvings_max = 5;   ///< of the period, for the shortest misdeeds
+constexpr std::uint64_t delay_halvings_max = 10;   ///< the same for delays, which must also fit into one round
+constexpr std::uint64_t actions_in_a_row_max = 64; ///< more: shrinking takes longer
 
 std::vector<misdeed_kind> allowed_ways(const fault_rule& rule) {
   auto ways = rule.ways;
@@ -17,9 +17,9 @@ std::vector<misdeed_kind> allowed_ways(const fault_rule& rule) {
   return ways;
 }
 
-class misdeed_drawer {
+class byzantine_action_generator {
 public:
-  misdeed_drawer(const scenario& s, const fault_rule& rule, time_ms from, time_ms to, random_source& random)
+  byzantine_action_generator(const scenario& s, const fault_rule& rule, time_ms from, time_ms to, random_source& random)
       : rule_(rule), receivers_(nodes_of(s, rule.to)), from_(from), to_(to), random_(random) {}
 
   std::vector<action> draw(std::vector<std::uint32_t> suspects) {
@@ -30,9 +30,9 @@ public:
     for (const auto way : some_ways()) {
       if (way == misdeed_kind::twins) add_splits();
       for (const auto node : way == misdeed_kind::twins ? std::vector<std::uint32_t>{} : faulty_)
-        for (auto n = 1 + random_.below(misdeeds_per_way_max); n > 0; --n) out_.push_back(misdeed(way, node));
+        for (auto n = 1 + random_.below(actions_per_way_max); n > 0; --n) out_.push_back(misdeed(way, node));
     }
-    if (rule_.stays) add_lasting_misdeeds();
+    if (rule_.stays) add_lasting_actions();
     return std::move(out_);
   }
 
@@ -55,7 +55,7 @@ public:
     const bool hits_all = random_.below(4) != 0, is_late = way != misdeed_kind::change || random_.below(4) == 0;
     const bool has_rounds = !rule_.round.empty();
     const auto total = has_rounds ? std::uint64_t{rule_.rounds} : to_ - from_;
-    const auto step = 1 + (total - 1) / misdeeds_in_a_row_max;
+    const auto step = 1 + (total - 1) / actions_in_a_row_max;
     for (std::uint64_t next = 0; next < total; next += step) {
       auto a = has_rounds
                    ? for_rounds(next, step)
@@ -112,7 +112,7 @@ private:
   }
 
   /// Each faulty node gets a misdeed that never ends. Half of them are silence, if the rule allows that.
-  void add_lasting_misdeeds() {
+  void add_lasting_actions() {
     auto ways = allowed_ways(rule_);
     std::erase_if(ways, [](auto way) { return way == misdeed_kind::twins || way == misdeed_kind::forget; });
     for (const auto node : ways.empty() ? std::vector<std::uint32_t>{} : faulty_) {
@@ -136,7 +136,7 @@ private:
     draw_sides();
     if (!goes_by_rounds()) {
       auto a = for_a_time();
-      for (auto n = 1 + random_.below(misdeeds_per_way_max); n > 0 && a.at < to_; --n, a.at = a.y) {
+      for (auto n = 1 + random_.below(actions_per_way_max); n > 0 && a.at < to_; --n, a.at = a.y) {
         a.y = std::min(to_, a.at + std::max({length(), length()}));
         add_split(a);
       }
@@ -225,7 +225,8 @@ std::vector<std::uint32_t> suspects_of(const scenario& s, const fault_rule& rule
 
 std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, time_ms from, time_ms to,
                                   random_source& random) {
-  return from < to ? misdeed_drawer{s, rule, from, to, random}.draw(suspects_of(s, rule)) : std::vector<action>{};
+  return from < to ? byzantine_action_generator{s, rule, from, to, random}.draw(suspects_of(s, rule))
+                   : std::vector<action>{};
 }
 
 std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& schedule, time_ms at,
@@ -234,7 +235,7 @@ std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& 
   if (!rule || rule->when.from_ms > at || std::ranges::count(faulty_nodes(schedule), node) == 0) return std::nullopt;
   rule->round.clear();
   const auto way = rule->ways[random.below(rule->ways.size())];
-  auto a = misdeed_drawer{s, *rule, at, rule->when.to_ms, random}.misdeed(way, node);
+  auto a = byzantine_action_generator{s, *rule, at, rule->when.to_ms, random}.misdeed(way, node);
   a.at = at;
   return a;
 }
@@ -246,7 +247,7 @@ std::vector<action> misdeeds_in_a_row(const scenario& s, std::uint32_t node, con
   // The network also loses and delays messages, but only a faulty replica changes them.
   const bool changes = std::ranges::count(rule->ways, misdeed_kind::change) > 0 && random.below(8) != 0;
   const auto way = changes ? misdeed_kind::change : rule->ways[random.below(rule->ways.size())];
-  return misdeed_drawer{s, *rule, rule->when.from_ms, rule->when.to_ms, random}.in_a_row(way, node);
+  return byzantine_action_generator{s, *rule, rule->when.from_ms, rule->when.to_ms, random}.in_a_row(way, node);
 }
 
 std::vector<action> lasting_silence(const scenario& s, const std::vector<action>& schedule, time_ms from, time_ms to) {

@@ -8,11 +8,11 @@ namespace {
 constexpr time_ms relinking_ms = 160; // a restarted node has its links again after about this time
 
 /// What stays the same for a run. A run that repeats a few moves gets deeper than one that tries all (swarm testing).
-struct temperament {
+struct attack_profile {
   std::uint64_t crashes = 0, holds = 0, repeats = 0, waits = 0; ///< chances for each phase
   bool cuts_most = true;                                        ///< so that a bare majority is left
   std::size_t position_size = 2;                                ///< so many numbers tell where the protocol is
-  time_ms patience_ms = 0;                                      ///< a guess at the protocol's timeout
+  time_ms timeout_ms = 0;                                       ///< a guess at the protocol's timeout
 };
 
 /// The node that a phase cuts off, seen from the message that begins the phase.
@@ -61,10 +61,10 @@ struct phase_end {
 
 class moving_quorum final : public tactic {
 public:
-  explicit moving_quorum(adversary_means& means) : means_(means), kinds_known_(means.kinds.size()) {}
+  explicit moving_quorum(adversary_context& means) : means_(means), kinds_known_(means.kinds.size()) {}
 
   void reconsider(time_ms now) override {
-    if (temperament_.patience_ms == 0 || chance(50)) draw_temperament();
+    if (profile_.timeout_ms == 0 || chance(50)) draw_profile();
     draw_end(now);
     if (chance(50)) end_of_phase_.deadline = now;
   }
@@ -125,7 +125,7 @@ private:
     if (roles_.cut.contains(m.from)) return false;
     if (std::exchange(kinds_known_, means_.kinds.size()) < means_.kinds.size() && below(means_.kinds.size()) == 0)
       e.kind = m.handler;
-    auto position = m.position(temperament_.position_size);
+    auto position = m.position(profile_.position_size);
     if (position.empty()) position = {m.at};
     const auto [known, is_new] = positions_.try_emplace({m.handler, std::move(position)}, m.at);
     if (e.awaits_new_round && is_new && m.at > roles_.wave_until && !means_.usual.contains(m.handler)) {
@@ -145,14 +145,14 @@ private:
 
   // --- between phases ---
 
-  void draw_temperament() {
-    temperament_ = {.crashes = means_.one_of({0, 20, 60}),
-                    .holds = means_.one_of({0, 40, 80}),
-                    .repeats = means_.one_of({10, 40, 70}),
-                    .waits = means_.one_of({10, 40, 85}),
-                    .cuts_most = chance(85),
-                    .position_size = means_.one_of({2, 2, 2, 3, 4}),
-                    .patience_ms = means_.any_timeout()};
+  void draw_profile() {
+    profile_ = {.crashes = means_.one_of({0, 20, 60}),
+                .holds = means_.one_of({0, 40, 80}),
+                .repeats = means_.one_of({10, 40, 70}),
+                .waits = means_.one_of({10, 40, 85}),
+                .cuts_most = chance(85),
+                .position_size = means_.one_of({2, 2, 2, 3, 4}),
+                .timeout_ms = means_.any_timeout()};
   }
 
   void begin_phase(const engine_message& m, victim_kind victim) {
@@ -160,9 +160,9 @@ private:
     if (before.contains(m.from) && victim < victim_kind::bystander) victim = victim_kind::bystander;
     if (before.empty() && victim == victim_kind::same) victim = victim_kind::silenced_sender;
     draw_roles(m, victim, before);
-    const bool has_crashed = !means_.is_lossless && chance(temperament_.crashes);
+    const bool has_crashed = !means_.is_lossless && chance(profile_.crashes);
     const auto late_ms = has_crashed  ? crash_some(m) + below(relinking_ms)
-                         : chance(25) ? below(temperament_.patience_ms)
+                         : chance(25) ? below(profile_.timeout_ms)
                                       : 0;
     release_some(m.at + 2 + late_ms);
     draw_end(m.at);
@@ -193,22 +193,22 @@ private:
     r.cut_hear_wave = victim != victim_kind::same && chance(75);
     r.cut_hear_during = chance(40);
     r.others_miss_wave = chance(victim == victim_kind::same ? 50 : 12);
-    r.holds_outgoing = chance(temperament_.holds);
-    r.holds_incoming = chance(temperament_.holds * 2 / 3);
+    r.holds_outgoing = chance(profile_.holds);
+    r.holds_incoming = chance(profile_.holds * 2 / 3);
     const auto others = connected();
     if (others.empty()) return;
     if (chance(10)) r.bridge = means_.any_of(others);
     if (means_.kinds.empty() || !chance(25)) return;
     r.deaf_node = !before.empty() && chance(70) ? means_.any_of(before) : means_.any_of(others);
     r.deaf_to = means_.any_of(means_.kinds);
-    r.deaf_until = m.at + below(2 * temperament_.patience_ms);
+    r.deaf_until = m.at + below(2 * profile_.timeout_ms);
   }
 
   /// Prefers nodes that share a secret with the victim, and those that are behind already.
   void cut_minority(std::size_t group, const node_set& before) {
     const auto size = static_cast<std::size_t>(std::ranges::count(means_.group_of, group));
     if (size < 2) return;
-    const auto wanted = temperament_.cuts_most ? std::max<std::size_t>(1, (size - 1) / 2) : 1 + below(size - 1);
+    const auto wanted = profile_.cuts_most ? std::max<std::size_t>(1, (size - 1) / 2) : 1 + below(size - 1);
     while (true) {
       const auto left =
           means_.talkers([&](std::uint32_t n) { return means_.group_of[n] == group && !roles_.cut.contains(n); });
@@ -246,7 +246,7 @@ private:
     using enum victim_kind;
     const auto before = std::exchange(end_of_phase_, {});
     auto& e = end_of_phase_;
-    const bool repeats = !before.kind.empty() && chance(temperament_.repeats);
+    const bool repeats = !before.kind.empty() && chance(profile_.repeats);
     if (!means_.kinds.empty()) e.kind = repeats ? before.kind : means_.any_of(means_.kinds);
     const auto who = below(100);
     e.victim = repeats && before.victim != nobody ? before.victim
@@ -257,15 +257,15 @@ private:
                : who < 98                         ? same
                                                   : nobody;
     e.skips = chance(65) ? 0 : below(chance(70) ? 3 : 10);
-    e.awaits_new_round = !roles_.cut.empty() && chance(temperament_.waits);
-    e.armed_at = now + (e.awaits_new_round ? temperament_.patience_ms : chance(85) ? means_.wave_ms : 0) + 1;
+    e.awaits_new_round = !roles_.cut.empty() && chance(profile_.waits);
+    e.armed_at = now + (e.awaits_new_round ? profile_.timeout_ms : chance(85) ? means_.wave_ms : 0) + 1;
     e.deadline = now + means_.duration_ms / 6 + below(1 + means_.duration_ms / 6);
     e.seen_max = 4 + means_.kinds.size() + below(1 + means_.kinds.size());
   }
 
-  adversary_means& means_;
+  adversary_context& means_;
   std::size_t kinds_known_;
-  temperament temperament_;
+  attack_profile profile_;
   std::map<std::pair<std::string, std::vector<std::uint64_t>>, time_ms> positions_; ///< with their first times
   phase_roles roles_;
   phase_end end_of_phase_;
@@ -275,7 +275,7 @@ private:
 
 } // namespace
 
-std::unique_ptr<tactic> make_moving_quorum(adversary_means& means) {
+std::unique_ptr<tactic> make_moving_quorum(adversary_context& means) {
   return std::make_unique<moving_quorum>(means);
 }
 

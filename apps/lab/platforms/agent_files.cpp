@@ -42,18 +42,18 @@ constexpr std::size_t orders_size_max = 1 << 30; // enough for the longest sched
 
 } // namespace
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(agent_orders, node, names, identities, engines, key_seed, has_engine, has_domain,
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(agent_config, node, names, identities, engines, key_seed, has_engine, has_domain,
                                    gossip, shapes_links, heal_ms, converge_ms, sends, misbehaviour)
 
-expected<unit> write_orders(const std::filesystem::path& directory, const agent_orders& orders) {
+expected<unit> write_orders(const std::filesystem::path& directory, const agent_config& orders) {
   return replace_file(directory / orders_file, to_line(nlohmann::json(orders)), 0600);
 }
 
-expected<agent_orders> read_orders(const std::filesystem::path& directory) {
+expected<agent_config> read_orders(const std::filesystem::path& directory) {
   HANSE_TRY(const auto text, read_text_file(directory / orders_file, orders_size_max));
   HANSE_TRY(const auto parsed, parse_json(text));
   try {
-    return parsed.get<agent_orders>();
+    return parsed.get<agent_config>();
   } catch (const nlohmann::json::exception& e) {
     return error{errc::bad_value,
                  std::string{orders_file} + " is not from this version of `hanse cluster run`: " + e.what()};

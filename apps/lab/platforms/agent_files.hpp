@@ -18,7 +18,7 @@ void from_json(const nlohmann::json& in, action& a);
 
 namespace hanse::app {
 
-struct agent_orders {
+struct agent_config {
   std::uint32_t node = 0;
   std::vector<std::string> names, identities;   ///< of all nodes; an identity is empty if the runner cannot know it
   std::map<std::string, std::uint32_t> engines; ///< the nodes of the engines that a configuration names, by identity
@@ -38,8 +38,8 @@ inline constexpr std::uint64_t first_probe = 1ULL << 31;
 inline constexpr std::uint64_t reply_step = 1ULL << 32;
 
 /// `directory` is the node's.
-expected<unit> write_orders(const std::filesystem::path& directory, const agent_orders& orders);
-expected<agent_orders> read_orders(const std::filesystem::path& directory);
+expected<unit> write_orders(const std::filesystem::path& directory, const agent_config& orders);
+expected<agent_config> read_orders(const std::filesystem::path& directory);
 
 /// The file is beside the node's directory, so that a step which restores that directory does not set it back.
 std::filesystem::path testimony_file(const std::filesystem::path& directory);

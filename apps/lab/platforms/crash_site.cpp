@@ -24,7 +24,7 @@ void write_crash_site() {
   const auto tell = [](std::string_view text) { return ::write(crash_site_fd, text.data(), text.size()) >= 0; };
   std::array<char, 32> time{};
   (void)std::snprintf(time.data(), time.size(), " at %llu ms", static_cast<unsigned long long>(witness->time_ms()));
-  if (!tell({&crash_site_mark, 1}) || !tell(crash_site_start) || !tell(node) || !tell(time.data())) return;
+  if (!tell({&crash_site_separator, 1}) || !tell(crash_site_start) || !tell(node) || !tell(time.data())) return;
   if (const auto engine = witness->engine(); !engine.empty()) tell(", in the engine " + engine);
 }
 

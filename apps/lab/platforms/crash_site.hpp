@@ -7,7 +7,7 @@
 namespace hanse::app {
 
 /// Separates the site of a crash from what the process has written before.
-inline constexpr char crash_site_mark = '\x1e';
+inline constexpr char crash_site_separator = '\x1e';
 
 /// The words with which a site begins. It follows the cause of the death, as in "Aborted, on the node a at 120 ms".
 inline constexpr std::string_view crash_site_start = ", on the node ";

@@ -10,7 +10,7 @@
 namespace hanse::app {
 
 /// Returns why the nodes of a scenario cannot shape their links, or an empty text if they can. `identities` are those
-/// of `agent_orders`.
+/// of `agent_config`.
 std::string obstacle_to_shaping(const scenario_file& plan, const std::vector<std::string>& identities);
 
 /// Each function that changes the plan returns the nodes that have to be told. Thread-safe.

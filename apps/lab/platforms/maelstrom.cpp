@@ -24,9 +24,10 @@ namespace {
 using nlohmann::json;
 
 constexpr std::uint32_t maelstrom_lifetime_ms = 5000; // longer: more messages wait for a node that is down
-constexpr std::string_view definite_mark = "definite error ", uncertain_mark = "uncertain error "; // the code follows
-constexpr std::size_t maelstrom_requests_max = 16384; // beyond this, the oldest request gets no answer
-constexpr std::size_t maelstrom_depth_max = 256;      // of a message's JSON
+constexpr std::string_view definite_prefix = "definite error ",
+                           uncertain_prefix = "uncertain error "; // the code follows
+constexpr std::size_t maelstrom_requests_max = 16384;             // beyond this, the oldest request gets no answer
+constexpr std::size_t maelstrom_depth_max = 256;                  // of a message's JSON
 constexpr int key_does_not_exist = 20, precondition_failed = 22;
 
 /// A call that the engine takes, with the names that Maelstrom gives its arguments and its result.
@@ -101,7 +102,7 @@ json answer_of_reply(const maelstrom_call& call, const json& reply) {
   if ((code == key_does_not_exist || code == precondition_failed) && call.type == "cas")
     return result_for_node(json::array({false}));
   return refusal_for_node(errc::engine_error,
-                          std::string{is_definite_in_maelstrom(code) ? definite_mark : uncertain_mark} +
+                          std::string{is_definite_in_maelstrom(code) ? definite_prefix : uncertain_prefix} +
                               std::to_string(code) + ": " + field(reply, "text"));
 }
 
@@ -299,10 +300,10 @@ private:
 
 std::optional<int> maelstrom_code_of(const error& why) {
   const std::string_view text = why.detail;
-  const auto definite = text.find(definite_mark), uncertain = text.find(uncertain_mark);
+  const auto definite = text.find(definite_prefix), uncertain = text.find(uncertain_prefix);
   if (why.code != errc::engine_error || definite == uncertain) return std::nullopt;
   const auto rest =
-      text.substr(definite < uncertain ? definite + definite_mark.size() : uncertain + uncertain_mark.size());
+      text.substr(definite < uncertain ? definite + definite_prefix.size() : uncertain + uncertain_prefix.size());
   int code = 0;
   std::from_chars(rest.data(), rest.data() + rest.size(), code);
   return code;

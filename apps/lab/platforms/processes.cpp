@@ -26,7 +26,7 @@ constexpr std::size_t ready_line_max = 1 << 16;
 /// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
 constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
 
-constexpr link_powers powers_of_nodes{.shapes = true, .cuts = true, .spikes = true};
+constexpr link_capabilities powers_of_nodes{.shapes = true, .cuts = true, .spikes = true};
 
 } // namespace
 

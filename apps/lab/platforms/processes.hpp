@@ -2,9 +2,9 @@
 #pragma once
 
 #include "hanse/lab/platforms/cluster_network.hpp"
-#include "hanse/lab/platforms/left_out.hpp"
 #include "hanse/lab/platforms/link_plan.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
+#include "hanse/lab/platforms/unsupported_parts.hpp"
 
 namespace hanse::app {
 

@@ -11,7 +11,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/lab/platforms/heartbeats.hpp"
-#include "hanse/lab/platforms/host_luggage.hpp"
+#include "hanse/lab/platforms/host_deployment.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/transport/pool/address.hpp"

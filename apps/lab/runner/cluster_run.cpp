@@ -186,7 +186,7 @@ void judge_processes(cluster& nodes, const stop_event& abort, run_report& report
   const stop_event never; // a failed step has set `abort`
   step_scope scope{steady_now() + (report.ok ? nodes.plan().timeout : hearing_after_failure),
                    report.ok ? abort : never};
-  const auto heard = hear_agents(nodes, scope);
+  const auto heard = check_testimony(nodes, scope);
   if (const auto held = heard ? verdict_of(heard->judge) : heard.error(); !held && std::exchange(report.ok, false))
     report.problem =
         (heard ? "an invariant does not hold: " : "the invariants cannot be checked: ") + held.error().detail;

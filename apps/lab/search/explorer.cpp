@@ -23,9 +23,9 @@ bool has_liars(const scenario& s) {
 
 } // namespace
 
-explorer::explorer(scenario s, std::uint64_t first_seed, briefing known)
+explorer::explorer(scenario s, std::uint64_t first_seed, search_setup known)
     : scenario_(std::move(s)), first_seed_(first_seed), known_(std::move(known)), random_(first_seed) {
-  storms_.learn(known_.landmarks);
+  storms_.learn(known_.coverage);
 }
 
 std::optional<attempt> explorer::next() {
@@ -121,8 +121,8 @@ void explorer::keep(attempt_result result) {
   std::ranges::sort(begins);
   begins.erase(std::unique(begins.begin(), begins.end()), begins.end());
   const auto run = std::make_shared<const attempt>(attempt{result.seed, {std::move(result.schedule), {}}});
-  storms_.learn(result.landmarks);
-  for (auto& where : result.landmarks) {
+  storms_.learn(result.coverage);
+  for (auto& where : result.coverage) {
     if (places_.size() == features_max && !places_.contains(where.feature)) continue;
     auto& known = places_[where.feature];
     if (known.visits++ == 0) steps_[where.step].push_back(&known);

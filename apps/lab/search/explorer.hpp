@@ -21,13 +21,13 @@ struct attempt {
 struct attempt_result {
   std::uint64_t seed = 1;
   std::vector<action> schedule = {}; ///< with the faults that events have set off
-  std::vector<landmark> landmarks = {};
+  std::vector<coverage_point> coverage = {};
 };
 
 /// What a search knows before its first attempt.
-struct briefing {
+struct search_setup {
   counts events = {};                           ///< of a run without faults
-  std::vector<landmark> landmarks = {};         ///< the same
+  std::vector<coverage_point> coverage = {};    ///< the same
   std::vector<std::string> usual_handlers = {}; ///< of the messages between engines in the later half of that run
   bool has_engine_messages = false;             ///< between its nodes
   bool judges_progress = false;                 ///< a step does
@@ -38,7 +38,7 @@ struct briefing {
 /// The same scenario and first seed give the same attempts, however many of them run at once.
 class explorer {
 public:
-  explorer(scenario s, std::uint64_t first_seed, briefing known);
+  explorer(scenario s, std::uint64_t first_seed, search_setup known);
   explorer(const explorer&) = delete;
   explorer& operator=(const explorer&) = delete;
 
@@ -53,7 +53,7 @@ public:
 
 private:
   struct place {
-    landmark where;
+    coverage_point where;
     std::shared_ptr<const attempt> run;
     std::size_t faults = 0;   ///< of that run, until it gets there
     std::uint64_t visits = 0; ///< runs that have reached it
@@ -70,7 +70,7 @@ private:
 
   const scenario scenario_;
   const std::uint64_t first_seed_;
-  const briefing known_;
+  const search_setup known_;
   seeded_random random_;
   storms storms_{scenario_, random_};
   variation variation_{scenario_, storms_, random_};

@@ -42,9 +42,9 @@ std::vector<action> crash_and_meet(const scenario& s, std::uint32_t node, std::u
   return faults;
 }
 
-void storms::learn(const std::vector<landmark>& landmarks) {
+void storms::learn(const std::vector<coverage_point>& coverage) {
   const bool is_first_run = routes_.empty();
-  for (const auto& sent : landmarks) {
+  for (const auto& sent : coverage) {
     if (sent.handler.empty() || sent.peer == any_node || routes_.size() == routes_max) continue;
     auto& route = routes_[{sent.handler, group_of(sent.node), group_of(sent.peer)}];
     const auto count = std::max(route.count, is_first_run ? sent.count : 0);
@@ -182,12 +182,12 @@ std::vector<std::uint32_t> storms::some_like(std::uint32_t node) {
   return nodes;
 }
 
-landmark storms::any_route() {
+coverage_point storms::any_route() {
   if (routes_.empty()) return {.node = random_node(), .peer = random_node()};
   const auto any = [this] {
     return std::next(routes_.begin(), static_cast<std::ptrdiff_t>(random_.below(routes_.size())))->second;
   };
-  const auto is_rarer = [](const landmark& a, const landmark& b) { return a.count < b.count; };
+  const auto is_rarer = [](const coverage_point& a, const coverage_point& b) { return a.count < b.count; };
   return chance(50) ? any() : std::max({any(), any(), any(), any()}, is_rarer);
 }
 
@@ -225,7 +225,7 @@ void storms::hinder_messages() {
 }
 
 /// Returns losses for the whole storm, in a random order: one for each sender, each receiver, or each of some links.
-std::vector<action> storms::losses_along(const landmark& route) {
+std::vector<action> storms::losses_along(const coverage_point& route) {
   const auto senders = some_like(route.node), receivers = some_like(route.peer);
   const auto how = random_.below(5);
   const bool by_sender = how < 2 && senders.size() > 1, by_receiver = how >= 2 && how < 4 && receivers.size() > 1;

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hanse/crypto/random.hpp"
-#include "hanse/lab/search/landmarks.hpp"
+#include "hanse/lab/search/coverage_points.hpp"
 
 #include <map>
 
@@ -34,7 +34,7 @@ public:
 
   /// Notes the messages of a run, so that storms can aim at their like. They prefer those that are frequent in the
   /// first run.
-  void learn(const std::vector<landmark>& landmarks);
+  void learn(const std::vector<coverage_point>& coverage);
 
   /// Adds a storm to a schedule. Messages of one kind are lost or late at some nodes, either all the time or on and
   /// off. Meanwhile, nodes may crash again and again, and a faulty replica may lie in each message of one kind.
@@ -57,7 +57,7 @@ private:
   time_ms random_time() { return begin_ + random_.below(end_ - begin_); }
   std::size_t group_of(std::uint32_t node) const;
   std::vector<std::uint32_t> some_like(std::uint32_t node);
-  landmark any_route();
+  coverage_point any_route();
 
   void add_crashes();
   void add_pauses();
@@ -65,14 +65,14 @@ private:
   void add_by_rule(const fault_rule& rule);
   void add_late_messages();
   void hinder_messages();
-  std::vector<action> losses_along(const landmark& route);
+  std::vector<action> losses_along(const coverage_point& route);
   void switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms);
 
   const scenario& scenario_;
   const std::uint32_t nodes_;
   random_source& random_;
   /// A message for each handler and each pair of groups. Its count is 0 unless it is from the first run.
-  std::map<std::tuple<std::string, std::size_t, std::size_t>, landmark> routes_;
+  std::map<std::tuple<std::string, std::size_t, std::size_t>, coverage_point> routes_;
   time_ms begin_ = 0, end_ = 0; ///< of the storm that is being drawn
   std::vector<action> faults_;  ///< the same
   std::size_t rare_turns_ = 0;

@@ -26,7 +26,7 @@ void set_period(action& a, time_ms begin, time_ms end) {
   if (meaning == "down_ms") a.y = end - begin;
 }
 
-std::vector<action> variation::vary(std::vector<action> schedule, const landmark& where) {
+std::vector<action> variation::vary(std::vector<action> schedule, const coverage_point& where) {
   schedule_ = std::move(schedule);
   if (!scenario_.faults.empty() && chance(50) && vary_listed_faults(where)) return take_schedule();
   const bool meets = nodes_ > 2 && chance(45);
@@ -55,13 +55,13 @@ std::uint32_t variation::other_than(std::uint32_t node) {
 }
 
 /// Returns the same moment at another node, as one at which that node deals with the first.
-landmark variation::bystander_of(const landmark& where) {
+coverage_point variation::bystander_of(const coverage_point& where) {
   return {.at = where.at, .node = other_than(where.node), .peer = where.node};
 }
 
 /// Aims a misdeed at the step, or else mixes in faults that the scenario's rules draw with another seed. Returns false
 /// if that has changed nothing.
-bool variation::vary_listed_faults(const landmark& where) {
+bool variation::vary_listed_faults(const coverage_point& where) {
   const auto before = schedule_;
   if (auto misdeed = aim_misdeed(scenario_, schedule_, where.at, where.node, where.handler, random_);
       misdeed && chance(70)) {
@@ -76,7 +76,7 @@ bool variation::vary_listed_faults(const landmark& where) {
   return schedule_ != before;
 }
 
-void variation::add_faults(landmark where) {
+void variation::add_faults(coverage_point where) {
   if (nodes_ == 1) return void(crash(where.node, where.at + 1));
   if (where.peer >= nodes_ || where.peer == where.node || chance(15)) where.peer = other_than(where.node);
   if (chance(50)) return where.at > before_a_turn_ms && chance(25) ? crash_before(where) : crash_after(where);
@@ -88,7 +88,7 @@ void variation::add_faults(landmark where) {
 }
 
 /// Restarts the node just before its step, and keeps the message that caused the step away until the node is back.
-void variation::crash_before(landmark where) {
+void variation::crash_before(coverage_point where) {
   where.at -= before_a_turn_ms;
   schedule_.push_back({.at = where.at, .what = action_kind::crash, .a = where.node});
   const auto back = end_after(where.at, rejoining_ms + random_.below(rejoining_ms));
@@ -98,7 +98,7 @@ void variation::crash_before(landmark where) {
 
 /// A crash shows what a node forgets only if others have missed its last messages, or if it then hears from a node that
 /// is behind before it hears from the rest.
-void variation::crash_after(const landmark& where) {
+void variation::crash_after(const coverage_point& where) {
   const auto back = crash(where.node, where.at + 1) + rejoining_ms;
   if (chance(50)) end_lasting_faults(where.at, end_after(back, random_.below(rejoining_ms)));
   const auto company = random_.below(10);
@@ -114,7 +114,7 @@ void variation::crash_after(const landmark& where) {
 }
 
 /// Lets the node take its step and crash. It then meets a node that may know nothing of the step.
-void variation::meet_after_crash(const landmark& where) {
+void variation::meet_after_crash(const coverage_point& where) {
   const auto at = where.at + 1;
   if (chance(85)) end_lasting_faults(at, end_after(at, random_.below(rejoining_ms)));
   const auto partner = other_than(where.node);
@@ -130,7 +130,7 @@ time_ms variation::crash(std::uint32_t node, time_ms at) {
 }
 
 /// Adds a fault other than a crash.
-void variation::disturb(const landmark& where, time_ms end) {
+void variation::disturb(const coverage_point& where, time_ms end) {
   const auto node = where.node, peer = where.peer;
   const auto begin = where.at + random_.below(2); // just before the step, or just after it
   const auto cut = [&](bool one_way, const auto& is_cut) {
@@ -160,7 +160,7 @@ void variation::disturb(const landmark& where, time_ms end) {
 }
 
 /// Delays or loses the message of the step and those like it, on one link or on all but one.
-void variation::hinder_messages(const landmark& where, time_ms end) {
+void variation::hinder_messages(const coverage_point& where, time_ms end) {
   auto a = loss_of_messages(where.node, where.peer, where.at, end);
   if (chance(70)) a.handler = where.handler;
   if (chance(60)) a = as_delay(a);
@@ -182,7 +182,7 @@ bool variation::end_lasting_faults(time_ms now, time_ms end) {
 }
 
 /// Works for every kind of fault, because it changes only times. Returns false if there is no fault.
-bool variation::change_a_fault(const landmark& where) {
+bool variation::change_a_fault(const coverage_point& where) {
   if (chance(25) && end_lasting_faults(where.at, where.at)) return true;
   auto faults = whole_faults(schedule_);
   std::vector<std::vector<action>*> choices;

@@ -24,7 +24,7 @@ public:
       : scenario_(s), nodes_(s.node_count()), storms_(weather), random_(random) {}
 
   /// Returns the schedule with a few faults more, fewer or changed.
-  std::vector<action> vary(std::vector<action> schedule, const landmark& where);
+  std::vector<action> vary(std::vector<action> schedule, const coverage_point& where);
 
 private:
   bool chance(std::uint64_t percent) { return random_.below(100) < percent; }
@@ -32,18 +32,18 @@ private:
   time_ms long_length() { return std::max({any_length(), any_length()}); }
   time_ms end_after(time_ms begin, time_ms length) const;
   std::uint32_t other_than(std::uint32_t node);
-  landmark bystander_of(const landmark& where);
+  coverage_point bystander_of(const coverage_point& where);
 
-  bool vary_listed_faults(const landmark& where);
-  void add_faults(landmark where);
-  void crash_before(landmark where);
-  void crash_after(const landmark& where);
-  void meet_after_crash(const landmark& where);
+  bool vary_listed_faults(const coverage_point& where);
+  void add_faults(coverage_point where);
+  void crash_before(coverage_point where);
+  void crash_after(const coverage_point& where);
+  void meet_after_crash(const coverage_point& where);
   time_ms crash(std::uint32_t node, time_ms at);
-  void disturb(const landmark& where, time_ms end);
-  void hinder_messages(const landmark& where, time_ms end);
+  void disturb(const coverage_point& where, time_ms end);
+  void hinder_messages(const coverage_point& where, time_ms end);
   bool end_lasting_faults(time_ms now, time_ms end);
-  bool change_a_fault(const landmark& where);
+  bool change_a_fault(const coverage_point& where);
   std::vector<action> take_schedule();
 
   const scenario& scenario_;

@@ -49,7 +49,7 @@ void mark_texts(std::map<std::string, std::string>& fields) {
 }
 
 /// Returns the faults that have ended a life of a node.
-std::vector<fault_span> ends_of_lives(step_work& w) {
+std::vector<fault_span> ends_of_incarnations(step_work& w) {
   auto ends = w.nodes.journal.faults();
   std::erase_if(ends, [](const fault_span& f) {
     return f.kind != "crash" && f.kind != "stop" && f.kind != "disk_error" && f.kind != "clock_jump" &&
@@ -60,7 +60,7 @@ std::vector<fault_span> ends_of_lives(step_work& w) {
 
 /// Returns the reports of correct nodes, with their values as JSON.
 std::vector<sim::engine_report> correct_reports(const std::string& name, step_work& w) {
-  const auto ends = ends_of_lives(w);
+  const auto ends = ends_of_incarnations(w);
   std::vector<sim::engine_report> reports;
   std::size_t number = 0;
   for (auto& event : w.nodes.journal.events_after(0)) {
@@ -269,7 +269,7 @@ milliseconds allow_for_faults(step_reader& r, milliseconds within) {
 judged<std::vector<sim::engine_report>> causes_of(const std::string& name, bool despite_crashes, step_work& w) {
   auto causes = correct_reports(name, w);
   if (causes.empty()) return nothing_to_check(name, w);
-  const auto ends = ends_of_lives(w);
+  const auto ends = ends_of_incarnations(w);
   const auto excused = std::erase_if(causes, [&](const sim::engine_report& cause) {
     return !despite_crashes && std::cmp_less(cause.life, std::ranges::count(ends, cause.node, &fault_span::place));
   });

@@ -52,7 +52,7 @@ std::uint64_t deliveries_owed(step_work& w) {
 } // namespace
 
 process_work::process_work(const scenario_file& plan)
-    : judge_(judge_for(plan)), members_(judge_, plan.scenario.node_count()) {
+    : judge_(checker_for(plan)), members_(judge_, plan.scenario.node_count()) {
   for (const auto node : domain_nodes(plan.scenario)) members_.entering(node);
   for (const auto& a : plan.actions) {
     if (a.what == sim::action_kind::leave) members_.leaving(a.a);
@@ -106,7 +106,7 @@ step_result process_work::conclude(step_work& w) {
   const auto owed = must_converge ? deliveries_owed(w) : 0;
   sim::counts checked;
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-    HANSE_TRY(auto heard, hear_agents(w.nodes, w.scope));
+    HANSE_TRY(auto heard, check_testimony(w.nodes, w.scope));
     heard.judge.finish();
     HANSE_CHECK(verdict_of(heard.judge));
     checked = {{"messages", heard.delivered}, {"calls", heard.planned_deliveries}, {"writes", writes_}};

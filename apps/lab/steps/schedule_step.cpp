@@ -16,7 +16,7 @@ constexpr std::size_t work_at_once = 32;        // fewer: calls that wait for a 
 constexpr std::size_t schedule_tasks_max = 512; // each is a thread; further events set nothing off
 constexpr milliseconds after_schedule{60'000};  // for the last calls and starts
 
-struct playlist {
+struct schedule_script {
   sim::scenario rules;
   std::uint64_t seed = 1;
   std::vector<sim::action> actions;
@@ -28,7 +28,7 @@ struct playlist {
 /// has nothing that could be the reason.
 class schedule_player {
 public:
-  schedule_player(const playlist& list, step_work& w) : list_(list), w_(w) {
+  schedule_player(const schedule_script& list, step_work& w) : list_(list), w_(w) {
     if (std::ranges::any_of(list.actions, is_for_agent)) tended_ = names_;
   }
 
@@ -240,7 +240,7 @@ private:
     is_wrong_ = wrong_.has_value();
   }
 
-  const playlist& list_;
+  const schedule_script& list_;
   step_work& w_;
   const std::vector<std::string> names_ = sim::node_names(list_.rules);
   const steady_time begin_ = steady_now();
@@ -255,7 +255,7 @@ private:
   std::list<task> tasks_;
 };
 
-step_result perform_all(const playlist& list, step_work& w) {
+step_result perform_all(const schedule_script& list, step_work& w) {
   if (!w.nodes.simulation()) {
     w.nodes.work = std::make_shared<process_work>(w.nodes.plan());
     return schedule_player{list, w}.play();
@@ -288,9 +288,9 @@ scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> w
   for (const auto& rule : s.faults)
     if (rule.follows_events()) end = std::max(end, s.duration_ms + rule.after_ms.max + rule.length_ms.max);
 
-  playlist list{s, f.seed.value_or(1), f.actions, std::move(work), may_fail};
+  schedule_script list{s, f.seed.value_or(1), f.actions, std::move(work), may_fail};
   list.rules.crash_within_ms = 0; // a process is killed at once
-  const auto run = [list = std::make_shared<playlist>(std::move(list))](step_work& w) -> step_result {
+  const auto run = [list = std::make_shared<schedule_script>(std::move(list))](step_work& w) -> step_result {
     w.nodes.journal.work_begins();
     const auto begin = steady_now();
     w.nodes.journal.is_in_schedule = true;

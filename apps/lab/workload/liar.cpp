@@ -13,7 +13,7 @@ namespace hanse::sim {
 
 namespace {
 
-constexpr time_ms misdeed_every_ms = 50;       // interval between misdeeds
+constexpr time_ms attack_every_ms = 50;        // interval between misdeeds
 constexpr time_ms mislead_from_ms = 8000;      // by then, most publishers are known
 constexpr std::size_t remembered_max = 256;    // payloads kept for repetition
 constexpr std::uint32_t flood_messages = 20;   // per misdeed
@@ -33,8 +33,8 @@ std::uint32_t liar::random_node() {
   return static_cast<std::uint32_t>(random_.below(site_.node_count()));
 }
 
-std::vector<liar::topic_sight> liar::topics_in(const topics& machine) {
-  std::vector<topic_sight> all;
+std::vector<liar::topic_snapshot> liar::topics_in(const topics& machine) {
+  std::vector<topic_snapshot> all;
   for (const auto& topic : machine.all_topics()) all.push_back({*machine.info(topic), machine.marks(topic)});
   return all;
 }
@@ -70,7 +70,7 @@ void liar::before_start() {
 
 void liar::after_start() {
   if (std::exchange(relapses_, false)) write_unconfirmed();
-  after(misdeed_every_ms, [this] { misbehave(); });
+  after(attack_every_ms, [this] { misbehave(); });
 }
 
 void liar::relapse() {
@@ -84,8 +84,8 @@ void liar::relapse() {
 
 void liar::misbehave() {
   if (site_.has_healed()) return;
-  count_misdeed();
-  after(misdeed_every_ms, [this] { misbehave(); });
+  count_attack();
+  after(attack_every_ms, [this] { misbehave(); });
   if (behaviour == byzantine_behaviour::mislead) return mislead();
   const auto peers = linked();
   if (peers.empty()) return;

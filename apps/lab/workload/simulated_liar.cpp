@@ -20,9 +20,9 @@ public:
 private:
   time_ms elapsed_ms() const override { return run_.now(); }
   void after(time_ms delay, std::function<void()> action) override { node_.later(delay, std::move(action)); }
-  void count_misdeed() override { run_.count("misdeeds"); }
+  void count_attack() override { run_.count("misdeeds"); }
   std::vector<bytes> own_adverts() const override { return own_adverts_in(*node_.router_); }
-  std::vector<topic_sight> own_topics() const override { return topics_in(*node_.topics_); }
+  std::vector<topic_snapshot> own_topics() const override { return topics_in(*node_.topics_); }
   std::string address_of(std::uint32_t node) const override { return "mem://" + run_.hosts[node]; }
   bool has_domain() const override { return run_.domain != nullptr; }
   void reboot() override { run_.faults.reboot(node_.index(), 0); }

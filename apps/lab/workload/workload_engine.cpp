@@ -1,10 +1,10 @@
-// The engine of a work_site. It sends the messages of the schedule, takes its time with those that it gets, and
+// The engine of a workload_host. It sends the messages of the schedule, takes its time with those that it gets, and
 // sometimes fails.
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/hanse.hpp"
 #include "hanse/lab/workload/internal/bodies.hpp"
-#include "hanse/lab/workload/internal/work_site.hpp"
+#include "hanse/lab/workload/internal/workload_host.hpp"
 
 #include <caf/typed_response_promise.hpp>
 
@@ -22,7 +22,7 @@ namespace hanse::sim {
 
 class workload_engine {
 public:
-  workload_engine(workload_actor::pointer self, engine_context context, work_site* site)
+  workload_engine(workload_actor::pointer self, engine_context context, workload_host* site)
       : self_(self), context_(std::move(context)), site_(*site) {}
 
   workload_actor::behavior_type make_behavior() {
@@ -102,16 +102,16 @@ private:
 
   workload_actor::pointer self_;
   engine_context context_;
-  work_site& site_;
+  workload_host& site_;
 };
 
-expected<unit> work_site::start_engine(node& n) {
+expected<unit> workload_host::start_engine(node& n) {
   HANSE_TRY(const auto engine, (n.spawn_engine<workload_actor, workload_engine>({.key = engine_key()}, this)));
   engine_ = caf::actor_cast<caf::strong_actor_ptr>(engine.handle);
   return ok();
 }
 
-void work_site::post(std::uint64_t number, std::uint64_t size) {
+void workload_host::post(std::uint64_t number, std::uint64_t size) {
   compat::anon_send(caf::actor_cast<workload_actor>(engine_), number, size);
 }
 

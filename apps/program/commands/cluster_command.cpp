@@ -8,7 +8,7 @@
 #include "hanse/lab/files/cluster_export.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/heartbeats.hpp"
-#include "hanse/lab/platforms/host_luggage.hpp"
+#include "hanse/lab/platforms/host_deployment.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"

@@ -73,7 +73,7 @@ void print_object_keys(command_context& c, const json& answer) {
   table.print_or(c.out, "no objects");
 }
 
-void print_conversations(command_context& c, const json& answer) {
+void print_workflows(command_context& c, const json& answer) {
   text_table table{{"key", "since", "timeout", "continues with", "waits for"}};
   for (const auto& w : answer.at("conversations"))
     table.add({field(w, "key"), moment_in(w, "since_ms"), moment_in(w, "timeout_at_ms"), field(w, "handler"),
@@ -93,7 +93,7 @@ void print_object(command_context& c, const json& answer) {
     c.out << "owes an answer to " << field(m, "sender") << " since " << moment_in(m, "since_ms") << '\n';
   for (const auto& m : answer.at("postponed"))
     c.out << "has postponed a message of " << field(m, "sender") << " since " << moment_in(m, "since_ms") << '\n';
-  print_conversations(c, answer);
+  print_workflows(c, answer);
   if (answer.contains("ended")) c.out << "waits that were ended: " << answer.at("ended") << '\n';
   if (answer.contains("erased")) c.out << "the object is erased now\n";
 }
@@ -273,7 +273,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
 
   request_command waiting(
       e, context, "waiting", "List the workflows that wait for durable calls: for whom, and since when",
-      "hanse engine waiting orders", "list the workflows", {{"command", "engine_waiting"}}, print_conversations);
+      "hanse engine waiting orders", "list the workflows", {{"command", "engine_waiting"}}, print_workflows);
   waiting.add("ENGINE", "engine", engine_help)->required();
 
   request_command object(e, context, "object", "Show a durable object, and end its waiting if it is stuck",

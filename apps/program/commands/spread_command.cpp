@@ -8,7 +8,7 @@ namespace {
 
 using nlohmann::json;
 
-void print_spread_of(command_context& c, const json& e) {
+void print_resharding_of(command_context& c, const json& e) {
   const auto stage = e.at("stage").get<std::string>();
   c.out << e.at("name").get<std::string>() << ": ";
   if (stage == "none") {
@@ -28,8 +28,8 @@ void print_spread_of(command_context& c, const json& e) {
     c.out << "  holds undelivered messages or dead letters, so `hanse engine delete` refuses\n";
 }
 
-void print_spread(command_context& c, const json& answer) {
-  for (const auto& e : answer.at("engines")) print_spread_of(c, e);
+void print_resharding(command_context& c, const json& answer) {
+  for (const auto& e : answer.at("engines")) print_resharding_of(c, e);
   for (const auto& other : answer.at("elsewhere"))
     c.out << other.get<std::string>() << " does not run here; give the same command to its node\n";
   if (std::ranges::any_of(answer.at("engines"), [](const json& e) { return e.at("stage") != "none"; }))
@@ -44,7 +44,7 @@ void add_spread_command(CLI::App& engine, command_context& context) {
   request_command spread(engine, context, "spread",
                          "Reshard: move keys between engines, or show how far they have moved",
                          "hanse engine spread --from one two --to one two three", "reshard",
-                         {{"command", "engine_spread"}}, print_spread, std::chrono::seconds{60});
+                         {{"command", "engine_spread"}}, print_resharding, std::chrono::seconds{60});
   auto* shown = spread.add("ENGINE", "engine", "The name or identity of an engine of the node, to show its progress");
   auto* from =
       spread.add<names>("--from", "from", "The engines that have the keys: local names, NODE/ENGINE or identities");

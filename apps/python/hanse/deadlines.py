@@ -30,7 +30,7 @@ def enter(message: Line) -> None:
     _deadline.set(message.get("deadline_ms", math.inf) / 1000)
 
 
-class Punctuality:
+class LoadShedder:
     """Refuses the requests of one engine that have too little time left, by the rule of engines in C++."""
 
     def __init__(self) -> None:

@@ -57,7 +57,7 @@ class Handlers:
     def __init__(self, state: Any):
         self._by_name = {name: _Handler(method) for name, method in methods_of(state) if not name.startswith("_") or name == "__call__"}
         self.refuses_late_requests = getattr(state, "refuses_late_requests", False) is True
-        self._punctuality = deadlines.Punctuality() if self.refuses_late_requests else None
+        self._shedder = deadlines.LoadShedder() if self.refuses_late_requests else None
 
     def that_await(self) -> list[str]:
         return [name for name, handler in self._by_name.items() if handler.awaits]
@@ -104,11 +104,11 @@ class Handlers:
         raise Unhandled("schema_mismatch", "the engine has no such handler")
 
     def _call(self, handler: _Handler, message: Line, values: list[Any]) -> Any:
-        if not self._punctuality or "timeout_ms" not in message:
+        if not self._shedder or "timeout_ms" not in message:
             return handler(message["from"], values)
         if handler.awaits:
-            return self._punctuality.run(message, handler(message["from"], values))
-        with self._punctuality.timing(message):
+            return self._shedder.run(message, handler(message["from"], values))
+        with self._shedder.timing(message):
             return handler(message["from"], values)
 
 

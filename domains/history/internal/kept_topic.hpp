@@ -1,18 +1,18 @@
 // A kept topic at one node. Start here. Sans-IO.
 //
 // Every node that takes part has a log (topic_log.hpp). A keeper's log is whole. Any other one is a tail, which has the
-// latest events. Both also hold the events that they owe to other keepers (log_custody.hpp). A log takes an event only
-// after all that it depends on, so a node that hands over its own events can also hand over their past.
+// latest events. Both also hold the events that they owe to other keepers (retention_guard.hpp). A log takes an event
+// only after all that it depends on, so a node that hands over its own events can also hand over their past.
 //
 // Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
 // fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
-// A keeper also searches them for the events of its holes (log_healing.hpp). Subscribers only read logs
+// A keeper also searches them for the events of its holes (log_repair.hpp). Subscribers only read logs
 // (log_readers.hpp).
 #pragma once
 
-#include "hanse/domains/history/internal/log_healing.hpp"
 #include "hanse/domains/history/internal/log_publishing.hpp"
 #include "hanse/domains/history/internal/log_readers.hpp"
+#include "hanse/domains/history/internal/log_repair.hpp"
 
 namespace hanse::internal {
 
@@ -40,7 +40,7 @@ public:
   kept_topic(const kept_topic&) = delete;
   kept_topic& operator=(const kept_topic&) = delete;
 
-  void set_company(log_company company, time_ms now);
+  void set_peers(log_peers peers, time_ms now);
   void erase_until(time_ms date_ms) { log_->erase_until(date_ms); } ///< as the company says, before it is known
 
   /// Takes an entry that the multicast has delivered.
@@ -59,7 +59,7 @@ public:
   void append_gap(const entry_ptr& gap, time_ms now);
 
   /// Offers the whole log to the keepers, because they may lack what earlier keepers or disks have confirmed.
-  void offer_to_keepers(time_ms now);
+  void offer_to_replicas(time_ms now);
   bool is_offering() const noexcept { return !offered_.empty(); } ///< it still owes some of that
 
   /// Errors: those of log_publishing::add, and of the disk.
@@ -74,7 +74,7 @@ public:
 
   /// Returns the next entries and gaps after the cursor, and moves it. None at the end, or at `until`.
   /// Errors: those of the disk.
-  expected<std::vector<bytes>> news_after(topic_cursor& cursor, const std::optional<topic_cursor>& until) const;
+  expected<std::vector<bytes>> sync_items_after(topic_cursor& cursor, const std::optional<topic_cursor>& until) const;
 
   /// Takes such items from a member, and returns how many events were new, and how many it has left out.
   /// Errors: `queue_full` (try again), those of open_entry and verify_signature.
@@ -87,10 +87,10 @@ public:
 
   // --- as those of log_readers ---
 
-  void subscribe(std::uint64_t token, topic_cursor from, keeper_wait wait = {}) {
+  void subscribe(std::uint64_t token, topic_cursor from, replica_wait wait = {}) {
     readers_.open(token, std::move(from), wait);
   }
-  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, keeper_wait wait = {});
+  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now, replica_wait wait = {});
   void unsubscribe(std::uint64_t token) { readers_.close(token); }
   std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
   log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
@@ -108,8 +108,8 @@ public:
 
   bool is_current() const noexcept { return readers_.is_current(); }
   const topic_log& log() const noexcept { return *log_; }
-  const std::vector<log_obstacle>& holes() const noexcept { return healing_.holes(); } ///< see topic_log::holes
-  bool is_healing() const noexcept { return context_.is_healing; }
+  const std::vector<log_obstacle>& holes() const noexcept { return repair_.holes(); } ///< see topic_log::holes
+  bool is_repairing() const noexcept { return context_.is_repairing; }
   std::vector<log_label> labels() const;
   const error& failure() const noexcept { return failure_; }
   std::vector<identity> awaited_keepers() const;
@@ -140,7 +140,7 @@ private:
   void follow_role();
   void follow_absence(time_ms now);
   void take_second_log(time_ms now);
-  void heal(time_ms now);
+  void repair_holes(time_ms now);
   void submit(time_ms now);
 
   // log_exchange.cpp
@@ -149,7 +149,7 @@ private:
   void reconcile(time_ms now);
   std::optional<topic_retention> longest_retention_of(const identity& node) const;
   void offer_unconfirmed();
-  void ask_longest_keepers(time_ms now);
+  void ask_longest_replicas(time_ms now);
   std::vector<chain_key> wanted_receipts(const identity& from) const;
   void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
   void take_receipts(const identity& from, const log_answer& answer);
@@ -159,7 +159,7 @@ private:
   void take(const identity& from, log_ask ask, time_ms now);
   void take(const identity& from, const log_start_ask& ask, time_ms now);
   void take(const identity& from, log_start_answer answer, time_ms) { readers_.take(from, std::move(answer)); }
-  void take(const identity& from, const log_news& news, time_ms now);
+  void take(const identity& from, const log_notice& news, time_ms now);
   void answer(const identity& to, const log_ask& ask, time_ms now);
   served* allowance_of(const identity& node, time_ms now);
 
@@ -170,7 +170,7 @@ private:
   log_publishing publishing_{context_};
   log_readers readers_{context_};
   log_fetch fetch_{context_, 0};
-  log_healing healing_{context_};
+  log_repair repair_{context_};
   error failure_;
   import_stage import_ = import_stage::none;
   bool is_committing_ = false;
@@ -182,12 +182,12 @@ private:
 
   time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
   bool may_skip_ = true;
-  std::uint64_t offer_ticket_ = 0;                      ///< the last one before `offer_to_keepers`
+  std::uint64_t offer_ticket_ = 0;                      ///< the last one before `offer_to_replicas`
   std::map<chain_key, std::uint64_t> offered_;          ///< the offered tops that it still owes
   std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
   time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
   std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom
-  time_ms news_ms_ = 0;
+  time_ms notice_ms_ = 0;
   std::map<identity, log_ask> deferred_; ///< are answered after the next commit
   std::map<identity, served> served_;    ///< in this second
 };

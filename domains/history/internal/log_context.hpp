@@ -18,27 +18,27 @@ struct log_host {
   random_source& random;
   std::function<std::uint64_t()> next_number; ///< for epochs and logs; it rises across restarts
   std::function<bool(const identity& publisher)> may_publish;
-  std::function<bool(const identity& node)> may_vouch;         ///< see topics::may_vouch
-  std::function<std::uint64_t(const chain_key&)> live_mark;    ///< how far the multicast has delivered a chain
-  std::function<keeper_agreement(time_ms since_ms)> agreement; ///< see topics::agreement_on_keepers
+  std::function<bool(const identity& node)> may_vouch;           ///< see topics::may_vouch
+  std::function<std::uint64_t(const chain_key&)> live_watermark; ///< how far the multicast has delivered a chain
+  std::function<keeper_agreement(time_ms since_ms)> agreement;   ///< see topics::agreement_on_keepers
 };
 
 /// What a keeper has signed. Readers go by it while that keeper is absent.
-struct keeper_facts {
+struct replica_facts {
   topic_retention retention;
   std::vector<chain_range> holes = {};              ///< see replica_record
   std::optional<std::vector<identity>> linked = {}; ///< likewise
-  friend bool operator==(const keeper_facts&, const keeper_facts&) = default;
+  friend bool operator==(const replica_facts&, const replica_facts&) = default;
 };
 
 /// Who else has logs of the topic, and what this node is.
-struct log_company {
-  std::map<identity, bool> keepers = {}; ///< the other ones; true: it has a disk, so readers wait for it
+struct log_peers {
+  std::map<identity, bool> replicas = {}; ///< the other ones; true: it has a disk, so readers wait for it
   std::vector<identity> near = {};
   std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
   bool has_joined = false;                       ///< the multicast
   bool is_unused = false;                        ///< this node takes part only until a keeper has its events
-  std::map<identity, keeper_facts> facts = {};   ///< of the keepers; this node's are under the empty identity
+  std::map<identity, replica_facts> facts = {};  ///< of the keepers; this node's are under the empty identity
   time_ms erased_ms = 0;                         ///< see topics::erased_ms
   time_ms keeping_ms = 0;                        ///< when this node has last signed that it keeps the topic
 
@@ -47,7 +47,7 @@ struct log_company {
 };
 
 /// How a subscriber waits for absent keepers. See subscribe_options.
-struct keeper_wait {
+struct replica_wait {
   time_ms timeout_ms = 0; ///< 0: none
   bool insists = false;
 };
@@ -68,10 +68,10 @@ struct log_effects {
 
 struct log_context {
   log_host host;
-  log_company company = {};
+  log_peers peers = {};
   log_effects out = {};
   std::uint64_t last_ticket = 0;
-  bool is_healing = false; ///< the log may fill a hole soon, so its holes prove nothing
+  bool is_repairing = false; ///< the log may fill a hole soon, so its holes prove nothing
 
   void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
 
@@ -80,7 +80,7 @@ struct log_context {
   std::vector<identity> partners(std::size_t count);
 
   /// Returns any other keeper, a neighbour if possible, or none.
-  identity any_keeper();
+  identity any_replica();
 };
 
 } // namespace hanse::internal

@@ -1,17 +1,17 @@
 // Gets what other logs have beyond a cursor, for a subscriber or for this node's log. It asks one node at a time, and
 // checks the answers. It also decides when to go on without events. A log does so soon, because a keeper fills its
 // holes later. A subscriber's cursor never returns, so it needs each keeper's answer, or facts that this keeper has
-// signed (absent_keepers.hpp).
+// signed (absent_replicas.hpp).
 #pragma once
 
-#include "hanse/domains/history/internal/absent_keepers.hpp"
+#include "hanse/domains/history/internal/absent_replicas.hpp"
 
 namespace hanse::internal {
 
 /// Not thread-safe.
 class log_fetch {
 public:
-  log_fetch(log_context& context, std::uint64_t reader, keeper_wait wait = {})
+  log_fetch(log_context& context, std::uint64_t reader, replica_wait wait = {})
       : context_(context), reader_(reader), timeout_ms_(wait.timeout_ms), insists_(wait.insists) {}
 
   time_ms timeout_ms() const noexcept { return timeout_ms_; }
@@ -25,15 +25,15 @@ public:
   void clear();
 
   /// Returns the node to ask now, if any, and the ticket for the question.
-  std::optional<std::pair<identity, log_ticket>> next(time_ms now);
+  std::optional<std::pair<identity, log_request_tag>> next(time_ms now);
 
   /// Returns the question for the entries after `from`.
-  log_ask ask(const log_ticket& ticket, const topic_cursor& from) const;
+  log_ask ask(const log_request_tag& ticket, const topic_cursor& from) const;
 
   /// See topic_log.hpp. A subscriber frees entries only while each keeper holds back what another one lacks.
   time_ms free_until_ms() const noexcept { return reader_ == 0 ? any_date_ms : free_until_ms_; }
 
-  bool expects(const identity& from, const log_ticket& ticket) const;
+  bool expects(const identity& from, const log_request_tag& ticket) const;
 
   /// Takes an expected answer, and returns its verified entries that continue `at`. If they are not stored, one
   /// signature covers the earlier entries of its chain, because their hashes lead to it.
@@ -49,7 +49,7 @@ public:
   /// Whether a node that may be there has not answered yet.
   bool is_busy(time_ms now) const;
   bool is_stuck() const noexcept { return stuck_ms_.has_value(); }
-  std::vector<identity> silent_keepers() const; ///< that `gaps` waits for
+  std::vector<identity> silent_replicas() const; ///< that `gaps` waits for
   time_ms next_timer() const;
 
 private:
@@ -69,9 +69,9 @@ private:
   void ask_the_blocked_again(time_ms now);
   bool complete_body(packed_entry& entry, const log_answer& answer);
   expected<unit> verify(const std::vector<entry_ptr>& entries, bool are_stored) const;
-  time_ms patience_end(const topic_cursor& at, time_ms now);
+  time_ms wait_deadline(const topic_cursor& at, time_ms now);
   bool are_answers_complete(const topic_cursor& at, time_ms now);
-  absent_keepers absentees(const std::vector<log_obstacle>& here, time_ms now) const;
+  absent_replicas absentees(const std::vector<log_obstacle>& here, time_ms now) const;
   std::vector<entry_ptr> refusals(time_ms now);
   std::vector<entry_ptr> common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const;
   time_ms next_held_date(const std::vector<log_obstacle>& here) const;

@@ -14,14 +14,14 @@ inline constexpr std::size_t log_obstacles_max = 4096;          ///< in one answ
 inline constexpr std::size_t log_receipts_max = 256;
 
 /// An answer repeats this part of its question.
-struct log_ticket {
+struct log_request_tag {
   std::uint64_t reader = 0; ///< 0: the log itself
   std::uint64_t number = 0;
 };
 
 /// Asks for the next entries.
 struct log_ask {
-  log_ticket ticket;
+  log_request_tag ticket;
   topic_cursor from = {};
   std::uint32_t page_bytes = 0;         ///< 0: it wants only the receipts
   std::uint32_t body_offset = 0;        ///< the asker has so much of the next large body
@@ -31,10 +31,10 @@ struct log_ask {
 };
 
 /// The numbers are sent.
-enum class log_medium : std::uint8_t { memory = 0, disk = 1, keeper = 2 };
+enum class log_medium : std::uint8_t { memory = 0, disk = 1, replica = 2 };
 
 struct log_answer {
-  log_ticket ticket;
+  log_request_tag ticket;
   log_page page = {};
   std::uint32_t body_size = 0, body_offset = 0; ///< if the only entry has a part of a large body
   bool is_skip = false;                         ///< it is no page; the obstacles are ranges that keepers have
@@ -48,23 +48,23 @@ inline constexpr std::uint64_t log_arrivals_wanted = UINT32_MAX;
 
 /// Asks where a subscription begins. Two measures of its age cover both a slow network and a clock that is ahead.
 struct log_start_ask {
-  log_ticket ticket;
+  log_request_tag ticket;
   std::uint64_t history = 0;
   time_ms began_ms = 0, waited_ms = 0;
 };
 
 struct log_start_answer {
-  log_ticket ticket;
+  log_request_tag ticket;
   bool is_known = false;
   topic_cursor start = {};
 };
 
 /// Says that the sender has got this event from another log, so the dissemination has not brought it.
-struct log_news {
+struct log_notice {
   chain_mark mark;
 };
 
-using log_message = std::variant<log_ask, log_answer, log_start_ask, log_start_answer, log_news>;
+using log_message = std::variant<log_ask, log_answer, log_start_ask, log_start_answer, log_notice>;
 
 bytes encode(const log_message& message);
 

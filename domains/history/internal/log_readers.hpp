@@ -27,10 +27,10 @@ public:
   void set_current();
   bool is_current() const noexcept { return is_current_; }
 
-  void open(std::uint64_t token, topic_cursor from, keeper_wait wait);
+  void open(std::uint64_t token, topic_cursor from, replica_wait wait);
 
   /// Begins with the last `history` events before `began_ms`.
-  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, keeper_wait wait, time_ms now);
+  expected<unit> open(std::uint64_t token, std::uint32_t history, time_ms began_ms, replica_wait wait, time_ms now);
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
 
@@ -63,7 +63,7 @@ public:
 
   expected<unit> ask(time_ms now);
   time_ms next_timer() const;
-  void add_silent_keepers(std::set<identity>& keepers) const;
+  void add_silent_replicas(std::set<identity>& replicas) const;
 
 private:
   /// A subscription whose beginning is not known yet.
@@ -76,7 +76,7 @@ private:
 
   /// A question to all keepers, because any one of them may have got old events late.
   struct inquiry {
-    log_ticket ticket;
+    log_request_tag ticket;
     time_ms since_ms = 0;
     time_ms round_ms = 0, pause_ms = 0; ///< when the silent keepers are asked again
     time_ms end_ms = UINT64_MAX;        ///< when it stops waiting for them

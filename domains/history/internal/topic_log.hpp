@@ -3,8 +3,8 @@
 // of chains and holes, and not with that of events. kept_topic.hpp feeds it, and log_rows.hpp has the layout.
 #pragma once
 
-#include "hanse/domains/history/internal/log_custody.hpp"
 #include "hanse/domains/history/internal/log_entry.hpp"
+#include "hanse/domains/history/internal/retention_guard.hpp"
 #include "hanse/protocols/wire/durable.hpp"
 
 #include <set>
@@ -138,9 +138,9 @@ public:
   /// While expiry is suspended, only the size of the retention drops events.
   void suspend_expiry(bool is_suspended);
 
-  const log_custody& custody() const noexcept { return custody_; }
+  const retention_guard& drop_guard() const noexcept { return drop_guard_; }
   void note_receipt(const topic_retention& of_giver, chain_mark mark);
-  void forget_receipts() { custody_.forget_receipts(); }
+  void forget_receipts() { drop_guard_.forget_receipts(); }
 
   /// Returns the chains with events that a replica with this retention has yet to confirm.
   std::vector<chain_key> owed_chains(const topic_retention& retention) const;
@@ -280,7 +280,7 @@ private:
   log_totals totals_;
   std::uint64_t end_ = 0; ///< the position of the last event
   topic_retention retention_;
-  log_custody custody_;
+  retention_guard drop_guard_;
   std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
   bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;

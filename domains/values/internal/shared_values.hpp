@@ -21,7 +21,7 @@ inline constexpr std::size_t value_share_bytes = 64UL << 20;
 /// A share grows by so much each day, because the marks of erased keys stay for good.
 inline constexpr std::size_t value_share_growth_bytes = 1UL << 20;
 
-inline constexpr std::size_t value_news_bytes_max = std::size_t{64} * 1024;    ///< members pull more than this
+inline constexpr std::size_t value_update_bytes_max = std::size_t{64} * 1024;  ///< members pull more than this
 inline constexpr std::size_t value_served_bytes_per_s = std::size_t{64} << 20; ///< in answers to one member
 inline constexpr std::size_t value_peers_waiting_max = 8;                      ///< to be compared with after a pull
 
@@ -77,8 +77,8 @@ public:
   bool has_compared() const noexcept { return !is_in_doubt_; }        ///< since the start and the last doubt
   bool is_current() const noexcept { return has_compared() && since_ms_ <= map_.founded_ms(); }
 
-  /// Whether values are missing that may still arrive within `patience_ms`.
-  bool is_catching_up(time_ms patience_ms, time_ms now) const;
+  /// Whether values are missing that may still arrive within `timeout_ms`.
+  bool is_catching_up(time_ms timeout_ms, time_ms now) const;
 
   /// Waits for a complete pull from `member`, at most until `until`. The old form has no pulls, and does not wait.
   void await(const identity& member, time_ms until);
@@ -107,7 +107,7 @@ public:
   std::size_t early() const noexcept { return early_; }
 
 private:
-  struct news_item {
+  struct pending_update {
     value_ptr entry;
     identity from; ///< none: no other member is passing it on
   };
@@ -177,8 +177,8 @@ private:
   std::set<identity> awaited_; ///< see `await`
   time_ms awaited_until_ = 0;
   std::set<identity> newcomers_; ///< members that have said that they have no values, while this node is in doubt
-  std::vector<news_item> news_;
-  std::size_t news_bytes_ = 0;
+  std::vector<pending_update> news_;
+  std::size_t update_bytes_ = 0;
   round_pace rounds_;
   std::map<identity, std::size_t> served_; ///< bytes in this second
   time_ms served_second_ = 0;

@@ -36,7 +36,7 @@ public:
 
   /// Returns the last ask again, or nothing if the peer has been silent for too long.
   std::optional<values_ask> ask_again(time_ms now);
-  time_ms asks_again_at() const noexcept { return asked_ms_ + (patience_ms_ << tries_); }
+  time_ms asks_again_at() const noexcept { return asked_ms_ + (timeout_ms_ << tries_); }
 
   /// Whether another peer should get its turn, because this one is silent or never comes to an end.
   bool is_stuck(time_ms now) const noexcept;
@@ -49,7 +49,7 @@ public:
 private:
   std::vector<hashed_range> open_; ///< the last one is next
   values_ask ask_;
-  time_ms began_ms_, asked_ms_ = 0, patience_ms_;
+  time_ms began_ms_, asked_ms_ = 0, timeout_ms_;
   unsigned tries_ = 0;
 };
 

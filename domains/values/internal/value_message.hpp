@@ -47,11 +47,11 @@ struct values_answer {
   std::size_t early = 0;                 ///< entries that are left out, because of the asker's clock
 };
 
-struct values_news {
+struct values_update {
   std::vector<byte_view> entries;
 };
 
-using value_message = std::variant<values_summary, values_ask, values_answer, values_news>;
+using value_message = std::variant<values_summary, values_ask, values_answer, values_update>;
 
 /// Reads only the kind.
 bool is_value_message(byte_view body) noexcept;

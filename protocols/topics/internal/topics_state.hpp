@@ -213,7 +213,7 @@ public:
   bool heard_all(const domain_state& d) const;
   domain_state* domain_with(const identity& domain, const identity& member);
 
-  // topics_forgetting.cpp
+  // topics_eviction.cpp
   bool take_place(const topic_advert& advert, const identity& teller, time_ms now);
   bool is_in_use(const topic_advert& advert) const;
   bool may_forget(const topic_advert& advert) const;
@@ -224,7 +224,7 @@ public:
   void shorten_stores();
   bool are_stores_full() const { return stored_bytes_ > 2 * config_.all_stores_bytes_max; }
 
-  // topics_rulings.cpp
+  // topics_ownership.cpp
   const internal::kept_ruling* ruling_of(const topic_advert& advert) const; ///< null unless it is valid
   bool is_in_force(const topic_domain& view, const topic_ruling& ruling) const;
   bool is_removed(const topic_advert& advert) const;
@@ -238,7 +238,7 @@ public:
   expected<internal::statement_fate> take_ruling(const identity& domain, byte_view wire, time_ms now,
                                                  topics_effects& out);
 
-  // topics_keepings.cpp
+  // topics_replica_set.cpp
   bool is_valid(const topic_keeping& keeping) const;
   bool knows_keepers(const domain_state& d, time_ms now) const;
   void review(const instance& i, topics_effects& out) const;

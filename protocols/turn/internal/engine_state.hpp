@@ -36,7 +36,7 @@ public:
   static expected<unit> check_entry(std::string_view key, std::size_t size, std::size_t size_max);
 
   /// Checks that a timer of the engine fits into the quota. Errors: `table_full`, those of the disk.
-  expected<unit> check_room_for_timer(std::string_view name, std::size_t size) const;
+  expected<unit> check_quota_for_timer(std::string_view name, std::size_t size) const;
 
   /// Convert between the name of a timer and its row of the kind `due`.
   static std::string due_row(time_ms due_ms, std::string_view name);

@@ -29,8 +29,8 @@ expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, c
 expected<kept_message> read_kept_message(const turn_rows& rows, std::string row, byte_view value);
 
 /// Errors: those of the disk.
-expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, const identity& asker,
-                                                         const question_id& question);
+expected<std::optional<kept_message>> find_kept_call(const turn_rows& rows, const identity& asker,
+                                                     const question_id& question);
 
 /// Errors of these two: those of the disk.
 expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question);

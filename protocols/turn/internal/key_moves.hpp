@@ -19,8 +19,8 @@
 #pragma once
 
 #include "hanse/protocols/turn/internal/idempotency_rows.hpp"
-#include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/packed_objects.hpp"
+#include "hanse/protocols/turn/internal/resharding_state.hpp"
 #include "hanse/protocols/turn/internal/restore_doubts.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/sibling_rules.hpp"
@@ -56,17 +56,17 @@ public:
 
   // --- for operators ---
 
-  /// Returns what `change` would store. Errors: those of `next_spread`, `permission_denied` if the engine subscribes to
-  /// a topic, `bad_value` if it has objects but is not among the engines that have the keys, and `stale` if a restore
-  /// has brought back objects that another change has moved.
-  expected<key_spread> plan(const key_change& wish) const;
+  /// Returns what `change` would store. Errors: those of `next_resharding`, `permission_denied` if the engine
+  /// subscribes to a topic, `bad_value` if it has objects but is not among the engines that have the keys, and `stale`
+  /// if a restore has brought back objects that another change has moved.
+  expected<resharding_state> plan(const key_change& wish) const;
   expected<unit> change(const key_change& wish);
 
-  const std::optional<key_spread>& spread() const noexcept { return spread_; }
+  const std::optional<resharding_state>& resharding() const noexcept { return resharding_; }
   const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
 
   /// No key moves while this fails. Errors: those of `sibling_rules::check`.
-  expected<unit> check_siblings() const { return spread_ ? rules_.check(*spread_) : ok(); }
+  expected<unit> check_siblings() const { return resharding_ ? rules_.check(*resharding_) : ok(); }
 
   /// Errors: `permission_denied` if another engine has the key, or may have it.
   expected<unit> check_here(std::string_view key) const;
@@ -85,7 +85,7 @@ public:
   expected<std::optional<bytes>> peek(std::string_view key) const;
 
   bool is_sibling(const identity& engine) const {
-    return spread_ && std::ranges::binary_search(spread_->siblings, engine);
+    return resharding_ && std::ranges::binary_search(resharding_->siblings, engine);
   }
 
   /// Compares the engine's data with its latest record that the node has, if any. It publishes a record that is
@@ -103,7 +103,7 @@ public:
   expected<std::optional<inbound>> take(const envelope& message);
 
   /// Sends the turn's notice after its question, if that has gone to another engine. Returns whether it has gone.
-  expected<bool> follow_question(const question_id& question);
+  expected<bool> follow_call(const question_id& question);
 
   /// Returns the messages that bring an answer to the sibling that is its source.
   std::vector<post> relay(const post& answer);
@@ -145,13 +145,13 @@ private:
   expected<place> place_of(std::string_view key) const;
   expected<place> place_for_turn(std::string_view key) const;
   expected<std::optional<std::string>> next_object(std::string_view from) const;
-  expected<unit> check_no_stale_objects(const key_spread& next) const;
-  void take_up_spread();
-  expected<unit> reach(key_spread::stage next);
+  expected<unit> check_no_stale_objects(const resharding_state& next) const;
+  void resume_resharding();
+  expected<unit> reach(resharding_state::stage next);
   expected<unit> check_finished();
   void publish_record(std::uint64_t version);
   void remind_siblings();
-  void tell(const identity& sibling, sibling_word word, std::string_view key = {}, byte_view payload = {});
+  void tell(const identity& sibling, sibling_message_kind word, std::string_view key = {}, byte_view payload = {});
 
   bool must_detour(const place& at) const;
   expected<unit> keep(std::string_view key, const identity& owner);
@@ -165,7 +165,7 @@ private:
   expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
   expected<unit> repeat_claims(const identity& from);
-  expected<unit> take_greeting(const identity& from, sibling_word word, byte_view rules);
+  expected<unit> take_greeting(const identity& from, sibling_message_kind word, byte_view rules);
   expected<unit> share_old_keys();
   expected<unit> give_keys(const identity& to);
   expected<unit> take_offer(const identity& from, std::string_view key, bool is_from_backup);
@@ -185,8 +185,8 @@ private:
   const identity engine_, node_;
   const capacity& limits_;
   parts m_;
-  std::optional<key_spread> spread_;
-  digest name_; ///< of `spread_`
+  std::optional<resharding_state> resharding_;
+  digest name_; ///< of `resharding_`
   std::set<identity> unheard_;
   sibling_rules rules_{engine_, node_};
   bool has_shared_old_keys_ = false;

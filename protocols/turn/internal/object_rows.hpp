@@ -10,7 +10,7 @@
 //   a timer named 0xff, key, 0, 't', name   an object_message; no name of a user's timer begins with 0xff
 //                             'w', number   the same for a conversation, which is due at its timeout
 //                             'r'           the last postponed message that was tried again since the state changed
-//   row_kind::conversation, number          a conversation_row, so that an answer finds its object
+//   row_kind::workflow, number          a workflow_row, so that an answer finds its object
 //   row_kind::outcome, number, index        a question_outcome
 #pragma once
 
@@ -61,7 +61,7 @@ struct object_head {
 bytes encode(const object_head& head); ///< empty if there is nothing to store
 expected<object_head> decode_object_head(byte_view value);
 
-struct conversation_row {
+struct workflow_row {
   enum class stage : std::uint8_t { waits, has_enough, was_ended, timed_out };
   enum class heard : std::uint8_t { nothing, answer, error };
 
@@ -74,11 +74,11 @@ struct conversation_row {
   /// Whether further outcomes would not change the decision.
   bool is_complete() const;
 };
-bytes encode(const conversation_row& row);
-expected<conversation_row> decode_conversation_row(byte_view value);
+bytes encode(const workflow_row& row);
+expected<workflow_row> decode_workflow_row(byte_view value);
 
-inline std::string conversation_key(std::uint64_t number) {
-  return row_key(row_kind::conversation, sortable(number));
+inline std::string workflow_key(std::uint64_t number) {
+  return row_key(row_kind::workflow, sortable(number));
 }
 
 inline std::string outcome_key(std::uint64_t number, std::size_t index) {

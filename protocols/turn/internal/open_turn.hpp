@@ -15,7 +15,7 @@ struct turn_config {
   fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
   capacity limits = {};
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
-  restore_news restore = {};
+  restore_info restore = {};
   std::function<void(const resharding_record&)> publish = [](const resharding_record&) {}; ///< signs and advertises it
   std::function<trace_context(const trace_place&)> follow = {}; ///< none: a trace ends at this engine
 };
@@ -34,8 +34,8 @@ struct open_turn {
   bool lacks_room = false;             ///< in the outbox
   bool is_asker_full = false;          ///< the answer to its stored request alone has no room
   bool is_skipped = false;
-  bool is_handled = false; ///< the host has committed it
-  bool is_chore = false;   ///< it has no input, and is the work of an operator or of the machine
+  bool is_handled = false;     ///< the host has committed it
+  bool is_maintenance = false; ///< it has no input, and is the work of an operator or of the machine
 
   /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
   /// of room is no such error, and neither is a stored state that does not fit its type.

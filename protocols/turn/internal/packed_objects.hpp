@@ -40,7 +40,7 @@ public:
   object_packer(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, turn_objects& objects)
       : rows_(rows), header_(header), state_(state), timers_(timers), objects_(objects) {}
 
-  expected<bool> has_conversation(std::string_view key) const;
+  expected<bool> has_workflow(std::string_view key) const;
 
   /// Changes nothing. Returns none if the object has more than about `size_max` bytes.
   expected<std::optional<packed_object>> pack(std::string_view key, std::size_t size_max) const;

@@ -14,8 +14,8 @@
 #pragma once
 
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
-#include "hanse/protocols/turn/internal/key_spread.hpp"
 #include "hanse/protocols/turn/internal/resharding_record.hpp"
+#include "hanse/protocols/turn/internal/resharding_state.hpp"
 #include "hanse/protocols/wire/message_clock.hpp"
 
 #include <set>
@@ -23,7 +23,7 @@
 namespace hanse::internal {
 
 /// What the host knows when an engine starts.
-struct restore_news {
+struct restore_info {
   bool has_gone_back = false;    ///< its `gone_back_row` may not be on the disk yet
   bool knows_older_node = false; ///< a receiver may run on Hanse 0.6
 };
@@ -41,7 +41,7 @@ public:
       : engine_(engine), rows_(rows), header_(header), now_us_(now_us) {}
 
   /// Returns whether the data has just gone back, and has written to `rows.next` then.
-  expected<bool> load(const restore_news& news, const std::optional<key_spread>& spread);
+  expected<bool> load(const restore_info& info, const std::optional<resharding_state>& resharding);
 
   /// Takes how often the node was restored, which it learns from its peers. So the engine's count rises even if an
   /// earlier restore of the same backup has used the next one. It writes to `rows.next`.
@@ -76,9 +76,9 @@ public:
   // --- keys; these write to the open turn, too ---
 
   /// Takes a record that this engine has signed, perhaps in an incarnation that it has forgotten.
-  void hear(const resharding_record& record, const std::optional<key_spread>& spread);
+  void hear(const resharding_record& record, const std::optional<resharding_state>& resharding);
   void note_own_record(std::uint64_t version);
-  void take_change(const key_spread& next);
+  void take_change(const resharding_state& next);
   void keep_key(std::string_view key);
   expected<unit> finish_change(const digest& change);
 
@@ -88,7 +88,7 @@ public:
 private:
   time_ms now() const noexcept { return now_us_ / 1000; }
   bytes summary() const;
-  expected<unit> doubt_questions();
+  expected<unit> doubt_calls();
   expected<unit> forget_owners();
 
   const identity engine_;
@@ -99,7 +99,7 @@ private:
   std::optional<std::uint64_t> restores_of_backup_; ///< set if a restore is counted at this start
   std::uint64_t forgotten_number_ = 0;
 
-  bool has_questions_ = false;
+  bool has_calls_ = false;
   std::string asked_until_; ///< the row at which this round goes on
   time_ms ask_ms_ = 0, ask_pause_ms_ = 0;
 

@@ -1,7 +1,7 @@
 // What engines that share a set of keys, *siblings*, tell each other (key_moves.hpp). A message of any size travels in
 // parts that fit an envelope, so that an engine of any language can take it. Its receiver stores the parts:
 //
-//   row_kind::spread, 'p', sender, number, index    [the part's bytes]
+//   row_kind::resharding, 'p', sender, number, index    [the part's bytes]
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
@@ -10,7 +10,7 @@
 namespace hanse::internal {
 
 /// The numbers travel. The greetings, `keys_wanted` and the words about owners are not reliable.
-enum class sibling_word : std::uint8_t {
+enum class sibling_message_kind : std::uint8_t {
   old_hello = 0,      ///< the `hello` of Hanse 0.6, without rules
   welcome = 1,        ///< answers a `hello`: the sender has the change, and these rules
   offer = 2,          ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
@@ -31,24 +31,27 @@ enum class sibling_word : std::uint8_t {
   causes = 17,           ///< answers that
 };
 
-inline bool is_about_owners(sibling_word word) {
-  return word == sibling_word::owners_wanted || word == sibling_word::owners || word == sibling_word::owners_of_backup;
+inline bool is_about_owners(sibling_message_kind word) {
+  return word == sibling_message_kind::owners_wanted || word == sibling_message_kind::owners ||
+         word == sibling_message_kind::owners_of_backup;
 }
 
-inline bool is_about_causes(sibling_word word) {
-  return word == sibling_word::causes_wanted || word == sibling_word::causes;
+inline bool is_about_causes(sibling_message_kind word) {
+  return word == sibling_message_kind::causes_wanted || word == sibling_message_kind::causes;
 }
 
-inline bool is_greeting(sibling_word word) {
-  return word == sibling_word::old_hello || word == sibling_word::hello || word == sibling_word::welcome;
+inline bool is_greeting(sibling_message_kind word) {
+  return word == sibling_message_kind::old_hello || word == sibling_message_kind::hello ||
+         word == sibling_message_kind::welcome;
 }
 
-inline bool is_reliable(sibling_word word) {
-  return !is_greeting(word) && word != sibling_word::keys_wanted && !is_about_owners(word) && !is_about_causes(word);
+inline bool is_reliable(sibling_message_kind word) {
+  return !is_greeting(word) && word != sibling_message_kind::keys_wanted && !is_about_owners(word) &&
+         !is_about_causes(word);
 }
 
 struct sibling_message {
-  sibling_word word = sibling_word::hello;
+  sibling_message_kind word = sibling_message_kind::hello;
   digest change = {}; ///< names the sender's lists of engines
   std::string key = {};
 };

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/protocols/routing/engine_access.hpp"
-#include "hanse/protocols/turn/internal/key_spread.hpp"
+#include "hanse/protocols/turn/internal/resharding_state.hpp"
 
 namespace hanse::internal {
 
@@ -21,7 +21,7 @@ public:
 
   /// Errors: `unsupported_version` if a sibling runs on Hanse 0.6, and `permission_denied` if an engine that shall have
   /// keys admits a caller that one which has them refuses.
-  expected<unit> check(const key_spread& change) const;
+  expected<unit> check(const resharding_state& change) const;
 
 private:
   struct rule {
@@ -35,7 +35,7 @@ private:
     std::vector<rule> rules;
   };
 
-  bool is_within(const rule& inner, const rule& outer, const key_spread& change) const;
+  bool is_within(const rule& inner, const rule& outer, const resharding_state& change) const;
 
   const identity engine_;
   std::map<identity, terms> engines_;

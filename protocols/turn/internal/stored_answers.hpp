@@ -15,7 +15,7 @@
 namespace hanse::internal {
 
 /// The numbers travel, in `call_header::handler`.
-enum class question_notice : std::uint8_t {
+enum class durable_call_notice : std::uint8_t {
   none = 0,
   inquiry = 1,     ///< asks for the answer again, if the engine has given one
   recall = 2,      ///< the same, and withdraws the question if it is postponed or skipped
@@ -25,15 +25,15 @@ enum class question_notice : std::uint8_t {
 };
 
 /// An inquiry and `unwanted` are not reliable, because they are repeated.
-post notice_about(const identity& asked, const question_id& question, question_notice what);
-question_notice notice_in(const envelope& message, const call_header& header);
+post notice_about(const identity& asked, const question_id& question, durable_call_notice what);
+durable_call_notice notice_in(const envelope& message, const call_header& header);
 bool is_notice(const envelope& message);
 
 /// The outcome of a question that no handler has taken, and none will.
 fault_body withdrawal();
 
 /// Returns the id of a question that has arrived. It is empty unless the sender's outbox has sent the question.
-question_id arrived_question_of(const envelope& message, const call_header& header);
+question_id arrived_call_of(const envelope& message, const call_header& header);
 
 /// Converts the reply or the fault that a request gets. Returns none for an acceptance.
 std::optional<question_outcome> outcome_of_reply(byte_view body);

@@ -17,7 +17,7 @@
 // *unnamed* causes, and reports the order as given up if one of them needs more than that.
 #pragma once
 
-#include "hanse/protocols/turn/internal/sender_marks.hpp"
+#include "hanse/protocols/turn/internal/sender_watermarks.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
@@ -32,7 +32,7 @@ std::optional<envelope> answer_of_deleted_engine(const envelope& question);
 /// Not thread-safe. It writes to `rows.next`. All arguments of the constructor must outlive it.
 class turn_causes {
 public:
-  turn_causes(const identity& engine, turn_rows& rows, const engine_header& header, const sender_marks& marks,
+  turn_causes(const identity& engine, turn_rows& rows, const engine_header& header, const sender_watermarks& marks,
               const turn_outbox& outbox)
       : engine_(engine), rows_(rows), header_(header), marks_(marks), outbox_(outbox) {}
 
@@ -76,12 +76,12 @@ private:
   bool is_waived(const lasting_cause& cause) const;
   std::uint64_t settled_part_of(const lasting_cause& cause) const;
   void forget(const std::function<bool(const lasting_cause&)>& is_settled);
-  post word_to(const identity& engine, sibling_word word, const causes& about) const;
+  post word_to(const identity& engine, sibling_message_kind word, const causes& about) const;
 
   const identity& engine_;
   turn_rows& rows_;
   const engine_header& header_;
-  const sender_marks& marks_;
+  const sender_watermarks& marks_;
   const turn_outbox& outbox_;
   std::map<std::uint64_t, causes> pasts_; ///< by the engine's last number before them; none is empty
   causes waived_;                         ///< by an operator

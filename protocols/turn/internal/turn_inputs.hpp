@@ -25,7 +25,7 @@ struct turn_event {
 };
 
 /// How far an engine has got in a topic.
-struct topic_place {
+struct topic_position {
   topic_cursor cursor;
   time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
 };
@@ -47,14 +47,14 @@ struct turn_input {
   time_ms made_ms = 0;     ///< when it was sent, published or due
   std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
-  std::size_t event_bytes = 0; ///< that it counts for queued_event_bytes_max
-  time_ms put_off_ms = 0;      ///< when this event has first lacked room
-  bool is_counted = false;     ///< its next turn is among its stored tries
-  bool is_scanned = false;     ///< a timer that `add_due_timers` has found
-  bool lacks_pieces = false;   ///< a large message of a durable engine, whose pieces were lost in a restart
-  bool is_answer = false;      ///< to the question of an object; it reaches no handler
-  question_id question = {};   ///< set if its answer has to be stored, or if it is a notice
-  question_notice notice = {}; ///< about `question`; it reaches no handler either
+  std::size_t event_bytes = 0;     ///< that it counts for queued_event_bytes_max
+  time_ms put_off_ms = 0;          ///< when this event has first lacked room
+  bool is_counted = false;         ///< its next turn is among its stored tries
+  bool is_scanned = false;         ///< a timer that `add_due_timers` has found
+  bool lacks_pieces = false;       ///< a large message of a durable engine, whose pieces were lost in a restart
+  bool is_answer = false;          ///< to the question of an object; it reaches no handler
+  question_id question = {};       ///< set if its answer has to be stored, or if it is a notice
+  durable_call_notice notice = {}; ///< about `question`; it reaches no handler either
   std::optional<request_outcome> outcome =
       request_outcome::unhandled; ///< if it is refused; see turn_machine::set_outcome
   time_ms heard_ms = 0; ///< when its caller has last heard that the engine is working; 0: it waits for no such notice
@@ -134,10 +134,10 @@ public:
   void forget_events();
 
   /// The place is after the queued and the waiting events. Error: `not_found` if the engine is no subscriber.
-  expected<topic_place> place_in(const identity& topic) const;
+  expected<topic_position> place_in(const identity& topic) const;
 
   /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier mark.
-  expected<unit> set_place(const topic_place& place);
+  expected<unit> set_place(const topic_position& place);
   expected<std::uint64_t> pass(const identity& topic, const chain_mark& mark);
 
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }

@@ -16,7 +16,7 @@
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
-#include "hanse/protocols/turn/internal/turn_gate.hpp"
+#include "hanse/protocols/turn/internal/turn_access_control.hpp"
 #include "hanse/protocols/turn/internal/turn_sender.hpp"
 #include "hanse/protocols/turn/internal/turn_traces.hpp"
 
@@ -47,8 +47,8 @@ public:
   // --- inputs and outputs ---
 
   void set_time(time_us now) noexcept { now_us_ = now; }
-  void set_domains_loading(bool are_loading) noexcept { gate_.set_domains_loading(are_loading); }
-  void check_events(const identity& topic, bool is_checked) { gate_.check_events(topic, is_checked); }
+  void set_domains_loading(bool are_loading) noexcept { access_.set_domains_loading(are_loading); }
+  void check_events(const identity& topic, bool is_checked) { access_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }
@@ -118,7 +118,7 @@ public:
   std::vector<missing_cause> missing_causes() const { return sender_.causes().missing(now()); }
   const turn_causes& causes() const noexcept { return sender_.causes(); }
   void watch_unnamed(const std::vector<lasting_cause>& unnamed) { sender_.watch_unnamed(unnamed); }
-  bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.spread(); }
+  bool minds_resharding_record() const noexcept { return header_.was_restored || moves_.resharding(); }
   const restore_doubts& doubts() const noexcept { return doubts_; }
 
   // --- between turns, or beside the open one ---
@@ -127,23 +127,23 @@ public:
   expected<unit> take_given_up_between_turns(std::uint64_t number, bool sends_again);
 
   /// Runs `chore` in a turn of its own as soon as none is open. If it fails, it is undone and logged.
-  expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> chore);
+  expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> task);
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
-  expected<topic_place> place_in(const identity& topic) const { return inputs_.place_in(topic); }
+  expected<topic_position> place_in(const identity& topic) const { return inputs_.place_in(topic); }
   std::uint64_t quota_bytes() const noexcept { return state_.quota_bytes(); }
   const turn_outbox& outbox() const noexcept { return sender_.outbox(); }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
-  bool is_closed() const noexcept { return life_ == life::closed; }
-  bool is_ending() const noexcept { return life_ == life::ending || has_delivered_; }
+  bool is_closed() const noexcept { return phase_ == run_phase::closed; }
+  bool is_ending() const noexcept { return phase_ == run_phase::ending || has_delivered_; }
   bool has_delivered() const noexcept { return has_delivered_; } ///< it has closed itself after `finish`
   bool is_hopeless() const noexcept { return failures_ >= turn_tries_max; }
   bool has_lacked_room() const noexcept { return has_lacked_room_; }
   const error& failure() const noexcept { return failure_; } ///< why it was halted
 
 private:
-  enum class life : std::uint8_t { open, paused, ending, closed };
+  enum class run_phase : std::uint8_t { open, paused, ending, closed };
 
   /// How far the try of a suspect input is on its way to the disk.
   enum class suspect : std::uint8_t { none, counted, committing };
@@ -156,7 +156,7 @@ private:
 
   void refuse_at_end(turn_input input);
   void turn_away(const inbound& in);
-  void do_chores();
+  void do_maintenance();
   void reopen_keys();
 
   bool is_cleared(turn_input& input);
@@ -173,16 +173,16 @@ private:
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
-  void refuse_at_gate(const error& why);
+  void refuse_access(const error& why);
   bool is_first_with_its_key();
   expected<unit> finish_handling();
   void end_turn();
   void undo_writes();
   input_kind kind_of_turn() const { return turn_->input->kind; }
   turn_result result_of_turn(const error& why, bool may_retry) const;
-  expected<unit> check_room_for_dead_letter() const;
+  expected<unit> check_quota_for_dead_letter() const;
   void meet(fate next, turn_input input, turn_result result, const std::string& object, const error& why);
-  void wait_for_room(turn_input input);
+  void wait_for_quota(turn_input input);
   turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
   void reject(turn_result result, const error& why);
@@ -191,7 +191,7 @@ private:
   void answer_turn(post p);
 
   void send_first(post message, std::string_view key);
-  expected<dead_letter> read_given_up(std::uint64_t number, bool sends_again);
+  expected<dead_letter> read_dead_letter(std::uint64_t number, bool sends_again);
   void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
   void submit();
   void audit();
@@ -203,17 +203,17 @@ private:
   engine_header header_;
   engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
   turn_inputs inputs_{rows_, now(), config_.limits.queued_event_bytes};
-  sender_marks marks_{rows_, config_.limits.durable_senders};
+  sender_watermarks marks_{rows_, config_.limits.durable_senders};
   idempotency_rows keys_{rows_, config_.engine, config_.quota_bytes};
   commit_queue commits_{config_.limits.uncommitted_bytes};
   turn_ready ready_;
   turn_sender sender_{{config_, now_us_, rows_, header_, state_, marks_, keys_, moves_, waits_, commits_, ready_,
                        [this](const error& why) { halt(why); }, [this] { flush(); },
-                       [this](auto chore) { chores_.emplace_back([chore](turn_machine&) { return chore(); }); }}};
+                       [this](auto task) { maintenance_.emplace_back([task](turn_machine&) { return task(); }); }}};
   turn_timers timers_{state_, inputs_, now_us_};
-  conversations waits_{rows_,   state_,
-                       timers_, sender_.outbox(),
-                       now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
+  workflows waits_{rows_,   state_,
+                   timers_, sender_.outbox(),
+                   now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
   turn_objects objects_{
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));
@@ -234,12 +234,12 @@ private:
                     [this](post p) { send(std::move(p)); },
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); },
                     [this](resharding_record record) { defer(std::bind_front(config_.publish, std::move(record))); }}};
-  turn_gate gate_{config_};
+  turn_access_control access_{config_};
   turn_traces traces_{config_};
-  std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
+  std::deque<std::function<expected<unit>(turn_machine&)>> maintenance_;
   std::vector<turn_action> at_end_;
 
-  life life_ = life::open;
+  run_phase phase_ = run_phase::open;
   error failure_;
   bool is_actor_ = true; ///< it reads call headers, and is constructed again after an undone turn
   bool is_started_ = false, has_delivered_ = false, is_disk_behind_ = false, is_node_unheard_ = false;

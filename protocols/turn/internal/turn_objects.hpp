@@ -4,9 +4,9 @@
 //   open, then any of set_timer, ask, promise, postpone, done; then close
 #pragma once
 
-#include "hanse/protocols/turn/internal/conversations.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
+#include "hanse/protocols/turn/internal/workflows.hpp"
 
 namespace hanse::internal {
 
@@ -23,7 +23,7 @@ expected<unit> for_each_last_answer(const turn_rows& rows, const identity& engin
 class turn_objects {
 public:
   /// `send` takes what the turn sends.
-  turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, conversations& waits,
+  turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, workflows& waits,
                const time_us& now, limit postponed, std::function<void(post)> send)
       : rows_(rows), header_(header), state_(state), timers_(timers), waits_(waits), now_us_(now),
         postponed_max_(std::move(postponed)), send_(std::move(send)) {}
@@ -131,7 +131,7 @@ public:
 
   // --- for operators ---
 
-  conversations& waits() noexcept { return waits_; }
+  workflows& waits() noexcept { return waits_; }
 
   /// Tries the message of a failed turn at once, or refuses it. Errors: `not_found`.
   expected<unit> decide_on_failed(std::uint64_t number, bool tries_again);
@@ -192,7 +192,7 @@ private:
   engine_header& header_;
   engine_state& state_;
   turn_timers& timers_;
-  conversations& waits_;
+  workflows& waits_;
   const time_us& now_us_;
   const limit postponed_max_;
   const std::function<void(post)> send_;

@@ -31,7 +31,7 @@ namespace hanse::internal {
 inline constexpr time_ms outbox_retry_min_ms = 50, outbox_retry_max_ms = 5000; ///< the pause doubles with each failure
 inline constexpr time_ms outbox_grace_ms = 600'000;         ///< after a start, overdue messages are tried for so long
 inline constexpr std::size_t outbox_position_size_max = 32; ///< bytes that numbering adds to a body
-inline constexpr std::size_t lane_places_at_first = 512;
+inline constexpr std::size_t queue_places_at_first = 512;
 
 bool is_answer_kind(const envelope& e);
 
@@ -94,7 +94,7 @@ public:
   void expect_answer(const envelope& request, const question_id& question, const turn_cause& cause, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
 
-  bool has_question(const identity& asked, const question_id& question) const;
+  bool has_durable_call(const identity& asked, const question_id& question) const;
   bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
   bool has_answer(const identity& asker, const question_id& question) const;
   std::size_t count_to(const identity& destination) const;
@@ -157,11 +157,11 @@ public:
 private:
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
   enum class role : std::uint8_t { question, answer, recall };
-  struct question_part {
+  struct durable_call_part {
     identity peer;
     question_id question;
     role is = role::question;
-    friend auto operator<=>(const question_part&, const question_part&) = default;
+    friend auto operator<=>(const durable_call_part&, const durable_call_part&) = default;
   };
   struct charge {
     quota<>* to = nullptr; ///< null if a message that must be stored has exceeded all shares
@@ -191,35 +191,35 @@ private:
     std::optional<std::map<std::string, std::size_t, std::less<>>::iterator> sender = {};
     bool is_needless = false; ///< a recall whose question has never arrived
     /// A placeholder remains the question until the last copy of that has an outcome.
-    std::optional<question_part> part = {};
+    std::optional<durable_call_part> part = {};
   };
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
     question_id question = {};
   };
-  struct lane_count {
+  struct queue_totals {
     std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
   };
   /// The messages to one destination.
-  struct lane {
+  struct destination_queue {
     std::set<std::uint64_t> calls; ///< all but answers
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
-    std::size_t places = lane_places_at_first; ///< for small messages in the window; each success adds one
-    std::size_t given_up = 0;                  ///< until that has committed, later messages must not overtake these
-    time_ms pause_ms = 0;                      ///< 0 unless the last outcome was a failure that may pass
+    std::size_t places = queue_places_at_first; ///< for small messages in the window; each success adds one
+    std::size_t given_up = 0;                   ///< until that has committed, later messages must not overtake these
+    time_ms pause_ms = 0;                       ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
-    lane_count audited = {}; ///< zero except during an audit
-    bool is_retired = false; ///< see `give_up_on`
+    queue_totals audited = {}; ///< zero except during an audit
+    bool is_retired = false;   ///< see `give_up_on`
   };
 
   account holder_of(const identity& destination, bool is_call) const;
-  charge find_room(const post& p, const account& holder, bool is_call, const turn_cause& cause, bool may_use_reserve);
+  charge find_quota(const post& p, const account& holder, bool is_call, const turn_cause& cause, bool may_use_reserve);
   void take(const charge& room);
   bool exceeds_share(const account& node, std::size_t size) const;
   void give_back(const charge& room);
   void give_back(const unsent& gone);
-  bool has_room_for_pieces(const unsent& u) const;
+  bool has_quota_for_pieces(const unsent& u) const;
   void leave_window(unsent& u);
   post whole(const unsent& u, outbox_effects& out) const;
   void insert(post&& message, const turn_cause& cause);
@@ -238,10 +238,10 @@ private:
   const asker_lookup account_of_;
   const capacity& limits_;
   std::map<std::uint64_t, unsent> unsent_;
-  std::map<identity, lane> lanes_;
+  std::map<identity, destination_queue> queues_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
-  std::map<question_part, std::uint64_t> parts_;            ///< their numbers
+  std::map<durable_call_part, std::uint64_t> parts_;        ///< their numbers
   std::map<identity, caused_calls> caused_;                 ///< by node
   std::map<std::string, std::size_t, std::less<>> senders_; ///< by the key of the object that has sent them
   std::size_t loaded_calls_ = 0;

@@ -15,42 +15,42 @@ namespace hanse::internal {
 
 /// The letters are stored. A node refuses to import an engine that has a row with a capital which it does not know.
 enum class row_kind : char {
-  ordered = 'J',    ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
-  spread = 'K',     ///< see key_spread.hpp and sibling_messages.hpp
-  restored = 'R',   ///< see restore_doubts.hpp
-  header = 'a',     ///< engine_header
-  given_up = 'b',   ///< number -> time, reason, envelope
-  cursor = 'c',     ///< topic, publisher, epoch -> the last event that was handled
-  due = 'd',        ///< time, name of a timer: the timers in the order in which they fire
-  generation = 'e', ///< which copy of the engine this is
-  tries = 'f',      ///< a message, timer or event -> how often its turn began without a commit
-  share = 'g',      ///< node, or nothing for all nodes -> the bytes of their kept messages
+  ordered = 'J',     ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
+  resharding = 'K',  ///< see resharding_state.hpp and sibling_messages.hpp
+  restored = 'R',    ///< see restore_doubts.hpp
+  header = 'a',      ///< engine_header
+  dead_letter = 'b', ///< number -> time, reason, envelope
+  cursor = 'c',      ///< topic, publisher, epoch -> the last event that was handled
+  due = 'd',         ///< time, name of a timer: the timers in the order in which they fire
+  generation = 'e',  ///< which copy of the engine this is
+  tries = 'f',       ///< a message, timer or event -> how often its turn began without a commit
+  share = 'g',       ///< node, or nothing for all nodes -> the bytes of their kept messages
   cause = 'h', ///< number of an unsent call -> the other node whose message has caused it; see also turn_causes.cpp
   idempotency = 'i',  ///< see idempotency_rows.hpp
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row
   told = 'l',         ///< the engine has been told of the given-up messages up to this number
-  mark = 'm',         ///< sender -> sender_mark
+  watermark = 'm',    ///< sender -> sender_watermark
   skipped = 'n',      ///< number -> kept_message
   unsent = 'o',       ///< number -> envelope
-  tail = 'p',         ///< number, offset -> more of the body of a large message
-  conversation = 'q', ///< see object_rows.hpp
+  overflow = 'p',     ///< number, offset -> more of the body of a large message
+  workflow = 'q',     ///< see object_rows.hpp
   outcome = 'r',      ///< likewise
-  subscription = 's', ///< topic -> the date of its cursor, and topic_place::began_ms if there is one
+  subscription = 's', ///< topic -> the date of its cursor, and topic_position::began_ms if there is one
   timer = 't',        ///< name -> time, body
   forgotten = 'u',    ///< node -> the highest number in the marks of its senders that were erased to make room
   value = 'v',
-  waiting_caller = 'w', ///< request, caller -> node, envelope
-  set_aside = 'x',      ///< slot -> set_aside_message
-  given_answer = 'y',   ///< see given_answers.hpp
-  index = 'z',          ///< see kept_messages.hpp, failed_turns.hpp and idempotency_rows.hpp
+  waiting_caller = 'w',   ///< request, caller -> node, envelope
+  set_aside = 'x',        ///< slot -> set_aside_message
+  delivered_answer = 'y', ///< see delivered_answers.hpp
+  index = 'z',            ///< see kept_messages.hpp, failed_turns.hpp and idempotency_rows.hpp
 };
 
 /// Whether a key begins with a row_kind, or with a letter that any release accepts.
 inline bool is_row_key(std::string_view key) {
   const auto kind = static_cast<row_kind>(key.empty() ? '\0' : key.front());
   return (kind >= row_kind::header && kind <= row_kind::index) || kind == row_kind::ordered ||
-         kind == row_kind::spread || kind == row_kind::restored;
+         kind == row_kind::resharding || kind == row_kind::restored;
 }
 
 /// Returns the letter of `kind`, followed by the parts.

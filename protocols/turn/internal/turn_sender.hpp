@@ -3,11 +3,11 @@
 #pragma once
 
 #include "hanse/protocols/turn/internal/commit_queue.hpp"
-#include "hanse/protocols/turn/internal/given_answers.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
+#include "hanse/protocols/turn/internal/delivered_answers.hpp"
 #include "hanse/protocols/turn/internal/key_moves.hpp"
 #include "hanse/protocols/turn/internal/open_turn.hpp"
-#include "hanse/protocols/turn/internal/sender_marks.hpp"
+#include "hanse/protocols/turn/internal/sender_watermarks.hpp"
 #include "hanse/protocols/turn/internal/turn_causes.hpp"
 #include "hanse/protocols/turn/internal/waiting_callers.hpp"
 
@@ -23,15 +23,15 @@ public:
     turn_rows& rows;
     engine_header& header;
     engine_state& state;
-    const sender_marks& marks;
+    const sender_watermarks& marks;
     idempotency_rows& keys;
     key_moves& moves;
-    conversations& waits;
+    workflows& waits;
     commit_queue& commits;
     turn_ready& ready;
     std::function<void(const error&)> halt;
     std::function<void()> flush;
-    std::function<void(std::function<expected<unit>()>)> add_chore;
+    std::function<void(std::function<expected<unit>()>)> add_maintenance;
   };
 
   explicit turn_sender(parts of_machine) : m_(std::move(of_machine)) {}
@@ -47,7 +47,7 @@ public:
   const waiting_callers& callers() const noexcept { return callers_; }
   turn_causes& causes() noexcept { return causes_; }
   const turn_causes& causes() const noexcept { return causes_; }
-  given_answers& given() noexcept { return given_; }
+  delivered_answers& given() noexcept { return given_; }
   dead_letters& dead() noexcept { return dead_; }
 
   // --- what a turn sends ---
@@ -95,7 +95,7 @@ private:
   void name_causes(post& p);
   void report_late_causes();
   void follow(outbox_effects&& effects);
-  void end_question(ended_message&& ended);
+  void end_durable_call(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
   void forget(const post& p);
 
@@ -104,7 +104,7 @@ private:
                          [this](const identity& asker) { return account_of_asker(asker); }};
   turn_causes causes_{m_.config.engine, m_.rows, m_.header, m_.marks, *outbox_};
   waiting_callers callers_{m_.rows, m_.config.limits.waiting_callers};
-  given_answers given_{m_.rows, m_.config.quota_bytes};
+  delivered_answers given_{m_.rows, m_.config.quota_bytes};
   dead_letters dead_{m_.rows, m_.header, m_.state};
 };
 

@@ -8,7 +8,7 @@
 
 namespace hanse::internal {
 
-inline constexpr time_ms waiting_caller_patience_ms = 3'600'000; ///< then a caller is taken to have gone
+inline constexpr time_ms waiting_caller_timeout_ms = 3'600'000; ///< then a caller is taken to have gone
 
 /// Not thread-safe. It writes to `rows.next`.
 class waiting_callers {

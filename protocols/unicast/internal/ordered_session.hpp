@@ -133,7 +133,7 @@ private:
     std::size_t frame_at = 0, header_at = 0; ///< in the last chunk
   };
 
-  bytes& chunk_with_room(std::size_t size, time_ms now);
+  bytes& chunk_with_capacity(std::size_t size, time_ms now);
   void write(byte_view data, time_ms now);
   std::size_t place_of(std::uint64_t token) const;
 

@@ -74,14 +74,14 @@ struct log_fixture {
 
   void introduce() {
     for (auto& n : nodes) {
-      log_company company{.retention = n.keeps, .has_joined = true, .erased_ms = erased_ms};
+      log_peers peers{.retention = n.keeps, .has_joined = true, .erased_ms = erased_ms};
       for (const auto& other : nodes) {
         if (other.keeps)
-          company.facts[&other == &n ? identity{} : other.id] = {*other.keeps, other.recorded_holes, other.linked};
-        if (&other != &n && other.keeps) company.keepers[other.id] = true;
-        if (&other != &n && !away.contains(other.id) && !away.contains(n.id)) company.near.push_back(other.id);
+          peers.facts[&other == &n ? identity{} : other.id] = {*other.keeps, other.recorded_holes, other.linked};
+        if (&other != &n && other.keeps) peers.replicas[other.id] = true;
+        if (&other != &n && !away.contains(other.id) && !away.contains(n.id)) peers.near.push_back(other.id);
       }
-      n.log->set_company(std::move(company), now);
+      n.log->set_peers(std::move(peers), now);
     }
   }
 
@@ -384,7 +384,7 @@ TEST_CASE_FIXTURE(log_fixture, "a reader waits for an absent keeper, unless fact
   run_for(1000);
   say(server, "new");
   CHECK(read_all(server, 60'000).events.empty());
-  keeper_wait wait;
+  replica_wait wait;
   texts wanted{"new"};
   SUBCASE("its record has the hole") {
     laptop.recorded_holes = {lost};
@@ -620,7 +620,7 @@ TEST_CASE_FIXTURE(log_fixture, "a tail offers its log until a keeper that has lo
   set_away(keeper, true);
   keeper.rows.clear();
   restart(keeper);
-  tail.log->offer_to_keepers(now);
+  tail.log->offer_to_replicas(now);
   run_for(3000);
   CHECK(tail.log->is_offering());
   set_away(keeper, false);

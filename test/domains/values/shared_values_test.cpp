@@ -68,13 +68,13 @@ TEST_CASE("an entry counts only with the signature of a member that may write") 
   REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(13), 200, c.now, out); }));
   const auto of_reader = c.entry(13, "k", "reader", c.now), of_stranger = c.entry(99, "k", "stranger", c.now);
   const auto elsewhere = sign_entry(id(2), key(12), {.key = "k", .stamp = 1, .value = as_byte_view("elsewhere")});
-  CHECK(c.tell(13, 11, internal::values_news{{of_reader->wire.view(), of_stranger->wire.view()}}));
-  CHECK(c.tell(13, 11, internal::values_news{{elsewhere->wire.view()}}).code() == errc::bad_signature);
+  CHECK(c.tell(13, 11, internal::values_update{{of_reader->wire.view(), of_stranger->wire.view()}}));
+  CHECK(c.tell(13, 11, internal::values_update{{elsewhere->wire.view()}}).code() == errc::bad_signature);
   const auto good = c.entry(12, "k", "good", c.now);
-  CHECK(c.tell(13, 11, internal::values_news{{forged(good)}}).code() == errc::bad_signature);
-  CHECK(c.tell(99, 11, internal::values_news{{good->wire.view()}}).code() == errc::permission_denied);
+  CHECK(c.tell(13, 11, internal::values_update{{forged(good)}}).code() == errc::bad_signature);
+  CHECK(c.tell(99, 11, internal::values_update{{good->wire.view()}}).code() == errc::permission_denied);
   CHECK(c.get(11, "k") == "none");
-  CHECK(c.tell(13, 11, internal::values_news{{good->wire.view()}}));
+  CHECK(c.tell(13, 11, internal::values_update{{good->wire.view()}}));
   CHECK(c.get(11, "k") == "good");
 }
 
@@ -140,7 +140,7 @@ TEST_CASE("after all clocks were set back, members overwrite values, and a newco
   for (const std::uint64_t n : {11U, 12U, 13U}) // each has taken the entry while its clock was a day ahead
     REQUIRE(c.with(n, [&](domain_node& m, domain_effects& out) {
       const auto entry = c.entry(12, "k", "before", ahead);
-      const auto body = encode(lattice_body{id(1), encode(internal::values_news{{entry->wire.view()}})});
+      const auto body = encode(lattice_body{id(1), encode(internal::values_update{{entry->wire.view()}})});
       auto taken = m.receive(id(n == 11 ? 12 : 11), domain_channel::domain, {}, body, ahead, out);
       std::erase_if(out, [](const auto& effect) { return !std::holds_alternative<domain_write>(effect); });
       return taken;
@@ -187,7 +187,7 @@ TEST_CASE("an introducer that has the history from a stale member expels nobody 
   c.node(11).disk.clear();
   c.restart(11);
   REQUIRE(c.enter(11, c.settings));
-  CHECK(c.tell(12, 11, internal::values_news{}).code() == errc::permission_denied);
+  CHECK(c.tell(12, 11, internal::values_update{}).code() == errc::permission_denied);
   c.link(11, 13);
   c.run(3'000);
   const auto expel = [&] { return c.with(11, [&](auto& m, auto& out) { return m.expel(id(1), id(14), c.now, out); }); };
@@ -240,7 +240,7 @@ TEST_CASE("a member whose share is full can overwrite, and gets room when others
   CHECK(c.set(12, "in their place", page));
   for (int i = 0; i < 300; ++i) // others refuse what it sends beyond its share
     REQUIRE(
-        c.tell(12, 11, internal::values_news{{c.entry(12, "beyond" + std::to_string(i), page, c.now)->wire.view()}}));
+        c.tell(12, 11, internal::values_update{{c.entry(12, "beyond" + std::to_string(i), page, c.now)->wire.view()}}));
   CHECK(c.get(11, "beyond299") == "none");
   c.unlink(c.node(11), c.node(12));
   c.now += day_ms;
@@ -299,7 +299,7 @@ TEST_CASE("what a member writes in a predecessor reaches the successor without i
   REQUIRE(c.report(11, id(2)).predecessors == std::vector{id(1)});
   REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.expel(id(2), id(13), c.now, out); }));
   const auto late = c.entry(12, "late", "yes", c.now), barred = c.entry(13, "barred", "yes", c.now);
-  REQUIRE(c.tell(12, 11, internal::values_news{{late->wire.view(), barred->wire.view()}}));
+  REQUIRE(c.tell(12, 11, internal::values_update{{late->wire.view(), barred->wire.view()}}));
   c.run(15'000);
   CHECK(c.machine(11).membership(id(2))->value_of("late") == to_bytes("yes"));
   CHECK_FALSE(c.machine(11).membership(id(2))->value_of("barred"));

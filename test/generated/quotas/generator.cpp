@@ -386,8 +386,8 @@ private:
     for (const auto& [key, value] : tables[std::string{internal::state_table}])
       ++rows[static_cast<row_kind>(key.at(identity::size_bytes))];
     for (const auto kind : {row_kind::share, row_kind::idempotency, row_kind::object, row_kind::waiting_caller,
-                            row_kind::mark, row_kind::unsent}) {
-      const std::size_t of_honest_node = kind == row_kind::mark || kind == row_kind::unsent ? 1 : 0;
+                            row_kind::watermark, row_kind::unsent}) {
+      const std::size_t of_honest_node = kind == row_kind::watermark || kind == row_kind::unsent ? 1 : 0;
       w_.expect(rows[kind] <= of_honest_node,
                 std::to_string(rows[kind]) + " rows of the kind " + static_cast<char>(kind) + " are left");
     }

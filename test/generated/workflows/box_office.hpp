@@ -1,4 +1,4 @@
-// The engines of conversations.cpp. Each visit at the desk is an object that locks a seat of the hall, and unlocks it
+// The engines of workflows.cpp. Each visit at the desk is an object that locks a seat of the hall, and unlocks it
 // whatever the outcome was. Both engines book what they do in their stores.
 #pragma once
 

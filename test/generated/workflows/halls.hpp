@@ -1,4 +1,4 @@
-// The three halls of conversations.cpp, and how its operator spreads their keys. Two of them share the node "annex".
+// The three halls of workflows.cpp, and how its operator spreads their keys. Two of them share the node "annex".
 #pragma once
 
 #include "generated/workflows/box_office.hpp"

@@ -1,5 +1,5 @@
 // The turns of a durable engine without a node: the test is the disk, the clock, the network and the handler.
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 #include <doctest/doctest.h>
@@ -209,7 +209,7 @@ void spread(rig& from, rig& to) {
         a->settle(p, errc::none);
       }
     }
-  REQUIRE(to.machine->moves().spread()->at == key_spread::stage::finished);
+  REQUIRE(to.machine->moves().resharding()->at == resharding_state::stage::finished);
 }
 
 /// Opens a turn of `a` for an input of this kind.
@@ -456,7 +456,7 @@ TEST_CASE("turns: a timer that fits no handler is kept, and so is a message that
   b.machine->abort({errc::timed_out, "the handler's own request"}, false);
   b.perform();
   a.settle(payment, b.results.back());
-  const auto kept = *scan_given_up(a.rows(), 0, 10);
+  const auto kept = *scan_dead_letters(a.rows(), 0, 10);
   REQUIRE(kept.size() == 2);
   CHECK(kept[0].body == bytes(3));
   CHECK(kept[1].receiver == b.id);
@@ -536,7 +536,7 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
   const auto seen_at = [](rig& a) {
     a.perform();
     if (a.next()) return fate::try_again;
-    if (a.count(row_kind::given_up) == 1) return fate::dead_letter;
+    if (a.count(row_kind::dead_letter) == 1) return fate::dead_letter;
     a.pass(outbox_retry_max_ms);
     const bool is_repeated = a.count(row_kind::set_aside) == 0 && a.results == std::vector{errc::table_full};
     return is_repeated || a.next() ? fate::wait : fate::reject;
@@ -577,7 +577,7 @@ TEST_CASE("turns: failed events take their topic's share as dead letters, and a 
     a.machine->abort({errc::engine_error, "a bug"}, false);
     a.perform();
   }
-  const auto kept = *scan_given_up(a.rows(), 0, 10);
+  const auto kept = *scan_dead_letters(a.rows(), 0, 10);
   REQUIRE(kept.size() == 1);
   REQUIRE(a.machine->take_given_up_between_turns(kept[0].number, true));
   a.pass(outbox_retry_max_ms);
@@ -586,7 +586,7 @@ TEST_CASE("turns: failed events take their topic's share as dead letters, and a 
     CHECK((event && event->message.destination == topic.id && event->message.body.size() == size));
     REQUIRE(a.end_turn());
   }
-  CHECK(a.count(row_kind::given_up) + a.count(row_kind::skipped) + a.count(row_kind::share) == 0);
+  CHECK(a.count(row_kind::dead_letter) + a.count(row_kind::skipped) + a.count(row_kind::share) == 0);
 }
 
 TEST_CASE("turns: an order that asks two objects writes no row that it erases in the same commit") {
@@ -676,7 +676,7 @@ TEST_CASE("turns: the messages that an operator drops leave half of the engine's
   REQUIRE(a.machine->run_between_turns([&](turn_machine& m) { return m.drop_holdings(absent.id); }));
   for (int i = 0; i < 20; ++i) a.pass(100);
   CHECK(a.count(row_kind::unsent) == 0);
-  CHECK(a.count(row_kind::given_up) == 4);
+  CHECK(a.count(row_kind::dead_letter) == 4);
   REQUIRE(a.machine->begin());
   CHECK(a.machine->put("stock", bytes(400'000)));
 }

@@ -11,31 +11,31 @@ using kind = circuit_message::kind;
 
 namespace {
 
-circuit_lane lane_of(std::uint32_t from, std::uint32_t to, std::uint64_t number = 1) {
+circuit_direction lane_of(std::uint32_t from, std::uint32_t to, std::uint64_t number = 1) {
   return {test::peer_number(from), test::peer_number(to), number};
 }
 
 struct relay_bench {
   explicit relay_bench(const circuit_rates& rates) : relay(rates) {}
 
-  void open(const circuit_lane& id) {
+  void open(const circuit_direction& id) {
     REQUIRE(relay.open(id, false, now, out));
     REQUIRE(relay.start(id));
   }
 
-  expected<unit> send(const circuit_lane& id, std::size_t size = circuit_data_max) {
+  expected<unit> send(const circuit_direction& id, std::size_t size = circuit_data_max) {
     const bytes data(size);
     return relay.take(id.from, {false, id.to, id.number, kind::data, std::exchange(sent[id], sent[id] + size), data},
                       out);
   }
 
-  void acknowledge(const circuit_lane& id, const circuit_ack& ack) {
+  void acknowledge(const circuit_direction& id, const circuit_ack& ack) {
     const auto body = circuit_message{false, id.from, id.number}.encoded_with(ack);
     REQUIRE(relay.take(id.to, *circuit_message::decode(body), out));
   }
 
   /// Each lane's sender keeps its window full, and its receiver acknowledges at once.
-  void run(const std::vector<circuit_lane>& busy, time_ms duration) {
+  void run(const std::vector<circuit_direction>& busy, time_ms duration) {
     for (const auto end = now + duration; now < end; now = std::max(now + 1, relay.next_timer().value_or(0))) {
       for (const auto& id : busy)
         while (sent[id] + circuit_data_max <= acked[id].taken + circuit_window_min) REQUIRE(send(id));
@@ -48,7 +48,7 @@ struct relay_bench {
     while (!out.empty())
       for (const auto& [to, body] : std::exchange(out, {})) {
         const auto m = *circuit_message::decode(body);
-        const circuit_lane id{m.other, to, m.number};
+        const circuit_direction id{m.other, to, m.number};
         if (m.what == kind::ack) acked[id.reversed()] = *m.ack();
         if (m.what == kind::close) closed[id] = m.reason();
         if (m.what != kind::data) continue;
@@ -61,9 +61,9 @@ struct relay_bench {
   circuit_relay relay;
   circuit_relay::messages out;
   time_ms now = 1'000'000;
-  std::map<circuit_lane, std::uint64_t> sent, arrived;
-  std::map<circuit_lane, circuit_ack> acked;
-  std::map<circuit_lane, error> closed;
+  std::map<circuit_direction, std::uint64_t> sent, arrived;
+  std::map<circuit_direction, circuit_ack> acked;
+  std::map<circuit_direction, error> closed;
 };
 
 } // namespace

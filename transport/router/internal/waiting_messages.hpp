@@ -44,13 +44,13 @@ public:
   void put_overdue_first(time_ms now);
 
   // --- behind reliable messages ---
-  bool has_room_behind_streams() const { return !limits_.unrouted_messages.is_reached_by(followers_.size()); }
+  bool has_capacity_behind_streams() const { return !limits_.unrouted_messages.is_reached_by(followers_.size()); }
   /// Keeps `then` until the streams have ended these messages, or for end_report_delay_max_ms.
   void hold_behind(std::vector<std::shared_ptr<const envelope>> earlier, std::function<void()> then, time_ms now);
   std::vector<std::function<void()>> take_followers(const reliable_unicast& streams, time_ms now);
 
   // --- arrivals for which the node is not ready ---
-  bool has_room_early(const identity& peer, const account& from) const;
+  bool has_capacity_early(const identity& peer, const account& from) const;
   expected<unit> hold_early(early_for what, inbound& in, const account& from); ///< error: `queue_full`
   std::vector<inbound> take_early(early_for what);
   bool holds_early(early_for what) const noexcept { return !early_[static_cast<std::size_t>(what)].empty(); }

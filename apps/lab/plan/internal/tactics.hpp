@@ -10,7 +10,7 @@ namespace hanse::sim {
 using node_set = std::set<std::uint32_t>;
 
 /// What the adversary knows and may do. Its times are those of the world.
-struct adversary_means {
+struct adversary_context {
   std::vector<std::size_t> group_of = {}; ///< by node
   time_ms wave_ms = 0;                    ///< in this time, a message arrives and is answered
   time_ms duration_ms = 0;                ///< of the scenario
@@ -60,11 +60,11 @@ public:
 /// Keeps a minority cut off, and lets a bare quorum work. At a seeded step of the protocol, it cuts off the node that
 /// takes this step, and lets the earlier minority back in. That hides a proposal, a lock or a decision, and forces a
 /// new round among nodes that disagree. The keeper of a secret stays cut off. `means` must outlive the result.
-std::unique_ptr<tactic> make_moving_quorum(adversary_means& means);
+std::unique_ptr<tactic> make_moving_quorum(adversary_context& means);
 
 /// Gives each kind of message its own rates of loss and delay, for single messages or for all that a node sends or gets
 /// at one position. So decisions may stay hidden for many rounds, in each of which other nodes miss other steps.
 /// With `is_light`, it spares most kinds and restarts no node, so that another tactic can work beside it.
-std::unique_ptr<tactic> make_lossy_steps(adversary_means& means, bool is_light);
+std::unique_ptr<tactic> make_lossy_steps(adversary_context& means, bool is_light);
 
 } // namespace hanse::sim

@@ -2,7 +2,7 @@
 // to its links, and changes its disk while it is down.
 #pragma once
 
-#include "hanse/lab/workload/internal/work_site.hpp"
+#include "hanse/lab/workload/internal/workload_host.hpp"
 #include "hanse/lab/world/disk.hpp"
 #include "hanse/transport/link/framing.hpp"
 
@@ -13,7 +13,7 @@ namespace hanse::sim {
 /// Decides what to do. A simulation and a process each derive the means. Not thread-safe.
 class liar {
 public:
-  liar(work_site& site, key_pair node_key) : site_(site), key_(std::move(node_key)), random_(site.random()) {}
+  liar(workload_host& site, key_pair node_key) : site_(site), key_(std::move(node_key)), random_(site.random()) {}
   virtual ~liar() = default;
 
   void before_start();
@@ -22,11 +22,11 @@ public:
   byzantine_behaviour behaviour{};
 
 protected:
-  struct topic_sight {
+  struct topic_snapshot {
     topic_info info;
     std::vector<chain_mark> marks;
   };
-  static std::vector<topic_sight> topics_in(const topics& machine);
+  static std::vector<topic_snapshot> topics_in(const topics& machine);
 
   /// Returns the adverts of the node and of its engine, or none before the router has both.
   std::vector<bytes> own_adverts_in(const router& machine) const;
@@ -35,17 +35,17 @@ protected:
   bool rewrite(frame_kind kind, bytes& payload) const;
   void remember(const bytes& payload); ///< takes messages that the node has sent or received
 
-  work_site& site_;
+  workload_host& site_;
   bool relapses_ = false; ///< at its next start
 
 private:
   // --- the means ---
   virtual time_ms elapsed_ms() const = 0;
   virtual void after(time_ms delay, std::function<void()> action) = 0; ///< unless the node stops before
-  virtual void count_misdeed() {}
+  virtual void count_attack() {}
   virtual std::vector<std::uint32_t> linked() const = 0;
   virtual std::vector<bytes> own_adverts() const = 0;
-  virtual std::vector<topic_sight> own_topics() const = 0;
+  virtual std::vector<topic_snapshot> own_topics() const = 0;
   virtual std::string address_of(std::uint32_t node) const = 0;
   virtual void inject(std::uint32_t victim, frame_kind kind, const bytes& payload) = 0;
   virtual void connect_silently(std::uint32_t victim) = 0;

@@ -3,7 +3,7 @@
 
 #include "hanse/lab/simulation.hpp"
 #include "hanse/lab/workload/internal/domain_setup.hpp"
-#include "hanse/lab/workload/internal/work_site.hpp"
+#include "hanse/lab/workload/internal/workload_host.hpp"
 #include "hanse/lab/world/fault_driver.hpp"
 #include "hanse/lab/world/world.hpp"
 

@@ -9,7 +9,7 @@ namespace hanse::sim {
 
 class liar;
 
-class workload_node final : public work_site, private node_observer {
+class workload_node final : public workload_host, private node_observer {
 public:
   workload_node(run_state& run, std::uint32_t index);
   ~workload_node() override;

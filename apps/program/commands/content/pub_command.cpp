@@ -16,8 +16,8 @@ using nlohmann::json;
 
 constexpr std::size_t pub_batch_bytes_max = 256 << 10; ///< more: a batch does not fit into the message of --node
 constexpr std::chrono::minutes pub_timeout{1};
-constexpr std::chrono::seconds pub_room_wait{10}; ///< how long a batch waits while the node's queue is full
-constexpr std::chrono::milliseconds pub_room_retry{20};
+constexpr std::chrono::seconds pub_capacity_wait{10}; ///< how long a batch waits while the node's queue is full
+constexpr std::chrono::milliseconds pub_capacity_retry{20};
 
 struct publish_options {
   std::string topic, body, handler, from;
@@ -103,13 +103,13 @@ private:
   }
 
   expected<unit> send_batch() {
-    for (auto give_up = steady_now() + pub_room_wait; !sent_.bodies.empty();) {
+    for (auto give_up = steady_now() + pub_capacity_wait; !sent_.bodies.empty();) {
       const auto before = sent_.bodies.size();
       const auto sent = send_request();
-      if (sent_.bodies.size() < before) give_up = steady_now() + pub_room_wait;
+      if (sent_.bodies.size() < before) give_up = steady_now() + pub_capacity_wait;
       if (sent) continue;
       if (sent.code() != errc::queue_full || steady_now() >= give_up) return sent.error();
-      std::this_thread::sleep_for(pub_room_retry);
+      std::this_thread::sleep_for(pub_capacity_retry);
     }
     return ok();
   }

@@ -15,9 +15,9 @@
 
 namespace hanse::app {
 
-command_adder add_value_commands; // value_command.cpp
-command_adder add_owner_commands; // owner_command.cpp
-command_adder add_news_commands;  // news_command.cpp
+command_adder add_value_commands;     // value_command.cpp
+command_adder add_owner_commands;     // owner_command.cpp
+command_adder add_sync_file_commands; // sync_file_command.cpp
 
 namespace {
 
@@ -314,7 +314,7 @@ void add_domain_node_commands(CLI::App& domain, command_context& context) {
   add_operations(domain, context);
   add_value_commands(domain, context);
   add_questions(domain, context);
-  add_news_commands(domain, context);
+  add_sync_file_commands(domain, context);
   add_owner_commands(domain, context);
 }
 

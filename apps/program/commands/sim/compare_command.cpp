@@ -270,7 +270,7 @@ std::optional<measured_run> measure_simulation(command_context& c, const compare
                                                const stop_event& interrupted) {
   trial_runs runs{c, a, 1, interrupted, [] {}};
   runs.expect_scenario(plan);
-  runs.set_patience(trial_runs::patience::generous);
+  runs.set_hang_timeout(trial_runs::hang_timeout::generous);
   const auto ended = runs.run_work([&] {
     stop_event abort;
     const auto run = measure(c, a, plan, abort);

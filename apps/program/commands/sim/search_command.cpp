@@ -76,7 +76,7 @@ public:
   /// Returns the summary, or nothing after it has reported an error.
   std::optional<json> run() {
     runs_.expect_scenario(plan_);
-    runs_.set_patience(patience::confirming);
+    runs_.set_hang_timeout(hang_timeout::confirming);
     runs_.stories = trial_runs::story_choice::failing;
     for (const auto& rule : plan_.scenario.faults)
       if (rule.what == sim::fault_kind::faulty ? rule.count > 0 : rule.permille > 0)
@@ -94,7 +94,7 @@ public:
   }
 
 private:
-  using patience = trial_runs::patience;
+  using hang_timeout = trial_runs::hang_timeout;
 
   /// Searches until a run fails, and then repeats and shrinks that run.
   void find_failure() {
@@ -165,20 +165,20 @@ private:
   /// search then goes on from this run, with so much patience that a second hang needs no repetition.
   void shrink_hang() {
     auto found = failure_->attempt;
-    runs_.set_patience(patience::shrinking);
+    runs_.set_hang_timeout(hang_timeout::shrinking);
     shrink_failure();
-    runs_.set_patience(patience::confirming);
+    runs_.set_hang_timeout(hang_timeout::confirming);
     const auto again = runs_.run_one(failing_document());
     if (!again || again->fails_like(failure_->outcome)) {
       if (again) failure_->outcome = *again;
-      return runs_.set_patience(patience::shrinking); // for the picture
+      return runs_.set_hang_timeout(hang_timeout::shrinking); // for the picture
     }
     c_.err << "Run " << runs_done_-- << " may only be slow. The search goes on, and waits longer.\n" << std::flush;
     failure_.reset();
     shrinking_runs_ = 0;
     under_way_.push_front(std::move(found));
     is_generous_ = true;
-    runs_.set_patience(patience::generous);
+    runs_.set_hang_timeout(hang_timeout::generous);
     runs_.stories = trial_runs::story_choice::failing;
     find_failure();
   }
@@ -234,8 +234,8 @@ private:
     if (!t->has_hung) runs_.expect_time(own_seconds());
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
     explorer_.emplace(plan_.scenario, a_.from_seed,
-                      sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages, judges_progress,
-                                    script(), has_programs(plan_)});
+                      sim::search_setup{events_, t->coverage, t->usual_handlers, t->has_engine_messages,
+                                        judges_progress, script(), has_programs(plan_)});
     return true;
   }
 
@@ -323,7 +323,7 @@ private:
     }
     auto& schedule = attempt.faults.schedule;
     schedule.insert(schedule.end(), t.event_faults.begin(), t.event_faults.end());
-    if (explorer_) explorer_->learn({attempt.seed, std::move(schedule), std::move(t.landmarks)});
+    if (explorer_) explorer_->learn({attempt.seed, std::move(schedule), std::move(t.coverage)});
   }
 
   /// Returns the events, messages and round fields that the scenario requires, but that appeared in no run. A single

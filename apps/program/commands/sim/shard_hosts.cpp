@@ -73,8 +73,8 @@ struct hosted_shard {
     line_channel lines{std::move(output), shard_result_size_max, &abort};
     while (true) {
       HANSE_TRY(const auto text, lines.read_line(steady_time::max()));
-      if (!text.starts_with(relayed_shard_mark)) continue; // login scripts may print, too
-      HANSE_TRY(auto line, parse_json(with_own_paths(text.substr(relayed_shard_mark.size())), shard_depth_max));
+      if (!text.starts_with(relayed_shard_prefix)) continue; // login scripts may print, too
+      HANSE_TRY(auto line, parse_json(with_own_paths(text.substr(relayed_shard_prefix.size())), shard_depth_max));
       if (line.contains("result")) return store.end(std::move(line["result"]));
       HANSE_CHECK(store.add(std::move(line["run"])));
     }

@@ -157,7 +157,7 @@ void shard_store::read_runs(const std::function<void(const json&)>& take) const 
 }
 
 expected<unit> shard_store::relay(const json& line) const {
-  return write_all(runner_.get(), as_byte_view(std::string{relayed_shard_mark} + to_line(line) + '\n'), "the runner");
+  return write_all(runner_.get(), as_byte_view(std::string{relayed_shard_prefix} + to_line(line) + '\n'), "the runner");
 }
 
 expected<unit> shard_store::watch_reads() {

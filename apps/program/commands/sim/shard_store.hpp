@@ -27,7 +27,7 @@ struct shared_work {
 };
 
 /// Begins each line that a relayed shard writes to its runner: {"run": …} or {"result": …}.
-inline constexpr std::string_view relayed_shard_mark = "hanse-shard ";
+inline constexpr std::string_view relayed_shard_prefix = "hanse-shard ";
 inline constexpr std::size_t shard_result_size_max = 1 << 30;
 inline constexpr std::size_t shard_depth_max = 2 * json_depth_max; ///< a result contains scenarios
 inline constexpr std::uint32_t shards_max = 10'000;

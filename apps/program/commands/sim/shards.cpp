@@ -31,8 +31,8 @@ std::vector<std::string> words_for_hosts(const CLI::App& command) {
   return options;
 }
 
-void spread_shards(command_context& c, const CLI::App& command, shard_arguments a, const shared_work& work,
-                   const work_hashes& hash) {
+void distribute_shards(command_context& c, const CLI::App& command, shard_arguments a, const shared_work& work,
+                       const work_hashes& hash) {
   const auto fail = [&](std::string_view doing, const error& why) {
     report_obstacle(c, a.scenario, doing, why, a.junit);
   };
@@ -101,7 +101,7 @@ void run_shards(command_context& c, const CLI::App& command, const shard_argumen
                 const shard_work& perform) {
   const auto hash = hash_work(work, a.out);
   if (!hash) return c.fail("read the files of the scenario", hash.error());
-  if (!a.shard) return spread_shards(c, command, a, work, *hash);
+  if (!a.shard) return distribute_shards(c, command, a, work, *hash);
   auto store = shard_store::open(a, work.command, *hash);
   if (!store) return c.fail("write the results", store.error());
   const auto name = "Shard " + std::to_string(*a.shard) + " of " + std::to_string(a.shards);

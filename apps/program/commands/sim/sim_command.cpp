@@ -182,7 +182,7 @@ std::string run_isolated(command_context& c, const run_arguments& a, const scena
                   }};
   runs.processes().leaves_files = true;
   runs.expect_scenario(file);
-  runs.set_patience(trial_runs::patience::generous);
+  runs.set_hang_timeout(trial_runs::hang_timeout::generous);
   const auto ended = runs.run_work([&] {
     const auto broken = run_here(c, a, file);
     return nlohmann::json{{"broken", broken}, {"exit_code", c.exit_code}};

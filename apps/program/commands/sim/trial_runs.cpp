@@ -11,11 +11,11 @@
 namespace hanse::sim {
 
 // A result comes from another process, as JSON. A run has hundreds of landmarks, so each is a plain list.
-void to_json(nlohmann::json& out, const landmark& l) {
+void to_json(nlohmann::json& out, const coverage_point& l) {
   out = std::tie(l.feature, l.step, l.at, l.node, l.peer, l.handler, l.count);
 }
 
-void from_json(const nlohmann::json& in, landmark& l) {
+void from_json(const nlohmann::json& in, coverage_point& l) {
   l = {in.at(0), in.at(1), in.at(2), in.at(3), in.at(4), in.at(5), in.at(6)};
 }
 
@@ -24,9 +24,9 @@ void from_json(const nlohmann::json& in, landmark& l) {
 namespace hanse::app {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, place, problem, actions, is_broken, faults, checked, events, handlers,
-                                   round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
-                                   message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
-                                   idle_attacks, hit_aims, unjudged, early_checks, notes, failed_steps)
+                                   round_fields, work_ms, event_faults, coverage, has_hung, undone_turns, message_names,
+                                   usual_handlers, has_engine_messages, adversary_deeds, restated, story, idle_attacks,
+                                   hit_aims, unjudged, early_checks, notes, failed_steps)
 
 namespace {
 
@@ -106,7 +106,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   for (const auto& event : report.history.events) ++t.events[event.name];
   t.work_ms = static_cast<time_ms>(report.history.ended_us - report.history.work_began_us.value_or(0)) / 1000;
   t.event_faults = report.history.event_faults;
-  t.landmarks = sim::landmarks_of(report.history, plan.scenario, plan.seed.value_or(1));
+  t.coverage = sim::coverage_points_of(report.history, plan.scenario, plan.seed.value_or(1));
   t.handlers = handlers_of(report.history, plan.scenario);
   if (report.simulated) t.round_fields = report.simulated->round_fields;
   if (report.simulated) t.undone_turns = report.simulated->undone_turns;
@@ -174,18 +174,18 @@ void trial_runs::expect_scenario(const scenario_file& plan) {
 void trial_runs::expect_time(double seconds) {
   usual_processor_time_ = runs_.last_processor_time();
   usual_real_time_ = std::chrono::milliseconds{static_cast<std::int64_t>(1000 * seconds)};
-  set_patience(patience::searching);
+  set_hang_timeout(hang_timeout::searching);
 }
 
-void trial_runs::set_patience(patience level) {
+void trial_runs::set_hang_timeout(hang_timeout level) {
   const auto& limit = hang_limits.at(static_cast<std::size_t>(level));
-  const auto& for_python = level == patience::shrinking ? limit : hang_limits.back();
+  const auto& for_python = level == hang_timeout::shrinking ? limit : hang_limits.back();
   constexpr std::chrono::milliseconds no_limit = std::chrono::hours{24};
   runs_.computing_max = usual_processor_time_ ? limit.for_usual(*usual_processor_time_) : no_limit;
   runs_.blocking_max = !waits_for_python_      ? limit.least
                        : usual_processor_time_ ? for_python.for_usual(usual_real_time_)
                                                : no_limit;
-  step_seconds_ = level < patience::confirming ? static_cast<std::uint32_t>(limit.least.count()) : 0;
+  step_seconds_ = level < hang_timeout::confirming ? static_cast<std::uint32_t>(limit.least.count()) : 0;
 }
 
 expected<scenario_file> trial_runs::parse(const nlohmann::json& document) const {

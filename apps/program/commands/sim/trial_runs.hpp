@@ -25,7 +25,7 @@ struct trial {
   std::size_t failed_steps = 0;          ///< all but the last are checks without evidence
   time_ms work_ms = 0;                   ///< from the first load to the end
   std::vector<sim::action> event_faults; ///< what the rules that follow events have done
-  std::vector<sim::landmark> landmarks;
+  std::vector<sim::coverage_point> coverage;
   std::vector<sim::action> adversary_deeds, restated; ///< only after a failure; see sim::run_result
   std::vector<std::string> story;                     ///< all that has happened, if `trial_runs::stories` asks for it
 
@@ -62,15 +62,15 @@ public:
   bool is_traced = true;
 
   /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.
-  enum class patience : std::uint8_t { shrinking, searching, confirming, generous };
+  enum class hang_timeout : std::uint8_t { shrinking, searching, confirming, generous };
 
   /// Derives the time limits of later runs from the last run, which took `seconds` of real time. Before this call, a
   /// run may compute for as long as its virtual time goes on.
   void expect_time(double seconds);
 
-  void set_patience(patience level);
+  void set_hang_timeout(hang_timeout level);
 
-  /// Fits the time limits to this scenario. Call it before `set_patience`.
+  /// Fits the time limits to this scenario. Call it before `set_hang_timeout`.
   void expect_scenario(const scenario_file& plan);
 
   expected<scenario_file> parse(const nlohmann::json& document) const;

@@ -27,7 +27,7 @@ expected<std::unique_ptr<lab_agent>> lab_agent::make(const node_config& config, 
   return agent;
 }
 
-lab_agent::lab_agent(const node_config& of_node, agent_orders given, unique_fd testimony)
+lab_agent::lab_agent(const node_config& of_node, agent_config given, unique_fd testimony)
     : config(of_node), orders(std::move(given)), disk(config), testimony_(std::move(testimony)) {
   seeded_random keys{orders.key_seed};
   for (std::uint32_t i = 0; i < orders.identities.size(); ++i) {
@@ -122,18 +122,18 @@ bool lab_agent::lies(std::uint32_t node) const {
 }
 
 /// A later life leaves out the messages whose time is past, because an earlier one may have sent them.
-void lab_agent::plan_actions(bool is_first_life) {
+void lab_agent::plan_actions(bool is_first_start) {
   const auto now = elapsed_ms();
   const auto until = [now](time_ms at) { return at - std::min(at, now); };
   for (const auto& [number, a] : orders.sends) {
-    if (a.a != index() || (!is_first_life && a.at <= now)) continue;
+    if (a.a != index() || (!is_first_start && a.at <= now)) continue;
     open_.insert(number);
     after(until(a.at), [this, number = number, size = a.x] { post(number, size); });
   }
   for (const auto& a : orders.misbehaviour) {
     const auto part = intercepts(a.what) ? sim::action_kind::faulty : a.what;
     if (!parts_.contains(part)) continue;
-    const auto past_ms = is_first_life || a.at > now ? std::nullopt : std::optional{now - a.at};
+    const auto past_ms = is_first_start || a.at > now ? std::nullopt : std::optional{now - a.at};
     after(until(a.at), [this, &a, part, past_ms] { parts_[part]->begin(a, past_ms); });
   }
   after(until(orders.heal_ms), [this] { heal(); });

@@ -6,7 +6,7 @@
 #include "hanse/common/control/control_backend.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
-#include "hanse/lab/workload/internal/work_site.hpp"
+#include "hanse/lab/workload/internal/workload_host.hpp"
 #include "hanse/program/runtime/agent/disk_rewind.hpp"
 #include "hanse/program/runtime/agent/link_shaper.hpp"
 
@@ -29,12 +29,12 @@ public:
 };
 
 /// Thread-safe. It must outlive the actors of its node.
-class lab_agent final : public sim::work_site, private node_observer {
+class lab_agent final : public sim::workload_host, private node_observer {
 public:
   /// Reads the orders beside the configuration, and adds the agent to the options of the node. Errors: `bad_config`,
   /// and those of its files.
   static expected<std::unique_ptr<lab_agent>> make(const node_config& config, node_options& options);
-  lab_agent(const node_config& config, agent_orders given, unique_fd testimony);
+  lab_agent(const node_config& config, agent_config given, unique_fd testimony);
 
   expected<unit> start(node& n);
   void stop(); ///< must be called before the node stops
@@ -68,14 +68,14 @@ public:
   bool testify(const sim::testimony& t) override;
 
   const node_config& config;
-  const agent_orders orders;
+  const agent_config orders;
   const disk_rewind disk;
   std::recursive_mutex mutex; ///< guards the agent and its parts
 
 private:
   expected<unit> equip(node_options& options);
   bool lies(std::uint32_t node) const;
-  void plan_actions(bool is_first_life);
+  void plan_actions(bool is_first_start);
   void heal();
   void probe();
   void flush_frames();

@@ -5,7 +5,7 @@
 
 #include "hanse/actors/transport/internal/link_filter.hpp"
 #include "hanse/common/control/control_backend.hpp"
-#include "hanse/program/runtime/agent/stream_lane.hpp"
+#include "hanse/program/runtime/agent/shaped_stream.hpp"
 
 #include <mutex>
 #include <poll.h>
@@ -40,7 +40,7 @@ private:
   };
   struct stream {
     socket_fd network, link;
-    stream_lane in, out;
+    shaped_stream in, out;
     std::optional<identity> peer = {};
     bool has_small_buffer = false;
   };

@@ -73,7 +73,7 @@ private:
   void after(time_ms delay, std::function<void()> action) override { agent_.after(delay, std::move(action)); }
   std::vector<std::uint32_t> linked() const override { return {agent_.linked().begin(), agent_.linked().end()}; }
   std::vector<bytes> own_adverts() const override { return adverts_; }
-  std::vector<topic_sight> own_topics() const override { return topics_; }
+  std::vector<topic_snapshot> own_topics() const override { return topics_; }
   bool has_domain() const override { return agent_.orders.has_domain; }
   void replace_tables(const test::disk_tables& tables) override { agent_.require(agent_.disk.plan(tables)); }
   void reboot() override { agent_.want_restart(); }
@@ -117,7 +117,7 @@ private:
   bool has_turned_ = false;
   std::vector<bytes> adverts_;
   std::map<std::uint32_t, std::string> addresses_;
-  std::vector<topic_sight> topics_;
+  std::vector<topic_snapshot> topics_;
   std::deque<socket_fd> silent_; ///< only the agent's thread uses them
 };
 

@@ -95,14 +95,14 @@ private:
   }
 
   void testify_counts() {
-    const auto tell_news = [this](sim::testimony::kind what, const sim::counts& now, sim::counts& told) {
+    const auto report_changes = [this](sim::testimony::kind what, const sim::counts& now, sim::counts& told) {
       for (const auto& [text, count] : now)
         if (const auto more = count - std::exchange(told[text], count))
           agent_.testify({.what = what, .number = more, .text = text});
     };
-    tell_news(sim::testimony::kind::hit, faulty_->happened(), told_hits_);
-    tell_news(sim::testimony::kind::hit, faulty_->attack_counts(), told_hits_);
-    tell_news(sim::testimony::kind::saw_round, faulty_->round_fields(), told_rounds_);
+    report_changes(sim::testimony::kind::hit, faulty_->happened(), told_hits_);
+    report_changes(sim::testimony::kind::hit, faulty_->attack_counts(), told_hits_);
+    report_changes(sim::testimony::kind::saw_round, faulty_->round_fields(), told_rounds_);
   }
 
   // --- see replica_stage ---

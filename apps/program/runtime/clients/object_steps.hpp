@@ -37,7 +37,7 @@ std::optional<std::uint64_t> reserve_promise(durable_engine& engine);
 /// Opens the object whose state the turn has brought along. Errors: those of turn_objects.
 expected<unit> open_brought_object(durable_engine& engine, std::string_view key);
 
-/// See turn_gate::check_events.
+/// See turn_access_control::check_events.
 void check_events_of(durable_engine& engine, const identity& topic, bool is_checked);
 
 /// See turn_machine::set_outcome.

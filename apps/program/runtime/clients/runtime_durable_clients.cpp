@@ -13,8 +13,8 @@
 #include "hanse/program/runtime/commands/json_body.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/objects/failed_messages.hpp"
+#include "hanse/protocols/routing/load_shedder.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
-#include "hanse/protocols/routing/punctuality.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
@@ -180,12 +180,12 @@ private:
   bool refuse_if_late() {
     const auto& m = message_.message;
     const auto now = host_.services().now_ms();
-    if (!punctuality_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.idempotency_key()) return false;
-    if (!punctuality_->is_late(m.ttl_ms, message_.deadline_ms, now)) {
+    if (!shedder_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.idempotency_key()) return false;
+    if (!shedder_->is_late(m.ttl_ms, message_.deadline_ms, now)) {
       began_ms_ = now;
       return false;
     }
-    engine_->send(internal::fault_post(id_, m, internal::punctuality::refusal()));
+    engine_->send(internal::fault_post(id_, m, internal::load_shedder::refusal()));
     commit_without_program();
     return true;
   }
@@ -298,7 +298,7 @@ private:
     auto values = json::array();
     std::size_t size = 0;
     for (const auto& m : page) {
-      values.push_back(describe_given_up(m));
+      values.push_back(describe_dead_letter(m));
       values.back()["msgpack"] = to_hex(arguments_of(m.body));
       if ((size += m.body.size()) > program_scan_bytes) break;
     }
@@ -489,9 +489,9 @@ private:
     if (turn_ == turn::start) object_handlers_ = step.value("object_handlers", handler_names{});
     brought_key_.reset();
     if (const auto began_ms = std::exchange(began_ms_, 0);
-        began_ms != 0 && punctuality_ && step.value("outcome", "") != "unhandled")
-      punctuality_->note_handler(host_.services().now_ms() - began_ms);
-    if (step.value("refuses_late", false) && !punctuality_) punctuality_.emplace();
+        began_ms != 0 && shedder_ && step.value("outcome", "") != "unhandled")
+      shedder_->note_handler(host_.services().now_ms() - began_ms);
+    if (step.value("refuses_late", false) && !shedder_) shedder_.emplace();
     if (!commits) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
     const auto done =
         commits ? commit(step) : error{errc_of(step.at("code").get<std::string>()), step.value("detail", "")};
@@ -526,11 +526,11 @@ private:
   std::optional<std::string> brought_key_; ///< of the object that the open turn has brought, until the program takes it
   handler_names object_handlers_;          ///< their turns bring their objects; one line of the program names them
   std::map<identity, topic_subscription> subscriptions_;
-  std::map<identity, subscription_terms> terms_;     ///< by topic
-  std::set<identity> interrupted_;                   ///< topics whose subscriptions the next commit resumes
-  std::map<identity, subscription_change> changes_;  ///< by topic
-  std::optional<internal::punctuality> punctuality_; ///< if the program refuses late requests
-  time_ms began_ms_ = 0;                             ///< of the open turn, if `punctuality_` has admitted it
+  std::map<identity, subscription_terms> terms_;    ///< by topic
+  std::set<identity> interrupted_;                  ///< topics whose subscriptions the next commit resumes
+  std::map<identity, subscription_change> changes_; ///< by topic
+  std::optional<internal::load_shedder> shedder_;   ///< if the program refuses late requests
+  time_ms began_ms_ = 0;                            ///< of the open turn, if `shedder_` has admitted it
   bool is_started_ = false, has_ended_ = false;
 };
 

@@ -10,7 +10,7 @@ namespace hanse::app {
 namespace {
 
 /// Something that has the wanted name.
-struct namesake {
+struct name_match {
   std::string_view kind;
   identity id;
   standing rank = standing::stranger;
@@ -18,10 +18,10 @@ struct namesake {
   std::uint64_t version = 0; ///< of an engine's advert
   bool has_ended = false;
 };
-using namesakes = std::vector<namesake>;
+using namesakes = std::vector<name_match>;
 
 /// Whether `winner` is clearly meant rather than `other`. `preferred` is "node" or "engine".
-bool outranks(const namesake& winner, const namesake& other, std::string_view preferred) {
+bool outranks(const name_match& winner, const name_match& other, std::string_view preferred) {
   if (winner.rank < other.rank && (winner.kind == other.kind || other.rank == standing::stranger)) return true;
   if (winner.rank <= other.rank && winner.has_ended != other.has_ended) return other.has_ended;
   if (winner.rank != other.rank || !winner.node || winner.node != other.node) return false;
@@ -34,7 +34,7 @@ expected<identity> choose_namesake(const namesakes& all, const std::string& name
                                    const std::string& see, std::string_view preferred = "engine") {
   std::map<identity, std::string> left;
   for (const auto& one : all)
-    if (std::ranges::none_of(all, [&](const namesake& other) { return outranks(other, one, preferred); }))
+    if (std::ranges::none_of(all, [&](const name_match& other) { return outranks(other, one, preferred); }))
       left[one.id] = std::string{one.kind} + (one.kind == "engine" ? " on " + to_short_string(one.node) : "");
   if (left.size() == 1) return left.begin()->first;
   if (all.empty()) return error{errc::not_found, "no " + kinds + " called " + name + " is known here; see " + see};

@@ -20,7 +20,7 @@ command_table node_commands(const node_parts& n, const node_config& config, cons
 
 /// The others are in the file of their subject, such as runtime_topics.cpp.
 command_table domain_commands(const node_parts& n, const node_life& life);
-command_table news_commands(const node_parts& n, const node_life& life);
+command_table sync_file_commands(const node_parts& n, const node_life& life);
 command_table holder_commands(const node_parts& n);
 command_table value_commands(const node_parts& n, const node_life& life);
 command_table topic_commands(const node_parts& n, program_subscriptions& subscriptions);

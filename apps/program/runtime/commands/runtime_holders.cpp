@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t holdings_listed_max = 1000; ///< their list fits a message to an operator's node
 
 /// What has no size comes first, by its amount.
-double part_of_room(const internal::holding& h) {
+double part_of_capacity(const internal::holding& h) {
   return static_cast<double>(h.amount) / static_cast<double>(std::max<std::size_t>(h.size, 1));
 }
 
@@ -51,7 +51,7 @@ control_result holders(const node_parts& n, control_request& r) {
     std::erase_if(all, [&](const auto& h) { return h.holder != holder; });
     answer["dropped"] = to_string(holder);
   }
-  std::ranges::stable_sort(all, std::greater{}, part_of_room);
+  std::ranges::stable_sort(all, std::greater{}, part_of_capacity);
   const auto& limits = n.node->services().capacity();
   for (const auto& h : std::span{all}.first(std::min(all.size(), holdings_listed_max)))
     answer["holdings"].push_back({{"holder", to_string(h.holder)},

@@ -240,7 +240,7 @@ json examine_disk(const node_config& config) {
 }
 
 /// An object may wait for days by design, so only a question that cannot be delivered is a fault.
-void examine_conversations(const engine_troubles& e, time_ms now, json& findings) {
+void examine_conversations(const engine_problems& e, time_ms now, json& findings) {
   constexpr time_ms unreached_ms = 60'000, unanswered_ms = 3'600'000;
   const auto is_stuck = [now](const auto& c) { return !c.unreached.empty() && now >= c.since_ms + unreached_ms; };
   const auto* const advice = "See `hanse engine waiting`. `hanse engine object --end-waiting` ends a wait.";
@@ -256,7 +256,7 @@ void examine_conversations(const engine_troubles& e, time_ms now, json& findings
                         advice, e.name)));
 }
 
-void examine_doubts(const engine_troubles& e, json& findings) {
+void examine_doubts(const engine_problems& e, json& findings) {
   const auto report = [&](const char* about, const std::string& says, const std::vector<identity>& engines,
                           const std::string& advice) {
     std::string names;

@@ -21,16 +21,16 @@ std::string_view obstacle_in(std::string_view row) {
   switch (static_cast<row_kind>(row.front())) {
   case row_kind::unsent:
     return "unsent messages; let it run until their receivers have them";
-  case row_kind::given_up:
+  case row_kind::dead_letter:
   case row_kind::skipped:
     return "dead letters; see `hanse engine failed`";
-  case row_kind::spread:
+  case row_kind::resharding:
     return "a part in resharding; add a new engine with `hanse engine spread` instead";
   default:
     break;
   }
   const auto of_object = internal::parse_object_row(row);
-  const bool waits = row.front() == static_cast<char>(row_kind::conversation) ||
+  const bool waits = row.front() == static_cast<char>(row_kind::workflow) ||
                      (of_object && of_object->part != internal::object_part::head);
   return waits ? "objects that wait; see `hanse engine waiting`" : "";
 }

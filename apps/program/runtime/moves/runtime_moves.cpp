@@ -22,7 +22,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-constexpr time_ms move_patience_ms = 30'000; ///< for the handlers of an engine that is about to leave
+constexpr time_ms move_timeout_ms = 30'000; ///< for the handlers of an engine that is about to leave
 
 /// An engine on its way, without its data.
 struct exported_engine {
@@ -126,8 +126,8 @@ error still_busy() {
 /// Waits until the actor of a plain engine has handled the messages that it has now, or has ended.
 expected<unit> await_mailbox(node& host, const caf::actor& actor) {
   caf::scoped_actor self{host.core()->system};
-  const auto patience = std::chrono::milliseconds{move_patience_ms};
-  auto probe = compat::request(self.ptr(), actor, patience, caf::sys_atom_v, caf::get_atom_v, std::string{"info"});
+  const auto timeout = std::chrono::milliseconds{move_timeout_ms};
+  auto probe = compat::request(self.ptr(), actor, timeout, caf::sys_atom_v, caf::get_atom_v, std::string{"info"});
   return internal::receive<unit>(*host.core(), self, std::move(probe)).code() == errc::timed_out ? still_busy() : ok();
 }
 
@@ -148,7 +148,7 @@ control_result stop_for_export(engine_host& h, const std::string& name,
   auto stopped = ok();
   if (was_running) {
     // Otherwise the handler would still run here when the next node gives it the same message.
-    if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_patience_ms);
+    if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_timeout_ms);
         paused.code() == errc::timed_out)
       return still_busy();
     const auto plain = plain_actor_of(host, e.id);
@@ -311,8 +311,8 @@ control_result end_waiting_of(engine_host& h, const std::string& name) {
     HANSE_TRY(auto held,
               internal::ask<std::vector<internal::missing_cause>>(core, core.router, list_missing_causes_atom_v));
     std::erase_if(held, [&e](const auto& missing) { return missing.engine != e->id || missing.is_seen_by_waiter; });
-    HANSE_CHECK(internal::run_chore(core, e->id,
-                                    [retired, held](auto& machine) { return machine.end_waiting(retired, held); }));
+    HANSE_CHECK(internal::run_maintenance(
+        core, e->id, [retired, held](auto& machine) { return machine.end_waiting(retired, held); }));
   }
   HANSE_CHECK(internal::ask<unit>(core, core.router, end_waiting_atom_v, e->id)); // last, or the engine would wait anew
   return json{{"identity", to_string(e->id)}, {"name", e->name}};
@@ -553,7 +553,7 @@ command_table move_commands(guarded_engines& engines, control_backend& own, cons
 }
 
 void await_fencing(node& host) {
-  const auto deadline = steady_now() + std::chrono::milliseconds{move_patience_ms};
+  const auto deadline = steady_now() + std::chrono::milliseconds{move_timeout_ms};
   const auto is_over = [&] { return !host.services().is_unheard || steady_now() >= deadline; };
   if (auto* time = virtual_time::current(); time && !is_over()) time->wait(is_over, deadline);
   while (!is_over()) std::this_thread::sleep_for(std::chrono::milliseconds{10});

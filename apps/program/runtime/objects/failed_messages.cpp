@@ -9,7 +9,7 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
-#include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
@@ -22,15 +22,15 @@ using nlohmann::json;
 namespace {
 
 constexpr std::size_t failed_body_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
-constexpr std::size_t given_up_per_page = 16;       ///< their list fits a message to an operator's node
-constexpr std::size_t conversations_examined = 64;
+constexpr std::size_t dead_letters_per_page = 16;   ///< their list fits a message to an operator's node
+constexpr std::size_t workflows_examined = 64;
 constexpr int delivery_polls = 100; ///< a delivered message leaves the disk a second later
 constexpr std::chrono::milliseconds delivery_poll_pause{40};
 constexpr std::size_t held_rows_at_once = 64;
 
 /// Whether a message to a sibling has an object, or a message for one. A part that cannot be read may have.
 bool carries_data(const envelope& message) {
-  using word = internal::sibling_word;
+  using word = internal::sibling_message_kind;
   const auto part = internal::read_sibling_part(message);
   return !part || part->of.word == word::message || (part->of.word == word::object && !part->payload.empty());
 }
@@ -45,7 +45,7 @@ bool has_message(const internal::turn_rows& rows, internal::row_kind kind,
     for (const auto& [row, value] : *page) {
       if (kind == internal::row_kind::unsent) {
         if (const auto unsent = decode_envelope(shared_bytes::copy_of(value)); unsent && wanted(*unsent)) return true;
-      } else if (const auto dead = internal::decode_given_up_row(value); dead && wanted(dead->message)) {
+      } else if (const auto dead = internal::decode_dead_letter_row(value); dead && wanted(dead->message)) {
         return true;
       }
     }
@@ -61,9 +61,9 @@ bool has_stored_call(node& n, const identity& engine, const std::function<bool(c
 }
 
 /// Returns none for damaged data, too.
-std::optional<internal::key_spread> stored_spread(const internal::turn_rows& rows) {
-  auto spread = internal::read_spread(rows);
-  return spread ? *std::move(spread) : std::nullopt;
+std::optional<internal::resharding_state> stored_resharding(const internal::turn_rows& rows) {
+  auto resharding = internal::read_resharding(rows);
+  return resharding ? *std::move(resharding) : std::nullopt;
 }
 
 /// A retired engine has given all its objects away, so its other messages belong to objects that live on, too.
@@ -71,11 +71,14 @@ bool holds_for_siblings(node& n, const identity& engine, const std::set<identity
   const auto disk = n.core()->durable->disk();
   if (!disk) return false;
   const auto rows = internal::rows_of(*disk, engine);
-  const auto spread = stored_spread(rows);
-  if (!spread) return false;
-  const auto is_left = [&](const identity& sibling) { return !spread->is_lost(sibling) && !deleted.contains(sibling); };
-  const bool has_heirs = spread->at == internal::key_spread::stage::finished &&
-                         std::ranges::count(spread->to, engine) == 0 && std::ranges::any_of(spread->to, is_left);
+  const auto resharding = stored_resharding(rows);
+  if (!resharding) return false;
+  const auto is_left = [&](const identity& sibling) {
+    return !resharding->is_lost(sibling) && !deleted.contains(sibling);
+  };
+  const bool has_heirs = resharding->at == internal::resharding_state::stage::finished &&
+                         std::ranges::count(resharding->to, engine) == 0 &&
+                         std::ranges::any_of(resharding->to, is_left);
   return has_message(rows, kind, [&](const envelope& message) {
     const auto call = internal::read_call(message.body.view());
     if (call && internal::is_sibling_message(message, call->header))
@@ -93,7 +96,7 @@ json with_failed_body(json item, byte_view body) {
 
 } // namespace
 
-json describe_given_up(const given_up_message& m) {
+json describe_dead_letter(const given_up_message& m) {
   auto item = HANSE_MEMBERS(m, number, at_ms, receiver, protocol);
   item["reason"] = to_string(m.why);
   item["in_doubt"] = m.why.code == errc::in_doubt;
@@ -118,26 +121,26 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
       answer["messages"].push_back(with_failed_body(std::move(item), m.body));
     }
   }
-  HANSE_TRY(const auto given_up, given_up_messages(n, engine, after, given_up_per_page));
-  HANSE_TRY(const auto holding, failed_objects(n, engine, after, given_up_per_page));
+  HANSE_TRY(const auto given_up, given_up_messages(n, engine, after, dead_letters_per_page));
+  HANSE_TRY(const auto holding, failed_objects(n, engine, after, dead_letters_per_page));
   std::map<std::uint64_t, json> by_number;
   for (const auto& m : given_up) {
-    by_number[m.number] = with_failed_body(describe_given_up(m), m.body);
+    by_number[m.number] = with_failed_body(describe_dead_letter(m), m.body);
     by_number[m.number]["source"] = engine;
   }
   for (const auto& turn : holding) {
     by_number[turn.number] = describe_failed(turn);
     by_number[turn.number]["receiver"] = engine;
   }
-  while (by_number.size() > given_up_per_page) by_number.erase(std::prev(by_number.end()));
+  while (by_number.size() > dead_letters_per_page) by_number.erase(std::prev(by_number.end()));
   for (auto& [number, item] : by_number) answer["messages"].push_back(std::move(item));
-  if (by_number.size() == given_up_per_page) answer["continue_after"] = by_number.rbegin()->first;
+  if (by_number.size() == dead_letters_per_page) answer["continue_after"] = by_number.rbegin()->first;
   return answer;
 }
 
 bool holds_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
   return holds_for_siblings(n, engine, deleted, internal::row_kind::unsent) ||
-         holds_for_siblings(n, engine, deleted, internal::row_kind::given_up);
+         holds_for_siblings(n, engine, deleted, internal::row_kind::dead_letter);
 }
 
 void await_forwarded_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
@@ -169,15 +172,15 @@ bool has_undelivered(node& n, const identity& engine) {
   return has_stored_call(n, engine, [](const envelope&) { return true; });
 }
 
-std::optional<internal::key_spread> spread_of(node& n, const identity& engine) {
+std::optional<internal::resharding_state> spread_of(node& n, const identity& engine) {
   const auto disk = n.core()->durable->disk();
-  return disk ? stored_spread(internal::rows_of(*disk, engine)) : std::nullopt;
+  return disk ? stored_resharding(internal::rows_of(*disk, engine)) : std::nullopt;
 }
 
-expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
+expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
   HANSE_TRY(const auto stored, stored_engines(n));
   HANSE_TRY(const auto running, n.local_engines());
-  std::vector<engine_troubles> all;
+  std::vector<engine_problems> all;
   for (const auto& e : stored) {
     auto& troubles = all.emplace_back();
     const auto entry = std::ranges::find(running, e.id, &engine_entry::id);
@@ -199,7 +202,7 @@ expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
     if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, read_machine));
     HANSE_TRY(troubles.retired_receivers, internal::retired_receivers_of(*n.core(), e.id));
     HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
-    HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, conversations_examined));
+    HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, workflows_examined));
   }
   return all;
 }

@@ -4,14 +4,14 @@
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
 #include "hanse/common/control/control_backend.hpp"
-#include "hanse/protocols/turn/internal/key_spread.hpp"
+#include "hanse/protocols/turn/internal/resharding_state.hpp"
 
 #include <set>
 
 namespace hanse::app {
 
 /// Describes a given-up message without its body.
-nlohmann::json describe_given_up(const given_up_message& m);
+nlohmann::json describe_dead_letter(const given_up_message& m);
 nlohmann::json describe_failed(const failed_object& turn);
 
 /// Returns a page of an engine's failed messages: those that were set aside, then those that were given up or hold
@@ -37,10 +37,10 @@ std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine
 bool has_undelivered(node& n, const identity& engine);
 
 /// Returns the last change that an engine has stored, also if it does not run.
-std::optional<internal::key_spread> spread_of(node& n, const identity& engine);
+std::optional<internal::resharding_state> spread_of(node& n, const identity& engine);
 
 /// What a durable engine cannot get on with by itself.
-struct engine_troubles {
+struct engine_problems {
   std::string name; ///< its identity if it does not run
   bool has_given_up = false;
   std::uint64_t used_bytes = 0, quota_bytes = 0; ///< the quota is 0 if it does not run
@@ -51,6 +51,6 @@ struct engine_troubles {
   std::vector<internal::missing_cause> missing_causes;
   expected<unit> resharding = ok(); ///< the error that keeps it from beginning
 };
-expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
+expected<std::vector<engine_problems>> troubles_of_engines(node& n);
 
 } // namespace hanse::app

@@ -13,10 +13,10 @@ using nlohmann::json;
 namespace {
 
 constexpr std::size_t objects_per_page = 128;           ///< their list fits a message to an operator's node
-constexpr std::size_t conversations_per_page = 6;       ///< likewise, although each may wait for a thousand engines
+constexpr std::size_t workflows_per_page = 6;           ///< likewise, although each may wait for a thousand engines
 constexpr std::size_t state_bytes_per_page = 64 * 1024; ///< then a page takes no further state
 
-json describe_conversation(const waiting_conversation& c) {
+json describe_workflow(const waiting_conversation& c) {
   return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for, unreached);
 }
 
@@ -78,10 +78,10 @@ control_result list_object_states(node& n, const identity& engine, const std::st
 }
 
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after) {
-  HANSE_TRY(const auto waiting, waiting_conversations(n, engine, after, conversations_per_page));
+  HANSE_TRY(const auto waiting, waiting_conversations(n, engine, after, workflows_per_page));
   json answer{{"conversations", json::array()}};
-  for (const auto& c : waiting) answer["conversations"].push_back(describe_conversation(c));
-  if (waiting.size() == conversations_per_page) answer["continue_after"] = waiting.back().number;
+  for (const auto& c : waiting) answer["conversations"].push_back(describe_workflow(c));
+  if (waiting.size() == workflows_per_page) answer["continue_after"] = waiting.back().number;
   return answer;
 }
 
@@ -100,7 +100,7 @@ control_result show_object(node& n, const identity& engine, const std::string& k
   }
   if (found.failed) answer["failed"] = describe_failed(*found.failed);
   for (const auto& t : found.timers) answer["timers"].push_back(HANSE_MEMBERS(t, name, handler, due_ms));
-  for (const auto& c : found.conversations) answer["conversations"].push_back(describe_conversation(c));
+  for (const auto& c : found.conversations) answer["conversations"].push_back(describe_workflow(c));
   if (erases) {
     HANSE_CHECK(erase_object(n, engine, key));
     answer["erased"] = true;

@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t replaced_files_max = 32; ///< of one engine; a nightly script must not fill the disk
-constexpr std::uint32_t state_check_patience_ms = 5000;
+constexpr std::uint32_t state_check_timeout_ms = 5000;
 constexpr time_ms unfinished_import_ms = 600'000;
 
 const past_export* export_of(const std::string& key_digest, const std::vector<past_export>& exports) {
@@ -34,7 +34,7 @@ expected<unit> check_type(node& n, const engine_entry& engine, const object_stat
   auto question =
       note_to(n.id(), engine.id, description, shared_bytes{internal::encode_array("?", object.key, object.state)});
   question.message.kind = message_kind::ask;
-  question.message.ttl_ms = state_check_patience_ms;
+  question.message.ttl_ms = state_check_timeout_ms;
   if (question.message.body.size() > body_size_max) return errc::too_long;
   if (const auto fault = n.send(std::move(question)).get().fault) return error{fault->code, fault->detail};
   return ok();
@@ -99,8 +99,8 @@ expected<fs::path> save_replaced_states(node& n, const identity& engine, const s
 
 /// An object may have come from a sibling since its export.
 std::vector<identity> with_siblings(node& n, const identity& engine) {
-  const auto spread = spread_of(n, engine);
-  auto engines = spread ? spread->siblings : std::vector<identity>{};
+  const auto resharding = spread_of(n, engine);
+  auto engines = resharding ? resharding->siblings : std::vector<identity>{};
   engines.push_back(engine);
   return engines;
 }

@@ -1,7 +1,7 @@
 #include "hanse/program/runtime/simulation/engine_watch.hpp"
 
 #include "hanse/actors/engine/bodies/type_names.hpp"
-#include "hanse/lab/record/body_in_words.hpp"
+#include "hanse/lab/record/body_summary.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
 #include "hanse/program/runtime/simulation/picture_recorder.hpp"
 

@@ -3,7 +3,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_document.hpp"
-#include "hanse/lab/record/body_in_words.hpp"
+#include "hanse/lab/record/body_summary.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -14,7 +14,7 @@
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
-#include "hanse/lab/record/body_in_words.hpp"
+#include "hanse/lab/record/body_summary.hpp"
 #include "hanse/lab/record/run_record.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"

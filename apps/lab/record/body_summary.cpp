@@ -1,0 +1,62 @@
+#include "hanse/lab/record/body_summary.hpp"
+
+#include "hanse/common/base/text_table.hpp"
+#include "hanse/common/json/body_text.hpp"
+#include "hanse/common/json/json_document.hpp"
+#include "hanse/protocols/signed/evidence.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+constexpr std::size_t body_words_max = 2000; // characters; more: a trace takes more memory
+
+void append_in_words(std::string& out, byte_view value) {
+  msgpack_reader in{value, value.size()};
+  in.allow_arguments();
+  if (in.peek() == token_kind::array) {
+    out += '[';
+    for (std::size_t i = 0, count = in.array(codec_tokens_max); i < count && out.size() <= body_words_max; ++i) {
+      if (i > 0) out += ',';
+      append_in_words(out, in.raw());
+    }
+    out += ']';
+    return;
+  }
+  if (in.peek() == token_kind::unsigned_integer) {
+    out += std::to_string(in.unsigned_integer());
+    return;
+  }
+  const auto inside = in.peek() == token_kind::blob ? look_into_signed(in.blob(value.size())) : std::nullopt;
+  if (inside && out.size() <= body_words_max) {
+    out += std::string{inside->type} + ' ';
+    return append_in_words(out, inside->content);
+  }
+  if (const auto plain = body_to_json(value)) out += to_line(*plain);
+}
+
+} // namespace
+
+std::optional<signed_outline> look_into_signed(byte_view wire) {
+  msgpack_reader in{wire, wire.size()};
+  in.array_exactly(6);
+  const auto format = in.text(signed_label_size_max), type = in.text(signed_label_size_max);
+  in.text(signed_label_size_max);
+  signed_outline found{type, in.blob(wire.size())};
+  if (!in.good() || !format.starts_with("hanse-signed-") || !check_values(found.content)) return std::nullopt;
+  in.raw(); // the group
+  found.members = in.array(wire.size());
+  for (std::size_t i = 0; i < found.members; ++i)
+    if (!in.nil() && !in.raw().empty()) ++found.signers;
+  return found;
+}
+
+std::string body_in_words(byte_view arguments) {
+  if (!check_values(arguments)) return size_text(arguments.size());
+  std::string words;
+  append_in_words(words, arguments);
+  return printable(words, body_words_max);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,28 @@
+// Finds what is remarkable in a run: which steps followed each other at a node, with which values, and under which
+// fault. It knows nothing of the protocol. A search keeps the runs that show something new, and aims faults there.
+#pragma once
+
+#include "hanse/lab/record/run_journal.hpp"
+
+namespace hanse::sim {
+
+/// A moment at which a run had a feature. Its step is that a node sent or received a message, or reported an event.
+struct coverage_point {
+  std::uint64_t feature = 0; ///< the same in every run, and for all nodes of a group
+  std::uint64_t step = 0;    ///< identifies the kind and name of the step, which many features share
+  time_ms at = 0;            ///< in the time of the schedule
+  std::uint32_t node = 0, peer = any_node;
+  std::string handler = {}; ///< of the message that the node has sent, if the step is that
+  std::uint64_t count = 0;  ///< how often the run had the feature
+};
+
+/// Returns the time from which the scenario's rule `asynchrony` bounds the delays, if it has one.
+std::optional<time_ms> synchronous_from(const scenario& s);
+
+/// Returns when the faults of a search end. A system needs calm time to show what it has lost.
+time_ms calm_from(const scenario& s);
+
+/// Returns one seeded occurrence of each feature that a traced run had before `calm_from`.
+std::vector<coverage_point> coverage_points_of(const app::run_history& run, const scenario& s, std::uint64_t seed);
+
+} // namespace hanse::sim

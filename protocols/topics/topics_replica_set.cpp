@@ -1,0 +1,221 @@
+// The topics of a node: which members keep them, and what the host of a topic's log needs to know.
+#include "hanse/protocols/topics/internal/topics_state.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+using internal::statement_kind;
+
+namespace {
+
+constexpr std::uint32_t keepings_awaited_tries = 4; ///< a first event waits for so many questions
+
+} // namespace
+
+const identity& internal::log_mark() {
+  static const auto mark = identity::trusted(identity_kind::composite, blake2b_256(as_byte_view("hanse-log-v1")).bytes);
+  return mark;
+}
+
+// --- what the statements mean ---
+
+// A keeper with a disk still counts after it was removed for its silence, because it may return with its log.
+// A keeper that has left counts again only when it is back.
+bool topics::impl::is_valid(const topic_keeping& k) const {
+  const auto d = domains_.find(k.domain);
+  if (d == domains_.end()) return false;
+  if (k.by == self_ || d->second.members.contains(k.by)) return true;
+  const auto& view = d->second.view;
+  return k.has_disk && view.level_of && view.level_of(k.by) != topic_level_none &&
+         std::ranges::count(view.departed_voluntarily, k.by) == 0;
+}
+
+std::vector<topic_keeping> topics::keepings(const identity& topic) const {
+  std::vector<topic_keeping> valid;
+  const auto* advert = find(topic);
+  const auto all = advert ? impl_->keepings_.find({advert->value.domain, topic}) : impl_->keepings_.end();
+  if (all == impl_->keepings_.end()) return valid;
+  for (const auto& [member, k] : all->second)
+    if (impl_->is_valid(k.value)) valid.push_back(k.value);
+  return valid;
+}
+
+bool topics::impl::knows_keepers(const domain_state& d, time_ms now) const {
+  const auto is_asked = [](const auto& m) {
+    const auto& theirs = m.second.statements[statement_kind::keepings];
+    return theirs.digest && theirs.tries <= keepings_awaited_tries;
+  };
+  const auto is_heard = [](const auto& m) { return m.second.roster_ms.has_value(); };
+  if (d.statements[statement_kind::keepings].differs && std::ranges::any_of(d.members, is_asked)) return false;
+  return now >= d.began_ms + config_.roster_wait_ms || d.members.empty() || std::ranges::any_of(d.members, is_heard);
+}
+
+bool topics::knows_keepers(const identity& domain, time_ms now) const {
+  const auto d = impl_->domains_.find(domain);
+  return d == impl_->domains_.end() || impl_->knows_keepers(d->second, now);
+}
+
+bool topics::may_miss_keepers(const identity& domain) const {
+  const auto is_out_of_touch = [](const auto& member) {
+    const auto& m = member.second;
+    return m.is_distant ? m.is_away : !m.roster_ms || m.down_ms.has_value();
+  };
+  const auto d = impl_->domains_.find(domain);
+  return d != impl_->domains_.end() && (d->second.statements[statement_kind::keepings].differs ||
+                                        std::ranges::any_of(d->second.members, is_out_of_touch));
+}
+
+keeper_agreement topics::agreement_on_keepers(const identity& domain, time_ms since_ms) const {
+  const auto d = impl_->domains_.find(domain);
+  if (d == impl_->domains_.end()) return keeper_agreement::none;
+  const auto agrees = [since_ms](const auto& member) {
+    const auto& theirs = member.second.statements[statement_kind::keepings];
+    return member.second.roster_ms >= since_ms && !theirs.digest && !theirs.is_unanswered;
+  };
+  if (std::ranges::all_of(d->second.members, agrees)) return keeper_agreement::all;
+  return std::ranges::any_of(d->second.members, agrees) ? keeper_agreement::some : keeper_agreement::none;
+}
+
+void topics::impl::review(const instance& i, topics_effects& out) const {
+  if (keepings_.contains({i.domain, i.topic})) out.emplace_back(topic_review{i.topic});
+}
+
+// --- statements of this node ---
+
+bool topics::impl::store_keeping(signed_topic_keeping keeping) {
+  const auto k = keeping.value;
+  const auto of_topic = keepings_.find({k.domain, k.topic});
+  const bool is_new = of_topic == keepings_.end() || !of_topic->second.contains(k.by);
+  if (is_new && !keeping_shares_.take(k.by == self_ ? identity{} : k.by)) return false;
+  keepings_[{k.domain, k.topic}].insert_or_assign(k.by, std::move(keeping));
+  note_change(statement_kind::keepings, k.domain);
+  return true;
+}
+
+expected<unit> topics::keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
+                            bool gets_files, const key_pair& key, time_ms now, topics_effects& out) {
+  const auto* advert = find(topic);
+  const auto d = advert ? impl_->domains_.find(advert->value.domain) : impl_->domains_.end();
+  if (d == impl_->domains_.end()) return error{errc::not_found, "this node is not in the topic's domain"};
+  topic_keeping k{
+      impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{}),
+      gets_files};
+  bool has_kept = false, has_other_replica = false;
+  for (const auto& earlier : keepings(topic)) {
+    (earlier.by == k.by ? has_kept : has_other_replica) |= earlier.keeps;
+    if (earlier.by != k.by) continue;
+    k.at_ms = internal::rising_number::after(earlier.at_ms, now);
+    k.gets_files = k.keeps && (gets_files || earlier.gets_files);
+  }
+  const auto inherited_ms = erased_by_ending(topic, false);
+  const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic));
+  const auto follow_keeping = [&](replica_record& r) {
+    if (k.keeps && !has_kept) {
+      r.erased_ms = inherited_ms;
+      r.removed_ms = removed_ms;
+    }
+    if (k.keeps) return;
+    if (has_kept) r.erased_ms = has_other_replica ? 0 : now;
+    r.holes.clear();
+    r.linked.reset();
+  };
+  if (k.keeps) k.at_ms = std::max(k.at_ms, inherited_ms + 1);
+  const auto statement = sign(k, key);
+  if (!impl_->store_keeping(statement)) return error{errc::table_full, "the log replicas of topics"};
+  HANSE_CHECK(update_replica_record(topic, follow_keeping, key, now, out));
+  out.emplace_back(topic_kept{statement});
+  for (const auto& [id, m] : d->second.members)
+    if (!m.is_distant && m.topics.contains(internal::log_mark()))
+      impl_->send_statements(statement_kind::keepings, id, d->first, internal::statements_purpose::news,
+                             {statement.wire}, out);
+  return ok();
+}
+
+expected<unit> topics::restore_keeping(byte_view wire) {
+  HANSE_TRY(auto keeping, decode_topic_keeping(wire));
+  if (!impl_->store_keeping(std::move(keeping))) return error{errc::table_full, "the log replicas of topics"};
+  return ok();
+}
+
+// --- statements of other nodes ---
+
+std::vector<byte_view> topics::impl::valid_keepings(const identity& domain) const {
+  std::vector<byte_view> wires;
+  for (auto i = keepings_.lower_bound({domain, identity{}}); i != keepings_.end() && i->first.first == domain; ++i)
+    for (const auto& [member, k] : i->second)
+      if (is_valid(k.value)) wires.emplace_back(k.wire);
+  return wires;
+}
+
+expected<internal::statement_fate> topics::impl::take_keeping(const identity& domain, byte_view wire,
+                                                              topics_effects& out) {
+  using enum internal::statement_fate;
+  HANSE_TRY(const auto claim, read_unverified_keeping(wire));
+  if (claim.domain != domain) return ignored;
+  if (!is_valid(claim)) return too_early; // the admission of its signer may be on its way
+  const auto all = keepings_.find({domain, claim.topic});
+  if (all != keepings_.end() && all->second.contains(claim.by) && all->second.at(claim.by).value.at_ms >= claim.at_ms)
+    return ignored;
+  HANSE_TRY(const auto keeping, decode_topic_keeping(wire));
+  if (!store_keeping(keeping)) return ignored;
+  out.emplace_back(topic_kept{keeping});
+  return taken;
+}
+
+// --- for the host of a log ---
+
+topic_company topics::company_of(const identity& topic) const {
+  const auto it = impl_->instances_.find(topic);
+  if (it == impl_->instances_.end()) return {};
+  const auto& i = *it->second;
+  topic_company company{*i.subscribers, !i.publishers.empty(), i.multicast.joined()};
+  const auto& members = impl_->domains_.at(i.domain).members;
+  for (const auto& node : i.spread->neighbours())
+    if (const auto m = members.find(node);
+        m != members.end() && !m->second.down_ms && m->second.topics.contains(internal::log_mark()))
+      company.near.push_back(node);
+  return company;
+}
+
+bool topics::lacks_logs(const identity& topic, const identity& node) const {
+  const auto* advert = find(topic);
+  const auto* d = advert ? impl_->domain_with(advert->value.domain, node) : nullptr;
+  return d && d->members.at(node).topics.contains(topic) && !d->members.at(node).topics.contains(internal::log_mark());
+}
+
+// A node that may publish gains nothing by lying about who else could.
+bool topics::may_vouch(const identity& topic, const identity& node) const {
+  const auto* advert = find(topic);
+  const auto* d = advert ? impl_->domain_with(advert->value.domain, node) : nullptr;
+  return d && (may_publish(topic, node) || (d->view.level_of && d->view.level_of(node) <= d->view.remove_level_max));
+}
+
+bool topics::is_uninvited(const identity& topic, subscriber_token token, const identity& publisher) const {
+  const auto it = impl_->instances_.find(topic);
+  return it != impl_->instances_.end() && it->second->led_by_name.contains(token) && may_publish(topic, publisher) &&
+         impl_->is_uninvited(*it->second, publisher);
+}
+
+void topics::rely_on_log(const identity& topic, std::function<std::uint64_t(const chain_key&)> top_of) {
+  if (const auto it = impl_->instances_.find(topic); it != impl_->instances_.end())
+    it->second->multicast.rely_on_log(std::move(top_of));
+}
+
+void topics::follow_log(const identity& topic, const logged_events& events, time_ms now, topics_effects& out) {
+  const auto it = impl_->instances_.find(topic);
+  if (it == impl_->instances_.end()) return;
+  it->second->multicast.follow_log(events, now, it->second->effects);
+  impl_->perform(*it->second, now, out);
+}
+
+std::vector<multicast_deliver> topics::stored_events(const identity& topic) const {
+  const auto it = impl_->instances_.find(topic);
+  return it == impl_->instances_.end() ? std::vector<multicast_deliver>{} : it->second->multicast.stored_events();
+}
+
+void topics::tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const {
+  impl::wrap(to, topic, internal::topics_channel::log, body, out);
+}
+
+} // namespace hanse

@@ -1,0 +1,206 @@
+// See internal/workflows.hpp.
+#include "hanse/protocols/turn/internal/workflows.hpp"
+
+namespace hanse::internal {
+namespace {
+
+using heard = workflow_row::heard;
+using stage = workflow_row::stage;
+
+constexpr std::size_t workflows_inquired_at_once = 64;
+constexpr time_ms inquiry_step_ms = 50; ///< between two such parts of a round
+
+question_outcome missing_outcome(const workflow_row& row, std::size_t index) {
+  const auto* why = row.at == stage::has_enough  ? " had not answered when the others decided"
+                    : row.at == stage::was_ended ? " had not answered when an operator ended the wait"
+                                                 : " has not answered before the timeout";
+  return {
+      fault_of({errc::in_doubt, to_short_string(row.asked[index]) + why + ", and may have handled the durable call"})};
+}
+
+} // namespace
+
+expected<std::vector<post>> workflows::begin(std::uint64_t number, conversation_plan plan,
+                                             const object_message& continuation) {
+  const auto count = plan.questions.size();
+  if (count > questions_max)
+    return error{errc::too_long,
+                 "a workflow waits for at most " + std::to_string(questions_max) + " durable calls at once"};
+  if (plan.enough && (*plan.enough == 0 || *plan.enough > count))
+    return error{errc::bad_value, "a workflow cannot wait for " + std::to_string(*plan.enough) + " answers to " +
+                                      std::to_string(count) + " durable calls"};
+  workflow_row row{continuation.key, static_cast<std::uint32_t>(plan.enough.value_or(0))};
+  row.outcomes.resize(count);
+  row.asked.reserve(count);
+  std::vector<post> posts;
+  posts.reserve(count);
+  for (auto& question : plan.questions) {
+    const question_id id{number, static_cast<std::uint32_t>(posts.size())};
+    auto body = hanse::encode(call_header{.sender = actor_address{}, .handler = question.handler, .question = id});
+    append(body, question.arguments);
+    auto& p = posts.emplace_back(note_to({}, question.to, question.protocol, shared_bytes{std::move(body)}));
+    p.message.kind = message_kind::ask;
+    p.reliable = p.is_patient = true;
+    if (!question.to) return error{errc::bad_value, "a durable call needs the identity of an engine"};
+    row.asked.push_back(question.to);
+  }
+  const auto timer = object_timer(row.key, object_part::conversation, sortable(number));
+  rows_.turn.try_emplace(row_key(row_kind::timer, timer)); // the number is new, so the disk has no timer to replace
+  HANSE_CHECK(timers_.set(timer, count == 0 ? 0 : plan.timeout_ms, encode(continuation)));
+  state_.replace(workflow_key(number), 0, encode(row));
+  inquiry_ms_ = std::min(inquiry_ms_, now() + inquiry_pause_ms_);
+  return posts;
+}
+
+expected<workflows::open_workflow> workflows::load(std::uint64_t number) const {
+  HANSE_TRY(const auto stored, rows_.get(workflow_key(number)));
+  if (stored.empty()) return error{errc::not_found, "no waiting workflow has the number " + std::to_string(number)};
+  HANSE_TRY(auto row, decode_workflow_row(stored));
+  return open_workflow{number, std::move(row), stored.size()};
+}
+
+void workflows::store(const open_workflow& c) {
+  state_.replace(workflow_key(c.number), c.stored_size, encode(c.row));
+}
+
+void workflows::put_outcome(open_workflow& c, std::size_t index, const question_outcome& outcome) {
+  c.row.outcomes[index] = outcome.fault ? heard::error : heard::answer;
+  state_.replace(outcome_key(c.number, index), 0, encode(outcome));
+}
+
+expected<bool> workflows::take_outcome(const question_id& question, const identity& from,
+                                       const question_outcome& outcome) {
+  auto loaded = load(question.conversation);
+  if (loaded.code() == errc::not_found) return false;
+  HANSE_TRY(auto c, std::move(loaded));
+  const auto i = question.index;
+  if (i >= c.row.asked.size() || c.row.asked[i] != from || c.row.outcomes[i] != heard::nothing) return false;
+  put_outcome(c, i, outcome);
+  if (c.row.at == stage::waits && c.row.is_complete()) {
+    c.row.at = stage::has_enough;
+    follow_open_calls(c, durable_call_notice::parting);
+  }
+  store(c);
+  if (!c.row.is_complete()) return true;
+  const auto name = c.timer();
+  HANSE_TRY(const auto timer, state_.read_timer(name));
+  HANSE_CHECK(timers_.set_at_once(name, timer.body.view()));
+  return true;
+}
+
+expected<bool> workflows::waits_for(const question_id& question) const {
+  auto loaded = load(question.conversation);
+  if (loaded.code() == errc::not_found) return false;
+  HANSE_TRY(const auto c, std::move(loaded));
+  return c.row.at == stage::waits && question.index < c.row.asked.size() &&
+         c.row.outcomes[question.index] == heard::nothing;
+}
+
+// --- the end of a wait ---
+
+/// Returns whether it has sent any notice.
+bool workflows::follow_open_calls(const open_workflow& c, durable_call_notice what) {
+  bool has_sent = false;
+  for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] != heard::nothing || deaf_engines_.contains(c.row.asked[i])) continue;
+    send_first_(notice_about(c.row.asked[i], {c.number, i}, what), c.row.key);
+    has_sent = true;
+  }
+  return has_sent;
+}
+
+/// The outbox is no part of a turn, so the turn must be one that cannot be undone.
+expected<unit> workflows::withdraw(open_workflow c, stage why, byte_view continuation) {
+  for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] != heard::nothing) continue;
+    HANSE_TRY(const auto may_have_arrived, outbox_->withdraw(c.row.asked[i], {c.number, i}));
+    if (!may_have_arrived) put_outcome(c, i, {withdrawal()});
+  }
+  c.row.at = why;
+  store(c);
+  if (!follow_open_calls(c, durable_call_notice::recall) || c.row.is_complete())
+    return timers_.set_at_once(c.timer(), continuation);
+  const auto waited_ms = now() - std::min(now(), c.number / 1000);
+  return timers_.set(c.timer(), std::clamp(waited_ms / 4, recall_wait_min_ms, recall_wait_max_ms), continuation);
+}
+
+expected<unit> workflows::cut_short(std::uint64_t number) {
+  HANSE_TRY(auto c, load(number));
+  HANSE_TRY(const auto timer, state_.read_timer(c.timer()));
+  if (c.row.at != stage::waits) return timers_.set_at_once(c.timer(), timer.body.view());
+  return withdraw(std::move(c), stage::was_ended, timer.body.view());
+}
+
+expected<std::optional<std::vector<question_outcome>>> workflows::finish(std::uint64_t number, byte_view continuation) {
+  HANSE_TRY(auto c, load(number));
+  if (c.row.at == stage::waits && !c.row.is_complete()) {
+    HANSE_CHECK(withdraw(std::move(c), stage::timed_out, continuation));
+    return std::optional<std::vector<question_outcome>>{};
+  }
+  HANSE_TRY(auto outcomes, erase(c));
+  return std::optional{std::move(outcomes)};
+}
+
+/// An object that ends in the turn of its questions has never waited for them, and they are not sent yet.
+expected<unit> workflows::abandon(std::uint64_t number) {
+  HANSE_TRY(const auto c, load(number));
+  if (c.row.at == stage::waits && !rows_.turn.contains(workflow_key(number)))
+    follow_open_calls(c, durable_call_notice::parting);
+  HANSE_CHECK(erase(c));
+  return ok();
+}
+
+expected<std::vector<question_outcome>> workflows::erase(const open_workflow& c) {
+  state_.replace(workflow_key(c.number), c.stored_size, {});
+  std::vector<question_outcome> outcomes;
+  outcomes.reserve(c.row.asked.size());
+  for (std::size_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] == heard::nothing) {
+      outcomes.push_back(missing_outcome(c.row, i));
+      continue;
+    }
+    auto key = outcome_key(c.number, i);
+    HANSE_TRY(const auto value, rows_.get(key));
+    HANSE_TRY(outcomes.emplace_back(), decode_question_outcome(value));
+    state_.replace(std::move(key), value.size(), {});
+  }
+  return outcomes;
+}
+
+// --- inquiries ---
+
+void workflows::note_reply(const identity& asked, byte_view reply) {
+  if (promises_notices(reply)) {
+    deaf_engines_.erase(asked);
+    return;
+  }
+  if (deaf_engines_.size() >= deaf_engines_max) deaf_engines_.erase(deaf_engines_.begin());
+  deaf_engines_.insert(asked);
+}
+
+/// The questions of an open turn are not in the outbox yet, and nobody has heard of them.
+expected<std::vector<post>> workflows::inquire() {
+  std::vector<post> inquiries;
+  if (now() < inquiry_ms_) return inquiries;
+  const auto prefix = row_key(row_kind::workflow);
+  HANSE_TRY(const auto page, rows_.scan(prefix, workflow_key(inquired_) + '\0', workflows_inquired_at_once));
+  const bool is_any_waiting = inquired_ != 0 || !page.empty() || !rows_.turn.empty();
+  for (const auto& [key, value] : page) {
+    inquired_ = from_sortable(key.substr(1));
+    HANSE_TRY(const auto row, decode_workflow_row(value));
+    if (inquired_ > inquire_up_to_ || row.at != stage::waits || rows_.turn.contains(key)) continue;
+    for (std::uint32_t i = 0; i < row.asked.size(); ++i)
+      if (row.outcomes[i] == heard::nothing && !outbox_->has_durable_call(row.asked[i], {inquired_, i}) &&
+          !deaf_engines_.contains(row.asked[i]))
+        inquiries.push_back(notice_about(row.asked[i], {inquired_, i}, durable_call_notice::inquiry));
+  }
+  inquiry_ms_ = now() + inquiry_step_ms;
+  if (page.size() == workflows_inquired_at_once && inquired_ <= inquire_up_to_) return inquiries;
+  inquiry_ms_ = is_any_waiting ? now() + inquiry_pause_ms_ : UINT64_MAX;
+  inquiry_pause_ms_ = std::min(2 * inquiry_pause_ms_, inquiry_pause_max_ms);
+  inquire_up_to_ = std::max<std::uint64_t>(now_us_, inquired_);
+  inquired_ = 0;
+  return inquiries;
+}
+
+} // namespace hanse::internal
