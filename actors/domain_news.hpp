@@ -1,5 +1,6 @@
-// Carries a domain's news in a file, between sites that have no connection: members, values, kept events and chosen
-// content. docs/guide/offline.md shows how. These functions wait for the node's actors, so actors must not call them.
+// Carries a domain's changes, its *news*, in a sync file, between sites that have no connection: members, values, kept
+// events and chosen content. docs/guide/offline.md shows how. These functions wait for the node's actors, so actors
+// must not call them.
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"

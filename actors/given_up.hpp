@@ -1,5 +1,6 @@
-// The reliable messages that a durable engine has given up, for operators. docs/guide/durable.md says when that
-// happens. These functions wait for the disk, so actors must not call them. An engine uses its durable_context.
+// Dead letters, for operators: the reliable messages that a durable engine has given up. docs/guide/durable.md says
+// when that happens. These functions wait for the disk, so actors must not call them. An engine uses its
+// durable_context.
 #pragma once
 
 #include "hanse/actors/node.hpp"

@@ -31,7 +31,7 @@ expected<std::pair<time_ms, internal::object_message>> read_object_timer(byte_vi
   return std::pair{timer.due_ms, std::move(message)};
 }
 
-/// Adds nothing if the conversation has ended since its number was read.
+/// Adds nothing if the workflow has ended since its number was read.
 expected<unit> add_workflow(std::vector<waiting_conversation>& to, const internal::turn_rows& rows,
                             durable_engine* running, std::uint64_t number) {
   HANSE_TRY(const auto stored, rows.get(internal::workflow_key(number)));

@@ -72,7 +72,7 @@ void durable_context::hold_failed_objects() const {
   use_objects([](turn_objects& objects, turn_machine&) { return objects.hold_failed(); }, &*engine_);
 }
 
-// --- conversations ---
+// --- workflows ---
 
 conversation conversation::within(std::chrono::milliseconds timeout) && {
   plan_.timeout_ms = delay_in_ms(timeout);

@@ -50,7 +50,7 @@ caf::result<void> result_of(const caf::expected<void>& done) {
   return done ? caf::result<void>{} : caf::result<void>{done.error()};
 }
 
-/// Asks a desk, and waits for its answer.
+/// Asks a spawn server, and waits for its answer.
 template <class... Results, class... Ts>
 caf::expected<std::tuple<Results...>> ask_spawn_server(const caf::actor& spawn_server, caf::timespan timeout,
                                                        Ts&&... xs) {

@@ -73,7 +73,7 @@ caf::actor start_spawn_server(const node_core& core, std::shared_ptr<port_table>
                       const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {
               try {
                 return system.spawn<caf::strong_actor_ptr>(type, std::move(arguments), nullptr, true, &wanted);
-              } catch (const std::exception& thrown) { // the desk must outlive the constructor of an actor
+              } catch (const std::exception& thrown) { // the spawn server must outlive the constructor of an actor
                 return caf::make_error(caf::sec::runtime_error, std::string{thrown.what()});
               }
             }};

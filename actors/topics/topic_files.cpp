@@ -1,4 +1,4 @@
-// What the topics give to a file that carries a domain's news, and take from one. See domain_news.hpp.
+// What the topics give to a sync file, and take from one. See domain_news.hpp.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

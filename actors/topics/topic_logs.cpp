@@ -14,7 +14,7 @@ using internal::live_origin;
 
 namespace {
 
-/// How long an unused log stays open after it was offered. One keeper's confirmation ends the offer, but a new keeper
+/// How long an unused log stays open after it was offered. One replica's confirmation ends the offer, but a new replica
 /// may still want the events that the others have dropped.
 constexpr time_ms offer_min_ms = 10'000;
 
@@ -118,7 +118,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   HANSE_CHECK(
       shell_.machine().keep(topic, after, shell_.memory_.outlives_node, false, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
-  // The last keeper erases up to the latest event that it has had. Its own clock could reach into later events.
+  // The last replica erases up to the latest event that it has had. Its own clock could reach into later events.
   if (const auto* kept = after ? nullptr : touch(topic)) {
     HANSE_TRY(const auto latest_ms, kept->log().latest_date());
     const auto until_ms = std::clamp<time_ms>(std::max(erased_ms, latest_ms), 1, shell_.now() + clock_skew_max_ms);
@@ -308,7 +308,7 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
 }
 
 /// Returns the events that this node has stored outside of a log. It has not stored the events of other nodes on which
-/// they depend, so those become gaps here. A keeper gets them from other logs.
+/// they depend, so those become gaps here. A replica gets them from other logs.
 std::vector<multicast_deliver> topic_shell::logs::restore_unlogged(const identity& topic, kept_topic& log) {
   auto events = shell_.unlogged_.events_of(topic);
   std::map<chain_key, std::uint64_t> causes;
@@ -411,8 +411,8 @@ void topic_shell::logs::return_to_multicast(const identity& topic, const interna
   }
 }
 
-/// Erases the log of a topic that was removed, or whose last keeper has ended. Events that no keeper has got stay for
-/// a week, because the statement of a new keeper may be on its way.
+/// Erases the log of a topic that was removed, or whose last replica has ended. Events that no replica has got stay for
+/// a week, because the statement of a new replica may be on its way.
 void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) return;

@@ -17,7 +17,8 @@ public:
   /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
   expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
 
-  /// Records that this keeper reads sync files, so that the keepers that it has no link with may stay absent for good.
+  /// Records that this replica reads sync files, so that the replicas that it has no link with may stay absent for
+  /// good.
   void note_sync_file(const identity& topic);
 
   /// Lets the next `flush` look whether a topic needs a log, and who reads it.
@@ -39,7 +40,7 @@ public:
   /// Closes a settled log at once if it has no user, so that its place is free.
   void close_if_unused(const identity& topic);
 
-  bool keeps(const identity& topic) const; ///< whether this node has the open log of a keeper
+  bool keeps(const identity& topic) const; ///< whether this node has the open log of a replica
 
   /// The machine's clock was set ahead.
   void note_clock_step(time_ms step_ms);
@@ -68,10 +69,10 @@ public:
   void flush();
   time_ms next_timer() const;
 
-  /// For a node that stops. Returns whether it should wait for a keeper.
+  /// For a node that stops. Returns whether it should wait for a replica.
   bool hand_over();
   bool are_committed() const;
-  std::uint64_t events_only_in_memory() const; ///< that were published here, and that no keeper has
+  std::uint64_t events_only_in_memory() const; ///< that were published here, and that no replica has
 
   void describe(const identity& topic, topic_report& report) const;
 
@@ -87,7 +88,7 @@ private:
     time_ms opened_ms = 0;
     std::optional<live_run> run = {};
     std::vector<std::function<void()>> after_next_commit = {};
-    std::optional<std::pair<bool, std::vector<chain_range>>> recorded = {}; ///< whether it was healing, and its holes
+    std::optional<std::pair<bool, std::vector<chain_range>>> recorded = {}; ///< `is_repairing`, and its holes
     time_ms due_ms = UINT64_MAX, offers_until_ms = 0;
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
     bool has_told_heads = false;         ///< to the multicast
@@ -121,7 +122,7 @@ private:
   std::map<identity, std::vector<internal::log_label>> closed_;
   std::map<identity, topic_retention> requested_replicas_; ///< to keep topics whose domain is not known yet
   std::set<identity> unreviewed_, touched_;
-  /// The keepers to which each log was offered since the start, with the times of their statements.
+  /// The replicas to which each log was offered since the start, with the times of their statements.
   std::map<identity, std::map<identity, time_ms>> offered_to_;
   std::set<std::pair<time_ms, identity>> timers_;
   std::set<std::pair<time_ms, identity>> expiries_; ///< when closed logs have events to drop

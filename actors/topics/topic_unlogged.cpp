@@ -1,5 +1,5 @@
 // The events that this node has published outside of a log. A node that is out of touch with a member cannot
-// tell whether a topic is kept, and publishers of a topic without a keeper must not wait. See topic_shell.hpp.
+// tell whether a topic is kept, and publishers of a topic without a replica must not wait. See topic_shell.hpp.
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

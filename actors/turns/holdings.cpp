@@ -49,7 +49,7 @@ expected<unit> drop_holdings(node& n, const identity& holder) {
   const auto unsent = [&] {
     return limits.unsent_bytes.holders()[holder] + limits.unsent_reserve_bytes.holders()[holder];
   };
-  for (auto before = SIZE_MAX; unsent() < before;) { // each chore reads only a few bodies from the disk
+  for (auto before = SIZE_MAX; unsent() < before;) { // each maintenance turn reads only a few bodies from the disk
     before = unsent();
     for (const auto& e : engines) {
       if (!e.is_durable) continue;

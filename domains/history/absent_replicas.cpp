@@ -1,4 +1,4 @@
-// An absent keeper lacks the events that are erased, those that its retention excludes, and the holes in its record.
+// An absent replica lacks the events that are erased, those that its retention excludes, and the holes in its record.
 #include "hanse/domains/history/internal/absent_replicas.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
@@ -8,9 +8,9 @@
 
 namespace hanse::internal {
 
-/// A keeper that is away cannot report what it drops. But it has not promised to keep events that are older than its
-/// age, or that a keeper with no less retention has dropped. A keeper that wants them back lists them as a hole.
-/// It may still hold older events for a keeper that has never had them, and a subscriber that insists waits for those.
+/// A replica that is away cannot report what it drops. But it has not promised to keep events that are older than its
+/// age, or that a replica with no less retention has dropped. A replica that wants them back lists them as a hole.
+/// It may still hold older events for a replica that has never had them, and a subscriber that insists waits for those.
 bool absent_replicas::is_beyond_retention(const chain_range& range, time_ms stored_ms,
                                           const topic_retention& retention) const {
   const auto is_expired = [&range](const log_obstacle& o) {

@@ -75,7 +75,7 @@ log_batch kept_topic::read(std::uint64_t token, std::size_t bytes_max, time_ms n
 
 // --- events from the multicast ---
 
-/// Whether a tail holds all that it may for absent keepers.
+/// Whether a tail holds all that it may for absent replicas.
 bool kept_topic::is_full() const {
   return log_->label().kind == log_kind::tail && log_->totals().size_bytes > unkept_bytes_max(context_.host);
 }
@@ -146,7 +146,7 @@ void kept_topic::follow_role() {
   if (const auto kind = retention ? log_kind::whole : log_kind::tail; log_->label().kind != kind) {
     log_->set_kind(kind);
     if (retention) readers_.begin_copying();
-    context_.is_repairing |= retention && log_->has_gaps(); // a subscriber may come before `heal` has seen the holes
+    context_.is_repairing |= retention && log_->has_gaps(); // a subscriber may come before `repair_holes`
   }
   std::vector<topic_retention> others;
   for (const auto& [node, has_disk] : context_.peers.replicas)
@@ -157,7 +157,7 @@ void kept_topic::follow_role() {
            other.size_bytes <= retention->size_bytes;
   };
   // A log that keeps longer than all others holds nothing for them. Any other log leaves a quarter of its room for new
-  // events, so that publishers go on while any keeper takes them.
+  // events, so that publishers go on while any replica takes them.
   const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
   log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
   log_->erase_until(context_.peers.erased_ms);

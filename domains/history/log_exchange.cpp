@@ -21,7 +21,7 @@ constexpr std::size_t served_bytes_per_second = 64 << 20; ///< to each member
 
 // --- whom to ask ---
 
-/// A keeper asks all new neighbours, because any of them may hold events for it. A tail asks a few, and only keepers
+/// A replica asks all new neighbours, because any of them may hold events for it. A tail asks a few, and only replicas
 /// while one is near.
 void kept_topic::set_peers(log_peers peers, time_ms now) {
   const auto before = std::exchange(context_.peers, std::move(peers));
@@ -74,7 +74,7 @@ void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_m
   ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
 }
 
-/// Each question names the tops, so a keeper fetches what it lacks of them.
+/// Each request names the tops, so a replica fetches what it lacks of them.
 void kept_topic::offer_to_replicas(time_ms now) {
   offered_.clear();
   log_->forget_receipts();
@@ -83,21 +83,21 @@ void kept_topic::offer_to_replicas(time_ms now) {
   if (is_offering()) look(now);
 }
 
-/// Lets an unused log offer the events that no keeper has confirmed. Such a log closes when its offer ends, and keepers
-/// could then get those events only from their publishers, which may lose their disks.
+/// Lets an unused log offer the events that no replica has confirmed. Such a log closes when its offer ends, and
+/// replicas could then get those events only from their publishers, which may lose their disks.
 void kept_topic::offer_unconfirmed() {
   if (!context_.peers.is_unused) return;
   for (const auto& chain : log_->unsafe_chains(SIZE_MAX)) offered_[chain] = log_->tops().mark_of(chain);
 }
 
-/// Returns the retention of a keeper, if this log owes its events to such keepers.
+/// Returns the retention of a replica, if this log owes its events to such replicas.
 std::optional<topic_retention> kept_topic::longest_retention_of(const identity& node) const {
   const auto theirs = context_.peers.retention_of(node);
   return theirs && log_->drop_guard().is_longest(*theirs) ? theirs : std::nullopt;
 }
 
-/// Asks one keeper for each of the longest retentions, a neighbour if possible. The retention of this log is among them
-/// while own events wait for a receipt, because a keeper with a shorter one may have dropped those events.
+/// Asks one replica for each of the longest retentions, a neighbour if possible. The retention of this log is among
+/// them while own events wait for a receipt, because a replica with a shorter one may have dropped those events.
 void kept_topic::ask_longest_replicas(time_ms now) {
   const auto& peers = context_.peers;
   std::map<std::pair<time_ms, std::uint64_t>, std::vector<identity>> by_retention;
@@ -143,7 +143,7 @@ void kept_topic::reconcile(time_ms now) {
     const bool needs_replica = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty());
     const auto replica = peers.has_joined && needs_replica ? context_.any_replica() : identity{};
     fetch_.add(replica, now);
-    // Any other keeper may have dropped earlier events, and can then confirm none.
+    // Any other replica may have dropped earlier events, and can then confirm none.
     const bool needs_longest =
         (replica && !longest_retention_of(replica)) || log_->is_overdue() || (peers.is_unused && is_offering());
     if (peers.has_joined && needs_longest) ask_longest_replicas(now);
@@ -199,7 +199,7 @@ expected<unit> kept_topic::receive(const identity& from, byte_view body, time_ms
   return ok();
 }
 
-/// A keeper with one of the longest retentions has dropped only what nobody has to keep. Other logs confirm just the
+/// A replica with one of the longest retentions has dropped only what nobody has to keep. Other logs confirm just the
 /// events after the last one that they lack.
 void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
   const auto theirs = answer.medium == log_medium::replica ? context_.peers.retention_of(from) : std::nullopt;
@@ -209,9 +209,9 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
     const auto missing = r + 1 != answer.receipts.end() && (r + 1)->chain == chain ? r++->seq : 0;
     const chain_range held{chain, is_longest ? 1 : std::min(missing, r->seq) + 1, r->seq};
     if (theirs || answer.medium == log_medium::disk) publishing_.note_receipt(held);
-    // A keeper with this log's retention has dropped only what this log may drop, too.
+    // A replica with this log's retention has dropped only what this log may drop, too.
     if (theirs) log_->note_safe(theirs == context_.peers.retention ? chain_range{chain, 1, r->seq} : held);
-    if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that keeper may have ended since
+    if (!is_longest || answer.ticket.number <= offer_ticket_) continue; // that replica may have ended since
     log_->note_receipt(*theirs, *r);
     const auto o = offered_.find(chain);
     if (o == offered_.end()) continue;
@@ -220,7 +220,7 @@ void kept_topic::take_receipts(const identity& from, const log_answer& answer) {
   }
 }
 
-/// Leaves out what keepers have, instead of fetching it. The multicast's join has heard several members, so one of
+/// Leaves out what replicas have, instead of fetching it. The multicast's join has heard several members, so one of
 /// them cannot make this node skip events that are still to come.
 void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now) {
   fetch_.forget(from);

@@ -11,10 +11,10 @@ constexpr time_ms log_fetch_timeout_ms = 400;   ///< then the next node is asked
 constexpr time_ms fetch_retry_ms = 1000;        ///< doubles with each try
 constexpr time_ms fetch_retry_max_ms = 30'000;  ///< an answer also counts for so long
 constexpr std::uint32_t fetch_tries_max = 3;    ///< at a node that nobody waits for
-constexpr time_ms others_timeout_ms = 3000;     ///< how long a gap waits for nodes that are no keepers
+constexpr time_ms others_timeout_ms = 3000;     ///< how long a gap waits for nodes that are no replicas
 constexpr time_ms quick_page_ms = 2000;         ///< after a quicker page, the next one is twice as large
 constexpr time_ms stranger_timeout_ms = 10'000; ///< an unknown publisher may turn out to be a new member
-constexpr time_ms lagging_timeout_ms = 10'000;  ///< how long a gap waits for a keeper that has not got so far
+constexpr time_ms lagging_timeout_ms = 10'000;  ///< how long a gap waits for a replica that has not got so far
 constexpr std::size_t fetch_strangers_max = 64;
 
 /// In a chain without a mark, the cursor's date may cover the first events.
@@ -87,7 +87,7 @@ void log_fetch::clear() {
   body_ = {};
 }
 
-/// A keeper that gets sync files speaks for its site. A subscriber that hears it does not wait for the keepers beyond
+/// A replica that gets sync files speaks for its site. A subscriber that hears it does not wait for the replicas beyond
 /// those files, unless it insists.
 bool log_fetch::is_awaited(const identity& node) const {
   const auto& peers = context_.peers;
@@ -216,7 +216,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
     s.ask_ms = now + fetch_retry_max_ms;
     return std::vector<entry_ptr>{};
   };
-  const auto put_off = [&](time_ms pause_ms) { // only a keeper must be heard
+  const auto put_off = [&](time_ms pause_ms) { // only a replica must be heard
     s = {now + pause_ms, ++last_rank_};
     if (!context_.peers.replicas.contains(from)) forget(from);
     return std::vector<entry_ptr>{};
@@ -266,7 +266,7 @@ std::optional<std::vector<log_obstacle>> log_fetch::take_obstacles(const identit
 
 // --- gaps ---
 
-/// Returns until when a gap waits for nodes that are no keepers. A subscriber gives them that time at each new place,
+/// Returns until when a gap waits for nodes that are no replicas. A subscriber gives them that time at each new place,
 /// because a slow one takes longer than that to read what they have sent. Precondition: `is_stuck`.
 time_ms log_fetch::wait_deadline(const topic_cursor& at, time_ms now) {
   if (reader_ != 0 && halted_at_ != at.marks) {
@@ -306,7 +306,8 @@ bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
     if (!is_awaited(node)) verdict_ms_ = wait_until_ms;
     are_complete = false;
   }
-  // A node that has just started may have missed a new keeper, so a subscriber first lets one member list the keepers.
+  // A node that has just started may have missed a new replica, so a subscriber first lets one member list the
+  // replicas.
   const bool may_wait = reader_ != 0 && now < *stuck_ms_ + others_timeout_ms;
   if (are_complete && may_wait && context_.host.agreement(0) == keeper_agreement::none) {
     verdict_ms_ = now + log_fetch_timeout_ms / 4;
@@ -342,7 +343,7 @@ std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
 }
 
 /// Returns the ranges that all logs lack. A log that names no obstacle in a chain has nothing more of it. One that has
-/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`. If this log or a keeper's has
+/// the next events of a chain saves them, if it is a replica's, or with `heeds_all`. If this log or a replica's has
 /// passed the first events of a chain by the cursor's date, their range comes first, with a date that hides it.
 std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const {
   std::map<chain_key, log_obstacle> lacked;
@@ -356,7 +357,7 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
       common.range = {o.range.chain, std::min(common.range.first, o.range.first),
                       std::min(common.range.last, o.range.last)};
       common.stored_ms = std::min(common.stored_ms, o.stored_ms);
-      if (common.gap == gap_reason::lost) common.gap = o.gap; // a tail does not know why keepers lack them
+      if (common.gap == gap_reason::lost) common.gap = o.gap; // a tail does not know why replicas lack them
     }
   };
   topic_cursor old;
@@ -397,7 +398,7 @@ time_ms log_fetch::next_held_date(const std::vector<log_obstacle>& here) const {
   return next;
 }
 
-/// A keeper that names no obstacle in the chain of a gap may have got its events since it answered, so it is asked
+/// A replica that names no obstacle in the chain of a gap may have got its events since it answered, so it is asked
 /// again. If it has them then, they are older than the cursor's date, and the gap gets a date that hides it. If it
 /// still lags, a reader waits until it has got the events or given them up.
 std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, const topic_cursor& at, time_ms now) {

@@ -142,7 +142,7 @@ void log_publishing::note_receipt(const chain_range& range) {
   }
 }
 
-/// Where no keeper has a disk, the topic lives in memory, so nobody waits for a disk.
+/// Where no replica has a disk, the topic lives in memory, so nobody waits for a disk.
 bool log_publishing::is_own_log_enough(const topic_log& log) const {
   const auto has_disk = [](const auto& replica) { return replica.second; };
   const auto& replicas = context_.peers.replicas;

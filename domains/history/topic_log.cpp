@@ -136,7 +136,7 @@ void topic_log::set_kind(log_kind kind) {
   if (std::exchange(label_.kind, kind) == log_kind::whole) // it may have the only copies, like a publisher
     for (auto& [key, c] : chains_) {
       c.is_own = true;
-      c.safe = 0; // the keepers from which it has fetched may have dropped these events since
+      c.safe = 0; // the replicas from which it has fetched may have dropped these events since
       if (c.top.last != 0) unsafe_.insert(key);
       changed_.insert(key);
     }
@@ -344,7 +344,7 @@ bool topic_log::lacks_some_of(const chain_range& range, time_ms now) const {
   return range.first <= c.floor && retains_floor(c, now);
 }
 
-// --- what keepers have ---
+// --- what replicas have ---
 
 std::uint64_t topic_log::last_missing(const chain_key& key, time_ms now) const {
   const auto found = chains_.find(key);
@@ -491,8 +491,8 @@ expected<bool> topic_log::erase_an_entry() {
   return false;
 }
 
-/// An own event that no other keeper has had does not expire, because a retention may have grown while this node was
-/// away. The reserve is 0 if all other keepers keep less.
+/// An own event that no other replica has had does not expire, because a retention may have grown while this node was
+/// away. The reserve is 0 if all other replicas keep less.
 bool topic_log::awaits_second_copy(const chain& c) const {
   return reserve_bytes_ != 0 && c.is_own && c.totals.events != 0 && c.safe < c.top.last;
 }

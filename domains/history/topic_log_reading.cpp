@@ -105,7 +105,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     return obstacle != obstacles.end() && need.seq >= obstacle->second.range.first;
   };
   // The position of a hole says what comes after its events, but not what comes before them. So an entry that fills a
-  // hole waits while the lanes that it depends on go first.
+  // hole waits while the chains that it depends on go first.
   std::vector<std::pair<chain_reader, std::vector<chain_mark>>> waiting;
   const auto reader_of = [&readers](const std::vector<chain_mark>& needs) {
     return std::ranges::find_if(readers, [&needs](const auto& other) {
@@ -121,7 +121,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     return resumed;
   };
   // What a missing event depends on is unknown. So an entry that builds on one lets older entries go first, unless it
-  // is read at a position from before the loss. A keeper has pieced together what follows a lost event from several
+  // is read at a position from before the loss. A replica has pieced together what follows a lost event from several
   // logs. The entry that built on the lost event may have expired since, and then passes that doubt on.
   const auto hides_order = [this](const chain_mark& event, bool is_out_of_place) {
     const auto found = chains_.find(event.chain);
@@ -139,8 +139,8 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   };
   bool has_given_way = false;
   bool is_older_unread = false; // until it is read, its causes keep their turn; otherwise the loop may not end
-  // Moves an older lane to the front. The waiting lanes follow it, because its clock may be behind and it may depend on
-  // them.
+  // Moves an older chain to the front. The waiting chains follow it, because its clock may be behind and it may depend
+  // on them.
   const auto give_way = [&](chain_reader l, auto older) {
     const auto front = readers.begin()->first;
     auto first = readers.extract(older);
@@ -244,7 +244,7 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
                 find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
       if (recent.first == later.first) continue;
     }
-    // Without a keeper, a tail may just have got a part of an old chain. A mark would make the rest count as new.
+    // Without a replica, a tail may just have got a part of an old chain. A mark would make the rest count as new.
     if (since_ms != 0 && label_.kind == log_kind::tail && later.first > std::max(c.safe, c.stored_floor)) {
       HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
       const auto date_ms = date_in(label_.topic, read_entry(key, rows.front()));
@@ -304,11 +304,11 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
     auto node = readers.extract(readers.begin());
     auto& l = node.mapped();
     auto& mark = at.marks[l.key];
-    if (mark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and keepers have not
+    if (mark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and replicas have not
       if (mark == 0) continue;
       if (node.key().first <= l.of.floor_ms) return std::optional<topic_cursor>{};
       node.key() = {l.of.floor_ms, 0};
-    } else if (mark <= l.of.stored_floor) { // another keeper may have the events of a hole, so they count
+    } else if (mark <= l.of.stored_floor) { // another replica may have the events of a hole, so they count
       if (mark == 0 || l.of.floor_reason != gap_reason::lost || !retains_floor(l.of, 0)) continue;
       const auto count = node.key().first <= l.of.floor_ms ? std::min(events, mark) : 0;
       mark -= count;

@@ -1,4 +1,4 @@
-// The blocks and values in a file that carries news between sites. Nobody can be asked, so the writer goes by the
+// The blocks and values in a sync file. Nobody can be asked, so the writer goes by the
 // holdings that the other site has described in its last file. Layout: docs/reference/offline.md.
 #include "hanse/domains/membership/domain_lattice.hpp"
 #include "hanse/domains/values/internal/shared_values.hpp"

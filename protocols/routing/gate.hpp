@@ -1,4 +1,5 @@
-// The gate decides what another party may do to an engine, and learn about it. All rules are in `gate::decide`.
+// The gate is access control. It decides what another party may do to an engine, and learn about it. All rules are in
+// `gate::decide`.
 //
 // The router asks the gate before it keeps or delivers anything for an engine with rules, and before it tells another
 // node of the engine. A durable engine asks again when the turn of a stored message begins, and the gateway of a C++

@@ -15,7 +15,7 @@ struct chain_key {
   friend auto operator<=>(const chain_key&, const chain_key&) = default;
 };
 
-/// A position in a chain. It stands for all events up to it.
+/// A watermark: a position in a chain. It stands for all events up to it.
 struct chain_mark {
   chain_key chain;
   std::uint64_t seq = 0;

@@ -8,6 +8,7 @@
 
 namespace hanse {
 
+/// The statement that a member is a log replica of a topic, or is one no more. Released names say *keeper* for it.
 struct topic_keeping {
   identity by;       ///< the node that signs
   time_ms at_ms = 0; ///< the latest statement of a member counts

@@ -14,6 +14,7 @@ enum class topic_verdict : std::uint8_t {
   removed = 2,
 };
 
+/// A topic's ownership record.
 struct topic_ruling {
   identity by;       ///< the node that signs
   time_ms at_ms = 0; ///< by its clock

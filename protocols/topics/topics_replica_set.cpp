@@ -20,8 +20,8 @@ const identity& internal::log_mark() {
 
 // --- what the statements mean ---
 
-// A keeper with a disk still counts after it was removed for its silence, because it may return with its log.
-// A keeper that has left counts again only when it is back.
+// A replica with a disk still counts after it was removed for its silence, because it may return with its log.
+// A replica that has left counts again only when it is back.
 bool topics::impl::is_valid(const topic_keeping& k) const {
   const auto d = domains_.find(k.domain);
   if (d == domains_.end()) return false;

@@ -28,7 +28,7 @@ std::map<identity, replica_record> topics::replica_records(const identity& topic
   return valid;
 }
 
-// Only the last keeper knows that it is the last. Other nodes may never have heard of one that has gone since.
+// Only the last replica knows that it is the last. Other nodes may never have heard of one that has gone since.
 time_ms topics::ended_ms(const identity& topic) const {
   const auto valid = keepings(topic);
   if (valid.empty() || std::ranges::any_of(valid, &topic_keeping::keeps)) return 0;
@@ -52,7 +52,7 @@ time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_r
   return latest;
 }
 
-/// Returns the latest erasure by an ending that no keeper contradicts. A keeper whose record does not answer that
+/// Returns the latest erasure by an ending that no replica contradicts. A replica whose record does not answer that
 /// erasure yet contradicts it if it was keeping at that date, or with `needs_records`.
 time_ms topics::erased_by_ending(const identity& topic, bool needs_records) const {
   const auto records = replica_records(topic);
@@ -81,7 +81,7 @@ time_ms topics::impl::ended_removal_ms(const identity& topic) const {
   return latest;
 }
 
-/// Keepers repeat that date, too. It erases events if all of them do, but it ends no removal.
+/// Replicas repeat that date, too. It erases events if all of them do, but it ends no removal.
 time_ms topics::impl::erased_by_removal(const identity& topic, const std::vector<topic_keeping>& keepings) const {
   const auto advert = adverts_.find(topic);
   const auto all = advert != adverts_.end() ? replicas_.find({advert->second.value.domain, topic}) : replicas_.end();
@@ -135,7 +135,7 @@ expected<unit> topics::update_replica_record(const identity& topic, const std::f
   change(after);
   after.holes.resize(std::min(after.holes.size(), replica_holes_max));
   if (after.linked) after.linked->resize(std::min(after.linked->size(), replica_links_max));
-  // A keeper that does not follow an erasure has to say so afterwards.
+  // A replica that does not follow an erasure has to say so afterwards.
   const auto claimed_ms = keeps ? impl_->latest_in_records(topic, &replica_record::erased_ms) : 0;
   const bool lacks_date = own != records.end() && before.at_ms == 0; // see restore_replica_record
   if (after == before && !lacks_date && (claimed_ms <= after.erased_ms || claimed_ms < before.at_ms)) return ok();

@@ -5,6 +5,7 @@
 
 namespace hanse {
 
+/// A dead letter.
 struct given_up_message {
   std::uint64_t number = 0; ///< identifies it at its engine, and rises from one to the next
   time_ms at_ms = 0;        ///< when it was given up

@@ -14,7 +14,7 @@ std::string kept_call_prefix(const identity& asker, const question_id& question)
   return row_key(row_kind::index, as_text(asker.wire()), sortable(question.conversation), sortable(question.index));
 }
 
-/// Returns no key unless the message is a question.
+/// Returns no key unless the message is a durable call.
 std::string kept_call_row(const envelope& message, const std::string& row) {
   if (message.kind != message_kind::ask) return {};
   const auto call = read_call(message.body.view());

@@ -7,6 +7,7 @@
 
 namespace hanse {
 
+/// A resharding.
 struct key_change {
   std::vector<identity> from; ///< the engines that have the keys
   std::vector<identity> to;   ///< the engines that shall have them

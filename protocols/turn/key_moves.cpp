@@ -243,7 +243,7 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
     HANSE_TRY(const auto head, head_of_key(key));
     if (head.born != 0) turn_.disputed = key;
   }
-  // An object that goes from one conversation to the next can move only now.
+  // An object that goes from one workflow to the next can move only now.
   if (at.is == place::kind::here || !m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
   HANSE_TRY(const auto may_move, is_idle(key));
   if (!may_move) return state;
@@ -551,7 +551,7 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
   HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
   const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
-  const auto can_leave = [this](const carried_message& m) { // only this engine knows that a question is from a backup
+  const auto can_leave = [this](const carried_message& m) { // only this engine knows that a call is from a backup
     const auto doubt = m_.doubts.about(m.in.message.source, call_id_of_request(m.in.message));
     return may_leave(m.in) && doubt && *doubt == restore_doubts::doubt::none;
   };

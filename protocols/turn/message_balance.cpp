@@ -42,7 +42,7 @@ void audit_balance(turn_rows& rows, const open_turn& ended, const message_exits&
   auto written = std::exchange(rows.turn, {});
   const auto owned = count_only_copies(rows, changed) + (has_taken_input(ended, exits) ? 1 : 0);
   rows.turn = std::move(written);
-  // A notice that has waited behind its question takes effect without a handler.
+  // A notice that has waited behind its durable call takes effect without a handler.
   const bool is_kept_notice =
       ended.input && ended.input->in.was_kept && ended.input->notice != durable_call_notice::none;
   const bool has_taken_effect = exits.has_taken_effect || (is_kept_notice && !exits.is_kept);

@@ -118,9 +118,9 @@ expected<std::vector<kept_message>> restore_doubts::end_waiting() {
   return questions;
 }
 
-// --- questions ---
+// --- durable calls ---
 
-/// A promised question has been handled, and one for which nobody waits cannot have been reported as withdrawn.
+/// A promised durable call has been handled, and one for which nobody waits cannot have been reported as withdrawn.
 expected<unit> restore_doubts::doubt_calls() {
   for (const auto kind : {identity_kind::individual, identity_kind::composite}) {
     HANSE_TRY(const auto index, rows_.scan(row_key(row_kind::index, std::string(1, static_cast<char>(kind)))));

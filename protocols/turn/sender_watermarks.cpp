@@ -7,7 +7,7 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms watermark_sweep_ms = 60'000;
-constexpr time_ms watermark_search_pause_ms = 1000; ///< between two searches for marks that may go early
+constexpr time_ms watermark_search_pause_ms = 1000; ///< between two searches for watermarks that may go early
 constexpr std::size_t watermarks_forgotten_at_once = 1024;
 constexpr std::size_t watermark_overhead_bytes = 64; ///< the most that a row has beside its stream record
 
@@ -51,7 +51,7 @@ std::uint64_t sender_watermarks::forgotten_number(const identity& node) const {
   return in.unsigned_integer();
 }
 
-/// Erases the oldest marks of a node whose share is full. Returns whether there is room for another.
+/// Erases the oldest watermarks of a node whose share is full. Returns whether there is room for another.
 bool sender_watermarks::make_room(const account& node, time_ms now) {
   const auto has_room = [&] { return watermark_shares_.has_room(node.node, 1, node.established); };
   if (has_room() || now < eviction_ms_) return has_room();

@@ -45,7 +45,7 @@ expected<sibling_part> read_sibling_part(const envelope& e) {
   return part;
 }
 
-/// The parts come in their order, unless an operator sends given-up ones again.
+/// The parts come in their order, unless an operator sends dead letters again.
 expected<std::optional<bytes>> join_sibling_parts(const turn_rows& rows, engine_state& state, const identity& from,
                                                   const sibling_part& part) {
   if (part.count == 1) return std::optional{to_bytes(part.payload)};

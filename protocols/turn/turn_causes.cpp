@@ -39,7 +39,7 @@ std::string past_row(std::uint64_t last_number) {
   return pasts_prefix() + sortable(last_number);
 }
 
-/// A lane delivers in order, so a number stands for all earlier ones of its lane.
+/// An outbox delivers in order to each destination, so a number stands for all earlier ones of its queue.
 bool covers(const lasting_cause& later, const lasting_cause& cause) {
   return later.source == cause.source && later.destination == cause.destination &&
          !rising_number::is_later(cause.number, later.number);
@@ -182,7 +182,7 @@ std::vector<missing_cause> turn_causes::awaited() const {
 void turn_causes::watch_unnamed(const std::vector<lasting_cause>& unnamed) {
   for (const auto& cause : unnamed) {
     if (std::ranges::any_of(unnamed_, [&cause](const auto& known) { return covers(known, cause); })) continue;
-    // The last cause of a lane stands for the earlier ones. The first one stays, too, or else a busy lane would never
+    // The last cause of a queue stands for the earlier ones. The first one stays, too, or else a busy queue would never
     // have a cause that grows old.
     const auto is_earlier = [&cause](const auto& known) { return covers(cause, known); };
     if (const auto first = std::ranges::find_if(unnamed_, is_earlier); first != unnamed_.end())
@@ -247,7 +247,7 @@ std::vector<post> turn_causes::ask(time_ms now) {
   return questions;
 }
 
-/// Returns the number up to which this engine knows that the lane of the cause is settled.
+/// Returns the number up to which this engine knows that the queue of the cause is settled.
 std::uint64_t turn_causes::settled_part_of(const lasting_cause& cause) const {
   if (cause.source == engine_) return std::min(cause.number, outbox_.first_call_to(cause.destination) - 1);
   if (cause.destination != engine_) return 0;

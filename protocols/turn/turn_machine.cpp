@@ -365,7 +365,7 @@ void turn_machine::take_stored_answer(const inbound& in) {
   end_turn();
 }
 
-/// A notice that follows its question to another engine needs room, like any message.
+/// A notice that follows its durable call to another engine needs room, like any message.
 void turn_machine::take_notice() {
   auto done = answer_notice(*turn_->input);
   if (!objects_.has_turn()) {
@@ -376,7 +376,7 @@ void turn_machine::take_notice() {
   if (!done) abort(done.error(), false);
 }
 
-/// Only a withdrawal is stored, because it is the question's answer. The other replies repeat what the rows say.
+/// Only a withdrawal is stored, because it is the durable call's answer. The other replies repeat what the rows say.
 expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   const auto& asker = notice.in.message.source;
   const auto& asked = notice.in.message.destination;
@@ -443,7 +443,7 @@ expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired,
   return ok();
 }
 
-/// Ends the open turn and returns true if its question is from a backup, and its asker has not confirmed it.
+/// Ends the open turn and returns true if its durable call is from a backup, and its asker has not confirmed it.
 bool turn_machine::is_doubted() {
   const auto& input = *turn_->input;
   const auto doubt =
@@ -472,7 +472,7 @@ bool turn_machine::takes_word_at_once(const inbound& in) {
   const auto part =
       call && is_sibling_message(in.message, call->header) ? read_sibling_part(in.message) : errc::bad_type;
   if (part && is_about_causes(part->of.word)) {
-    // The answer waits for the commit of the marks that it tells of.
+    // The answer waits for the commit of the watermarks that it tells of.
     if (auto answer = sender_.causes().hear(in.message.source, *part)) sender_.after_commit(*std::move(answer));
     if (!rows_.next.empty()) commits_.suggest(now());
     return true;
@@ -566,7 +566,7 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
   return true;
 }
 
-/// A stranger leaves no mark. The repetition of a sibling's message is confirmed, whatever has happened since.
+/// A stranger leaves no watermark. The repetition of a sibling's message is confirmed, whatever has happened since.
 bool turn_machine::is_refused_as_sibling(const turn_input& input) {
   const auto& in = input.in;
   const auto refusal = moves_.screen(in.message);
@@ -901,7 +901,7 @@ expected<unit> turn_machine::check_quota_for_dead_letter() const {
   return kind_of_turn() == input_kind::forwarded ? state_.check_share(in.sender_node, size) : ok();
 }
 
-/// Nobody repeats an event, so the engine has the patience for it that a durable sender has for a message.
+/// Nobody repeats an event, so the engine tries it for as long as a durable sender tries a message.
 turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const {
   const auto& input = *turn_->input;
   const auto kind = kind_of_turn();
@@ -1058,7 +1058,7 @@ void turn_machine::refuse(const inbound& in, const error& why, std::optional<req
   if (in.message.kind == message_kind::ask) sender_.send(sender_.refusal_for(in.message, why, outcome));
 }
 
-// --- given-up messages ---
+// --- dead letters ---
 
 expected<unit> turn_machine::on_given_up(byte_view body) {
   HANSE_CHECK(check_turn());

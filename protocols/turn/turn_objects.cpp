@@ -259,7 +259,7 @@ bool turn_objects::refuse_if_late(const envelope& kept, time_ms since_ms) const 
   return true;
 }
 
-// --- timers and conversations ---
+// --- timers and workflows ---
 
 object_message turn_objects::message_of(const open_object& object, std::string handler, bytes arguments) const {
   assert(object.head.born != 0);

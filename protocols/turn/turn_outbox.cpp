@@ -234,7 +234,7 @@ void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
   if (u.paid.to == &outbox_shares_) limits_.unsent_messages.charge(u.holder.node, 1);
 }
 
-/// Removes the message from `parts_`, unless a later message with the same question id has replaced it there.
+/// Removes the message from `parts_`, unless a later message with the same `question_id` has replaced it there.
 void turn_outbox::forget_part(unsent& u) {
   const auto found = u.part ? parts_.find(*u.part) : parts_.end();
   if (found != parts_.end() && found->second == u.message.message.id) parts_.erase(found);
@@ -414,7 +414,7 @@ void turn_outbox::give_up_requests() {
   for (const auto& [request, stored] : std::exchange(open_requests_, {})) wait(stored.number, 0);
 }
 
-/// Lets the message's lane pause until that time, unless it pauses already.
+/// Lets the message's queue pause until that time, unless it pauses already.
 void turn_outbox::wait(std::uint64_t number, time_ms until) {
   auto& u = unsent_.at(number);
   auto& l = queues_.at(u.message.message.destination);
@@ -430,7 +430,7 @@ bool turn_outbox::is_overdue(const envelope& e, time_ms now) const {
   return now >= std::max(e.sent_ms + outbox_patience_ms, started_ms_ + outbox_grace_ms);
 }
 
-/// Sends the waiting messages of a lane as far as its window allows, and ends those that are too old.
+/// Sends the waiting messages of a queue as far as its window allows, and ends those that are too old.
 void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects& out) {
   for (auto found = queues_.find(destination); found != queues_.end(); found = queues_.find(destination)) {
     auto& l = found->second;
@@ -486,7 +486,7 @@ void turn_outbox::transmit(std::uint64_t number, time_ms now, outbox_effects& ou
 }
 
 /// An answer that was not delivered is not kept, because its caller has been told `in_doubt`. Neither is that to a
-/// stranger's question, because the stranger could fill the disk by taking no answers.
+/// stranger's durable call, because the stranger could fill the disk by taking no answers.
 void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, outbox_effects& out) {
   auto& u = unsent_.at(number);
   auto message = is_answer_kind(u.message.message) ? u.message : whole(u, out);
@@ -520,7 +520,7 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
   if (u.at == stage::given_up) {
     --l.given_up;
     erase(number);
-  } else if (is_answer_kind(u.message.message)) { // its caller waits, so it overtakes the lane
+  } else if (is_answer_kind(u.message.message)) { // its caller waits, so it overtakes the queue
     transmit(number, now, out);
   } else {
     u.at = stage::waiting;

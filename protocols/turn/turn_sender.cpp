@@ -258,7 +258,7 @@ void turn_sender::give_up_on(const identity& retired) {
   follow(std::move(effects));
 }
 
-/// A resharding and the notices about a question go on whatever is missing, because others may wait for them.
+/// A resharding and the notices about a durable call go on whatever is missing, because others may wait for them.
 void turn_sender::name_causes(post& p) {
   auto causes = causes_.causes_of(p.token, p.message.destination);
   if (causes.empty() || is_notice(p.message)) return;
@@ -310,8 +310,8 @@ void turn_sender::follow(outbox_effects&& effects) {
   if (has_given_up) m_.flush();
 }
 
-/// Gives a question's conversation the outcome, unless a stored answer follows. A question that was not delivered is
-/// kept as a given-up message if no conversation waits for it.
+/// Gives a durable call's workflow the outcome, unless a stored answer follows. A call that was not delivered
+/// is kept as a dead letter if no workflow waits for it.
 void turn_sender::end_durable_call(ended_message&& ended) {
   const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());

@@ -141,7 +141,7 @@ expected<std::optional<std::vector<question_outcome>>> workflows::finish(std::ui
   return std::optional{std::move(outcomes)};
 }
 
-/// An object that ends in the turn of its questions has never waited for them, and they are not sent yet.
+/// An object that ends in the turn of its durable calls has never waited for them, and they are not sent yet.
 expected<unit> workflows::abandon(std::uint64_t number) {
   HANSE_TRY(const auto c, load(number));
   if (c.row.at == stage::waits && !rows_.turn.contains(workflow_key(number)))
@@ -178,7 +178,7 @@ void workflows::note_reply(const identity& asked, byte_view reply) {
   deaf_engines_.insert(asked);
 }
 
-/// The questions of an open turn are not in the outbox yet, and nobody has heard of them.
+/// The durable calls of an open turn are not in the outbox yet, and nobody has heard of them.
 expected<std::vector<post>> workflows::inquire() {
   std::vector<post> inquiries;
   if (now() < inquiry_ms_) return inquiries;

@@ -78,7 +78,7 @@ namespace internal {
 /// Whether a durable sender repeats a message that has failed with this code.
 bool may_pass(errc code);
 
-/// Names a question of a durable object (protocols/turn/internal/stored_answers.hpp).
+/// Names a durable call (a *question*) of a workflow (a *conversation*). See turn/internal/stored_answers.hpp.
 struct question_id {
   std::uint64_t conversation = 0; ///< 0: none
   std::uint32_t index = 0;

@@ -35,7 +35,8 @@ public:
 
 using standings_ptr = std::shared_ptr<const standings>;
 
-/// What all tables with one limit hold together. Machines in several threads share it, so their node provides it.
+/// The shared account of a limit: what all tables with that limit hold together. Machines in several threads share it,
+/// so their node provides it.
 class limit_book {
 public:
   virtual ~limit_book() = default;

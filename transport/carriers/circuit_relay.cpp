@@ -22,7 +22,7 @@ void pay(std::uint64_t& paid_at_us, std::size_t size, std::uint64_t rate, time_m
   paid_at_us = std::max(paid_at_us, 1000 * now) + 1'000'000 * (size + circuit_message_cost) / rate;
 }
 
-/// Returns the head of a message to the receiver of a lane.
+/// Returns the head of a message to the receiver of one direction.
 circuit_message along(const circuit_direction& id) {
   return {true, id.from, id.number};
 }
@@ -88,7 +88,7 @@ bool circuit_relay::take_data(const circuit_direction& id, direction_state& l, c
   return true;
 }
 
-/// Passes on an ack for the data of this lane, with no larger a window than the relay can hold.
+/// Passes on an ack for the data of this direction, with no larger a window than the relay can hold.
 bool circuit_relay::take_ack(const circuit_direction& id, const circuit_message& m, messages& out) {
   auto& l = directions_.at(id);
   const auto ack = m.ack();
@@ -104,7 +104,7 @@ bool circuit_relay::take_ack(const circuit_direction& id, const circuit_message&
   return true;
 }
 
-/// The sender of this lane has left. The other end learns that after the data that still waits.
+/// The sender of this direction has left. The other end learns that after the data that still waits.
 void circuit_relay::close(const circuit_direction& id, const error& why, messages& out) {
   auto& l = directions_.at(id);
   auto& back = directions_.at(id.reversed());

@@ -68,14 +68,14 @@ private:
     bytes queue;                 ///< at most the granted window, beyond `head`
     std::size_t head = 0;        ///< bytes of `queue` that were passed on
     std::uint64_t sent = 0;      ///< bytes that were passed on since the circuit began
-    circuit_ack told;            ///< the last ack that this lane's sender got
+    circuit_ack told;            ///< the last ack that this direction's sender got
     std::optional<error> closes; ///< follows the queue
 
     std::size_t waiting() const noexcept { return queue.size() - head; }
   };
   struct sender {
     std::uint64_t paid_at_us = 0;        ///< when its rate will have covered all that was passed on
-    std::deque<circuit_direction> ready; ///< its started lanes with data, which take turns
+    std::deque<circuit_direction> ready; ///< its started directions with data, which take turns
     std::size_t directions = 0;
   };
 
@@ -90,7 +90,7 @@ private:
   circuit_rates rates_;
   std::map<circuit_direction, direction_state> directions_;
   std::map<identity, sender> senders_;
-  std::deque<identity> turns_; ///< the senders that have ready lanes
+  std::deque<identity> turns_; ///< the senders that have ready directions
   std::uint64_t paid_at_us_ = 0;
   quota<> places_{relayed_circuits_max, relayed_circuits_per_node_max}; ///< by opener
   quota<> grants_{relayed_grants_max};                                  ///< by sender

@@ -1,4 +1,5 @@
 // Lets unreliable one-way messages wait at their sender while their engine is busy. Part of router.hpp.
+// This is back-pressure for each receiver. The congestion window of a link is another thing (link/send_window.hpp).
 //
 // After every few MiB for one receiver, the router sends it a barrier (call_kind::barrier without a sender). The answer
 // confirms that all that came before is handled. While too much is unconfirmed, further messages wait here. Nodes have

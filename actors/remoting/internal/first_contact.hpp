@@ -11,8 +11,8 @@ inline constexpr std::chrono::seconds first_contact_timeout{15};
 /// Returns the identity of the node at that port. Errors: those of connect_tcp and of a TLS handshake.
 expected<identity> identity_at(const node_core& core, const std::string& host, std::uint16_t port);
 
-/// Returns the desk (spawn_server.hpp) of a peer, and opens the session if there is none. The node dials `address` for
-/// as long as the session lasts, unless it is empty. Errors: `permission_denied`, and those of
+/// Returns the spawn server (spawn_server.hpp) of a peer, and opens the session if there is none. The node dials
+/// `address` for as long as the session lasts, unless it is empty. Errors: `permission_denied`, and those of
 /// session::await_spawn_server.
 expected<caf::actor> spawn_server_of(const node_core& core, const identity& peer, const std::string& address = {});
 

@@ -1,5 +1,5 @@
 // What a node offers to the peers of its own system: the actors at its ports, those in its registry, and new ones. Only
-// those peers get the reference of its *desk*, an actor with these handlers:
+// those peers get the reference of its *spawn server*, an actor with these handlers:
 //
 //   (get_atom, port)                                -> the actor that is published there, or null, and its signatures
 //   (registry_lookup_atom, name)                    -> the actor, or null
@@ -36,7 +36,7 @@ private:
   std::map<std::uint16_t, open_port> ports_;
 };
 
-/// The desk ends with its node, which must have threads of its own.
+/// The spawn server ends with its node, which must have threads of its own.
 caf::actor start_spawn_server(const node_core& core, std::shared_ptr<port_table> ports);
 
 std::string tls_address_of(const std::string& host, std::uint16_t port);

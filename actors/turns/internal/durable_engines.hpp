@@ -54,8 +54,8 @@ expected<unit> with_machine(durable_engine& engine, const std::function<expected
 
 inline constexpr time_ms maintenance_timeout_ms = 5000; ///< less than a command waits for its node
 
-/// Runs `chore` between two turns of an engine, and waits for its commit. Errors: `engine_down`, `timed_out` (the open
-/// turn does not end, and the chore never runs), and that of the chore, which is then undone.
+/// Runs `task` between two turns of an engine, and waits for its commit. Errors: `engine_down`, `timed_out` (the open
+/// turn does not end, and the task never runs), and that of the task, which is then undone.
 expected<unit> run_maintenance(const node_core& core, const identity& engine,
                                std::function<expected<unit>(turn_machine&)> task,
                                time_ms timeout_ms = maintenance_timeout_ms);
@@ -63,7 +63,7 @@ expected<unit> run_maintenance(const node_core& core, const identity& engine,
 /// Lets no more turns begin once the open one has ended. Errors: `timed_out` (the engine goes on), `engine_down`.
 expected<unit> pause_between_turns(const node_core& core, const identity& engine, time_ms timeout_ms);
 
-/// Runs a chore that changes objects. If it returns `not_found`, nothing is logged or undone.
+/// Runs a maintenance task that changes objects. If it returns `not_found`, nothing is logged or undone.
 expected<unit> change_objects(const node_core& core, const identity& engine,
                               std::function<expected<unit>(turn_objects&)> change);
 

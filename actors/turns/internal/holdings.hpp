@@ -18,7 +18,7 @@ struct holding {
 expected<std::vector<holding>> holdings_of(node& n);
 
 /// Refuses the messages of `holder` that running durable engines keep, gives up what these have not delivered to it,
-/// and forgets its idempotency keys and old marks. Returns when that is on the disk.
+/// and forgets its idempotency keys and old watermarks. Returns when that is on the disk.
 expected<unit> drop_holdings(node& n, const identity& holder);
 
 } // namespace hanse::internal

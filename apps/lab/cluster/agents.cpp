@@ -86,7 +86,7 @@ expected<unit> verdict_of(const sim::checker& judge) {
 }
 
 /// The nodes write while their files are read, so one file may have an effect whose cause another still lacks. A
-/// violation counts when two hearings in a row find it. The files only grow, so none can be lost that way.
+/// violation counts when two checks in a row find it. The files only grow, so none can be lost that way.
 expected<checked_testimony> check_testimony(cluster& nodes, step_scope& scope) {
   for (std::string before;;) {
     HANSE_TRY(auto heard, check_testimony_once(nodes, scope));

@@ -1,5 +1,5 @@
-// Draws what faulty replicas do. Each misdeed is an action of the kind `faulty`, and any subset of them is a valid
-// schedule. replicas/faulty_replicas.hpp performs them.
+// Draws the byzantine actions of faulty replicas, their *misdeeds*. Each one has the kind `faulty`, and any
+// subset of them is a valid schedule. replicas/faulty_replicas.hpp performs them.
 #pragma once
 
 #include "hanse/lab/plan/plan.hpp"

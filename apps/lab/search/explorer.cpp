@@ -92,7 +92,7 @@ action explorer::adversary_from(time_ms at) {
           .aim = {.pick = random_.below(UINT32_MAX), .usual = known_.usual_handlers}};
 }
 
-/// An adversary repeats its moves up to the landmark, and makes other ones from there on.
+/// An adversary repeats its moves up to the coverage point, and makes other ones from there on.
 std::vector<action> explorer::vary(const place& from) {
   auto schedule = from.run->faults.schedule;
   const auto at = from.where.at;

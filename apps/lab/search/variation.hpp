@@ -1,5 +1,6 @@
-// Varies the faults of a run at one of its landmarks. A run is deterministic, so the varied one reaches that landmark,
-// too, and a new fault can strike right before or after one message or event, and the commit that lets it out.
+// Varies the faults of a run at one of its coverage points. A run is deterministic, so the varied one reaches that
+// coverage point, too, and a new fault can strike right before or after one message or event, and the commit that lets
+// it out.
 #pragma once
 
 #include "hanse/lab/search/storms.hpp"

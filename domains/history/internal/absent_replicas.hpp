@@ -1,11 +1,11 @@
-// Decides from signed facts which events the keepers lack that a subscriber cannot ask.
+// Decides from signed facts which events the replicas lack that a subscriber cannot ask.
 #pragma once
 
 #include "hanse/domains/history/internal/log_context.hpp"
 
 namespace hanse::internal {
 
-/// Serves one decision. The company and the obstacles must outlive it.
+/// Serves one decision. The peers and the obstacles must outlive it.
 class absent_replicas {
 public:
   absent_replicas(const log_peers& peers, bool insists, time_ms now) : peers_(peers), insists_(insists), now_(now) {}
@@ -19,10 +19,10 @@ public:
 
   bool empty() const noexcept { return absent_.empty(); }
 
-  /// Returns the beginnings of the gaps, as far as all absent keepers lack them.
+  /// Returns the beginnings of the gaps, as far as all absent replicas lack them.
   std::vector<entry_ptr> lacked_parts(const std::vector<entry_ptr>& gaps) const;
 
-  /// Whether they lack the first event of each gap that a keeper has named in its answer.
+  /// Whether they lack the first event of each gap that a replica has named in its answer.
   bool lack_all_that_others_lack() const;
 
 private:

@@ -1,12 +1,12 @@
 // A kept topic at one node. Start here. Sans-IO.
 //
-// Every node that takes part has a log (topic_log.hpp). A keeper's log is whole. Any other one is a tail, which has the
-// latest events. Both also hold the events that they owe to other keepers (retention_guard.hpp). A log takes an event
-// only after all that it depends on, so a node that hands over its own events can also hand over their past.
+// Every node that takes part has a log (topic_log.hpp). A replica's log is whole. Any other one is a tail, which has
+// the latest events. Both also hold the events that they owe to other replicas (retention_guard.hpp). A log takes an
+// event only after all that it depends on, so a node that hands over its own events can also hand over their past.
 //
 // Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
 // fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
-// A keeper also searches them for the events of its holes (log_repair.hpp). Subscribers only read logs
+// A replica also searches them for the events of its holes (log_repair.hpp). Subscribers only read logs
 // (log_readers.hpp).
 #pragma once
 
@@ -41,7 +41,7 @@ public:
   kept_topic& operator=(const kept_topic&) = delete;
 
   void set_peers(log_peers peers, time_ms now);
-  void erase_until(time_ms date_ms) { log_->erase_until(date_ms); } ///< as the company says, before it is known
+  void erase_until(time_ms date_ms) { log_->erase_until(date_ms); } ///< as log_peers says, before it is known
 
   /// Takes an entry that the multicast has delivered.
   void offer(entry_ptr entry, live_origin origin, time_ms now);
@@ -58,7 +58,7 @@ public:
   /// Takes a gap, unless this node still appends to its chain.
   void append_gap(const entry_ptr& gap, time_ms now);
 
-  /// Offers the whole log to the keepers, because they may lack what earlier keepers or disks have confirmed.
+  /// Offers the whole log to the replicas, because they may lack what earlier replicas or disks have confirmed.
   void offer_to_replicas(time_ms now);
   bool is_offering() const noexcept { return !offered_.empty(); } ///< it still owes some of that
 
@@ -70,7 +70,7 @@ public:
   /// Handles a body from a member's log. Errors: those of decode_log_message.
   expected<unit> receive(const identity& from, byte_view body, time_ms now);
 
-  // --- files that carry news between sites ---
+  // --- sync files ---
 
   /// Returns the next entries and gaps after the cursor, and moves it. None at the end, or at `until`.
   /// Errors: those of the disk.
@@ -100,7 +100,7 @@ public:
   log_effects take_effects(time_ms now);
   time_ms next_timer() const;
 
-  /// For a node that stops: asks a keeper how far it is. Returns whether one that is near lacks events of this node.
+  /// For a node that stops: asks a replica how far it is. Returns whether one that is near lacks events of this node.
   bool hand_over(time_ms now);
 
   /// Whether nothing waits for the disk or for a confirmation.
@@ -120,7 +120,7 @@ private:
     live_origin origin = live_origin::logged;
     time_ms came_ms = 0;
   };
-  /// A time in which this node was off or asleep, and may have missed a new keeper or a longer retention.
+  /// A time in which this node was off or asleep, and may have missed a new replica or a longer retention.
   struct absence {
     time_ms at_ms = 0;            ///< what members have said before this time is out of date
     time_ms over_ms = UINT64_MAX; ///< when it stops waiting for further members

@@ -23,7 +23,7 @@ struct log_host {
   std::function<keeper_agreement(time_ms since_ms)> agreement;   ///< see topics::agreement_on_keepers
 };
 
-/// What a keeper has signed. Readers go by it while that keeper is absent.
+/// What a replica has signed. Readers go by it while that replica is absent.
 struct replica_facts {
   topic_retention retention;
   std::vector<chain_range> holes = {};              ///< see replica_record
@@ -37,16 +37,16 @@ struct log_peers {
   std::vector<identity> near = {};
   std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
   bool has_joined = false;                       ///< the multicast
-  bool is_unused = false;                        ///< this node takes part only until a keeper has its events
-  std::map<identity, replica_facts> facts = {};  ///< of the keepers; this node's are under the empty identity
+  bool is_unused = false;                        ///< this node takes part only until a replica has its events
+  std::map<identity, replica_facts> facts = {};  ///< of the replicas; this node's are under the empty identity
   time_ms erased_ms = 0;                         ///< see topics::erased_ms
   time_ms keeping_ms = 0;                        ///< when this node has last signed that it keeps the topic
 
-  /// Returns the retention of another keeper whose receipts count. One without a disk counts only if none has a disk.
+  /// Returns the retention of another replica whose receipts count. One without a disk counts only if none has a disk.
   std::optional<topic_retention> retention_of(const identity& node) const;
 };
 
-/// How a subscriber waits for absent keepers. See subscribe_options.
+/// How a subscriber waits for absent replicas. See subscribe_options.
 struct replica_wait {
   time_ms timeout_ms = 0; ///< 0: none
   bool insists = false;
@@ -75,11 +75,11 @@ struct log_context {
 
   void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
 
-  /// Returns a few nodes to ask. Neighbours come first, and among them keepers, so that a large domain needs no further
-  /// links.
+  /// Returns a few nodes to ask. Neighbours come first, and among them replicas, so that a large domain needs no
+  /// further links.
   std::vector<identity> partners(std::size_t count);
 
-  /// Returns any other keeper, a neighbour if possible, or none.
+  /// Returns any other replica, a neighbour if possible, or none.
   identity any_replica();
 };
 

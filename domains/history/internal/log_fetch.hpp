@@ -1,6 +1,6 @@
 // Gets what other logs have beyond a cursor, for a subscriber or for this node's log. It asks one node at a time, and
-// checks the answers. It also decides when to go on without events. A log does so soon, because a keeper fills its
-// holes later. A subscriber's cursor never returns, so it needs each keeper's answer, or facts that this keeper has
+// checks the answers. It also decides when to go on without events. A log does so soon, because a replica fills its
+// holes later. A subscriber's cursor never returns, so it needs each replica's answer, or facts that this replica has
 // signed (absent_replicas.hpp).
 #pragma once
 
@@ -30,7 +30,7 @@ public:
   /// Returns the question for the entries after `from`.
   log_ask ask(const log_request_tag& ticket, const topic_cursor& from) const;
 
-  /// See topic_log.hpp. A subscriber frees entries only while each keeper holds back what another one lacks.
+  /// See topic_log.hpp. A subscriber frees entries only while each replica holds back what another one lacks.
   time_ms free_until_ms() const noexcept { return reader_ == 0 ? any_date_ms : free_until_ms_; }
 
   bool expects(const identity& from, const log_request_tag& ticket) const;
@@ -90,7 +90,7 @@ private:
   std::map<chain_key, std::uint64_t> halted_at_;     ///< the marks at which a subscriber has last met an obstacle
   time_ms halted_ms_ = 0;                            ///< since when
   time_ms free_until_ms_ = no_date_ms;
-  std::map<chain_key, chain_range> doubted_; ///< gaps that some keeper has not named, and is asked about again
+  std::map<chain_key, chain_range> doubted_; ///< gaps that some replica has not named, and is asked about again
   time_ms doubted_ms_ = 0;                   ///< since when
   time_ms round_trip_ms_ = 0;
   std::size_t page_bytes_ = 4 * log_page_bytes_min;

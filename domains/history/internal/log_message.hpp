@@ -13,7 +13,7 @@ inline constexpr std::size_t log_answer_bytes_max = 700 * 1024; ///< of one parc
 inline constexpr std::size_t log_obstacles_max = 4096;          ///< in one answer; so many may be only the first ones
 inline constexpr std::size_t log_receipts_max = 256;
 
-/// An answer repeats this part of its question.
+/// An answer repeats this part of its request.
 struct log_request_tag {
   std::uint64_t reader = 0; ///< 0: the log itself
   std::uint64_t number = 0;
@@ -25,7 +25,7 @@ struct log_ask {
   topic_cursor from = {};
   std::uint32_t page_bytes = 0;         ///< 0: it wants only the receipts
   std::uint32_t body_offset = 0;        ///< the asker has so much of the next large body
-  bool may_skip = false;                ///< instead of many events, it takes the ranges that keepers have
+  bool may_skip = false;                ///< instead of many events, it takes the ranges that replicas have
   std::vector<chain_key> receipts = {}; ///< it wants to know how far these chains are stored
   time_ms free_until_ms = any_date_ms;  ///< see topic_log.hpp
 };
@@ -37,7 +37,7 @@ struct log_answer {
   log_request_tag ticket;
   log_page page = {};
   std::uint32_t body_size = 0, body_offset = 0; ///< if the only entry has a part of a large body
-  bool is_skip = false;                         ///< it is no page; the obstacles are ranges that keepers have
+  bool is_skip = false;                         ///< it is no page; the obstacles are ranges that replicas have
   log_medium medium = log_medium::memory;
   std::vector<chain_mark> receipts = {};
 };

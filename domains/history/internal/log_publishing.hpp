@@ -9,11 +9,11 @@
 
 namespace hanse::internal {
 
-/// A tail holds so many times its usual size while no keeper takes its events.
+/// A tail holds so many times its usual size while no replica takes its events.
 inline constexpr std::size_t unkept_factor = 8;
 inline constexpr time_ms log_receipt_ms = 10'000; ///< how long a node without a disk waits for one that has a disk
 
-/// The most bytes of events that a node holds for absent keepers.
+/// The most bytes of events that a node holds for absent replicas.
 std::size_t unkept_bytes_max(const log_host& host);
 
 struct log_publication {
@@ -35,7 +35,7 @@ public:
   /// Signs the queued events in as few parcels as possible, and appends them.
   void seal(topic_log& log, time_ms now);
 
-  /// The machine's clock was set ahead. Queues an event that `corrects_dates` in each chain that no keeper has
+  /// The machine's clock was set ahead. Queues an event that `corrects_dates` in each chain that no replica has
   /// confirmed.
   void note_clock_step(time_ms step_ms, const topic_log& log);
 

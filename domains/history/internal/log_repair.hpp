@@ -1,4 +1,5 @@
-// Fills the holes of a keeper's log. It searches each other log once, and again when that log has news or returns.
+// Fills the holes of a replica's log. It searches each other log once, and again when that log has new events or
+// returns.
 #pragma once
 
 #include "hanse/domains/history/internal/log_fetch.hpp"

@@ -1,5 +1,5 @@
 // The log of one topic on a node's disk. Each publisher's chain is a set of ranges of events, with holes between them.
-// A log grows at its end, in a causal order, and a keeper's log also fills its holes. Its memory grows with the number
+// A log grows at its end, in a causal order, and a replica's log also fills its holes. Its memory grows with the number
 // of chains and holes, and not with that of events. kept_topic.hpp feeds it, and log_rows.hpp has the layout.
 #pragma once
 
@@ -21,9 +21,9 @@ using log_disk = std::function<expected<log_writes>(byte_view from, byte_view to
 
 /// The numbers are stored.
 enum class log_kind : std::uint8_t {
-  tail = 0,    ///< has the latest events, and those that no keeper has yet
-  whole = 1,   ///< of a keeper
-  growing = 2, ///< a second log, which a new keeper of release 0.6 was still filling
+  tail = 0,    ///< has the latest events, and those that no replica has yet
+  whole = 1,   ///< of a replica
+  growing = 2, ///< a second log, which a new replica of release 0.6 was still filling
   ended = 3,   ///< is being erased
 };
 
@@ -96,7 +96,7 @@ public:
 
   // --- holes ---
 
-  /// Returns the holes that the retention of a keeper covers, ascending. A tail leaves its holes to the keepers.
+  /// Returns the holes that the retention of a replica covers, ascending. A tail leaves its holes to the replicas.
   std::vector<log_obstacle> holes(time_ms now) const;
   bool lacks_some_of(const chain_range& range, time_ms now) const;
 
@@ -106,7 +106,7 @@ public:
   /// Whether events are in a hole that readers still see, because the commit is to come.
   bool is_filling() const noexcept { return uncommitted_fills_ != 0; }
 
-  // --- what keepers have ---
+  // --- what replicas have ---
 
   /// Returns the last event of a chain that this log has dropped or skipped, and will not fetch again.
   std::uint64_t last_missing(const chain_key& chain, time_ms now) const;
@@ -114,19 +114,19 @@ public:
   /// Whether this log has none of the events of a chain after `seq` and until `last`.
   bool has_none_between(const chain_key& chain, std::uint64_t seq, std::uint64_t last) const;
 
-  /// Notes that some keeper has these events. It counts only if keepers also have the earlier ones of this log.
+  /// Notes that some replica has these events. It counts only if replicas also have the earlier ones of this log.
   void note_safe(const chain_range& range);
   std::uint64_t safe_top(const chain_key& chain) const;
 
-  /// Whether a chain has events that no other keeper is known to have.
+  /// Whether a chain has events that no other replica is known to have.
   bool is_unsafe(const chain_key& chain) const { return unsafe_.contains(chain); }
 
-  /// Returns such chains, those of this node first. A keeper's log returns only the chains that wait for a receipt
+  /// Returns such chains, those of this node first. A replica's log returns only the chains that wait for a receipt
   /// before they expire.
   std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
   std::uint64_t unsafe_own_events() const;
 
-  /// Returns the ranges beyond `from` that keepers have, if they hold more than `events_min` events.
+  /// Returns the ranges beyond `from` that replicas have, if they hold more than `events_min` events.
   std::vector<log_obstacle> skippable(const topic_cursor& from, std::uint64_t events_min) const;
 
   // --- retention ---
@@ -158,7 +158,7 @@ public:
   /// Returns the entry, or a gap in its place if its events are erased.
   entry_ptr unless_erased(const entry_ptr& entry) const;
 
-  /// Drops some of what is erased or exceeds the retention. Not even a quota makes a tail drop what no keeper has got.
+  /// Drops some of what is erased or exceeds the retention. Not even a quota makes a tail drop what no replica has got.
   expected<unit> trim(time_ms now);
   time_ms next_trim_ms() const noexcept { return trim_ms_; }
 

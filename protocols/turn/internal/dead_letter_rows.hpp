@@ -1,5 +1,6 @@
-// How the messages that a durable engine has given up are stored. A row is [time, fault, envelope], and has the
-// sender's node as well if the engine had confirmed the message. An event has its topic in that place.
+// How dead letters are stored, which are the messages that a durable engine has given up. A row is [time, fault,
+// envelope], and has the sender's node as well if the engine had confirmed the message. An event has its topic in that
+// place.
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
@@ -37,7 +38,7 @@ struct dead_letter {
   bool is_event() const { return node == message.message.destination; }
 };
 
-/// The given-up messages of a running engine. Functions can fail with the errors of the disk. Not thread-safe.
+/// The dead letters of a running engine. Functions can fail with the errors of the disk. Not thread-safe.
 class dead_letters {
 public:
   dead_letters(turn_rows& rows, engine_header& header, engine_state& state)

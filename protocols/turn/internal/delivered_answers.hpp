@@ -1,8 +1,8 @@
 // The stored answers that their askers have taken. An asker that goes back to a backup forgets them, and asks again.
-// They take at most a sixteenth of the engine's quota, beside it, and those of the oldest conversations go first.
+// They take at most a sixteenth of the engine's quota, beside it, and those of the oldest workflows go first.
 //
-//   row_kind::delivered_answer                                [bytes of all others, complete_since_ms_]
-//   row_kind::delivered_answer, conversation, index, asker    a question_outcome
+//   row_kind::delivered_answer                            [bytes of all others, complete_since_ms_]
+//   row_kind::delivered_answer, workflow, index, asker    a question_outcome
 #pragma once
 
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
@@ -20,8 +20,9 @@ public:
   /// Takes the stored answer to `question`, which was delivered.
   expected<unit> remember(const envelope& answer, const question_id& question, time_ms now);
 
-  /// Returns the answer that was given to a question, or `in_doubt` if there is no record of it. Returns none if the
-  /// question may date from Hanse 0.5, because such a question can still be open without `find_kept_call` knowing.
+  /// Returns the answer that was given to a durable call, or `in_doubt` if there is no record of it. Returns none if
+  /// the call may date from Hanse 0.5, because such a call can still be open without `find_kept_call`
+  /// knowing.
   expected<std::optional<question_outcome>> recollect(const identity& asker, const question_id& question) const;
 
   /// Erases the answers that are too many, or older than `durable_memory_ms`.
@@ -33,7 +34,7 @@ private:
   turn_rows& rows_;
   const std::uint64_t bytes_max_;
   std::uint64_t bytes_ = 0;
-  time_ms complete_since_ms_ = 0; ///< each later question that is still open can be found
+  time_ms complete_since_ms_ = 0; ///< each later durable call that is still open can be found
   time_ms trim_ms_ = 0;
 };
 

@@ -1,9 +1,9 @@
 // Messages that a turn has taken from their senders and stored without handling them: those that an engine has skipped
 // or an object has postponed. A row is [id, node, envelope], and its key ends with a number that rises with time.
 //
-// The question of an object can also be found by its id, through a row that is [], or [true] once nobody waits for
+// The durable call of an object can also be found by its id, through a row that is [], or [true] once nobody waits for
 // its answer. The key of that row is
-//   row_kind::index, asker, conversation, index, the key of the message's row
+//   row_kind::index, asker, workflow, index, the key of the message's row
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"

@@ -12,8 +12,8 @@
 // Messages between two engines keep their order. So all that the new engine has passed on arrives before its claim, and
 // all that the old one passes on arrives after the object.
 //
-// An object stays while it has a conversation or undelivered messages. Only its old engine can take the answers and
-// withdraw the questions, and nothing that the object sends later may overtake those. A key without an object
+// An object stays while it has a workflow or undelivered messages. Only its old engine can take the answers and
+// withdraw the durable calls, and nothing that the object sends later may overtake those. A key without an object
 // can stay for that reason, too, after the old engine has passed on some of its messages. Those come back, so the later
 // ones take the same detour.
 #pragma once
@@ -102,7 +102,7 @@ public:
   /// Errors: also those of its decoders.
   expected<std::optional<inbound>> take(const envelope& message);
 
-  /// Sends the turn's notice after its question, if that has gone to another engine. Returns whether it has gone.
+  /// Sends the turn's notice after its durable call, if that has gone to another engine. Returns whether it has gone.
   expected<bool> follow_call(const question_id& question);
 
   /// Returns the messages that bring an answer to the sibling that is its source.

@@ -1,4 +1,4 @@
-// How durable objects and their conversations are stored. All that an object owns can be found from its key:
+// How durable objects and their workflows are stored. All that an object owns can be found from its key:
 //
 //   row_kind::object, key, 0, 'h'           its object_head
 //                             'a', number   a request that it has promised to answer (kept_messages.hpp)
@@ -8,7 +8,7 @@
 //   row_kind::ordered, key, 0, 'l', number  a postponed message that waits in line
 //                              'f'          the postponed message whose turn has failed (failed_turns.hpp)
 //   a timer named 0xff, key, 0, 't', name   an object_message; no name of a user's timer begins with 0xff
-//                             'w', number   the same for a conversation, which is due at its timeout
+//                             'w', number   the same for a workflow, which is due at its timeout
 //                             'r'           the last postponed message that was tried again since the state changed
 //   row_kind::workflow, number          a workflow_row, so that an answer finds its object
 //   row_kind::outcome, number, index        a question_outcome

@@ -35,7 +35,7 @@ struct open_turn {
   bool is_asker_full = false;          ///< the answer to its stored request alone has no room
   bool is_skipped = false;
   bool is_handled = false;     ///< the host has committed it
-  bool is_maintenance = false; ///< it has no input, and is the work of an operator or of the machine
+  bool is_maintenance = false; ///< it has no input, and runs a task of an operator or of the machine
 
   /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
   /// of room is no such error, and neither is a stored state that does not fit its type.

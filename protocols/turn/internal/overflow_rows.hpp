@@ -1,5 +1,5 @@
 // Stores a message whose body is too large for an envelope. Its own row has the beginning of the body, and rows of the
-// kind `tail` have the rest. So no row is larger than a megabyte, which backups and exports rely on.
+// kind `overflow` have the rest. So no row is larger than a megabyte, which backups and exports rely on.
 #pragma once
 
 #include "hanse/protocols/turn/internal/turn_rows.hpp"

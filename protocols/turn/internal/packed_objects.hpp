@@ -45,7 +45,7 @@ public:
   /// Changes nothing. Returns none if the object has more than about `size_max` bytes.
   expected<std::optional<packed_object>> pack(std::string_view key, std::size_t size_max) const;
 
-  /// Erases an object that has no conversation, and tells nobody.
+  /// Erases an object that has no workflow, and tells nobody.
   expected<unit> erase(std::string_view key);
 
   /// The messages that have waited here for the object come after its own.

@@ -1,8 +1,8 @@
 // What an engine stores about the engines with which it shares its keys (key_moves.hpp).
 //
-//   row_kind::resharding, 's'                                a resharding_state
-//                     'k', key                           a key_transfer, while the key is on its way
-//                     'q', asker, conversation, index    [key] of a question that the engine has passed on
+//   row_kind::resharding, 's'                            a resharding_state
+//                         'k', key                       a key_transfer, while the key is on its way
+//                         'q', asker, workflow, index    [key] of a durable call that the engine has passed on
 #pragma once
 
 #include "hanse/protocols/turn/internal/engine_state.hpp"

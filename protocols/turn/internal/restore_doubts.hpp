@@ -1,15 +1,15 @@
-// What a restored engine does not act on. Since the backup, an asker may have withdrawn a question that the engine has
-// postponed, and a sibling may have taken over some of its keys.
+// What a restored engine does not act on. Since the backup, an asker may have withdrawn a durable call that the engine
+// has postponed, and a sibling may have taken over some of its keys.
 //
-// A stored question waits until its asker says whether it still wants the answer. If it does not, the question may have
-// been handled or withdrawn, so it becomes a dead letter.
+// A stored durable call waits until its asker says whether it still wants the answer. If it does not, the call
+// may have been handled or withdrawn, so it becomes a dead letter.
 //
 // A key waits only on evidence that it has moved: the backup shows an unfinished resharding, or the engine has signed a
 // resharding_record since. It waits until the operator has repeated that resharding, and the new engine has claimed it.
 //
 //   row_kind::restored, 'b'                               [restores]: the data has gone back, and this is not done yet
 //                       's'                               the members that `summary` lists
-//                       'q', asker, conversation, index   [doubt]
+//                       'q', asker, workflow, index       [doubt]
 //                       'k', key                          []: its new engine lacks the object, which cannot move yet
 #pragma once
 
@@ -54,7 +54,7 @@ public:
   expected<std::vector<post>> ask();
   time_ms next_timer() const noexcept;
 
-  /// Returns the engines for whose word a question waits.
+  /// Returns the engines for whose word a durable call waits.
   expected<std::set<identity>> awaited_askers() const;
 
   /// The owners of the keys by a change that the engine has missed. Empty if it has missed none.
@@ -62,14 +62,14 @@ public:
   bool has_missed_change() const noexcept { return !owners_.empty(); }
   bool is_about(const digest& change) const noexcept { return change == change_; }
 
-  /// Ends all doubts, in the open turn. Returns the questions that have waited.
+  /// Ends all doubts, in the open turn. Returns the durable calls that have waited.
   expected<std::vector<kept_message>> end_waiting();
 
-  // --- questions; these write to the open turn ---
+  // --- durable calls; these write to the open turn ---
 
   expected<doubt> about(const identity& asker, const question_id& question) const;
 
-  /// Returns the question if it has waited for this word.
+  /// Returns the durable call if it has waited for this word.
   expected<std::optional<kept_message>> settle(const identity& asker, const question_id& question, bool is_wanted);
   void forget(const identity& asker, const question_id& question);
 

@@ -1,4 +1,5 @@
-// Asks the gate about the inputs that the router has not judged just before: stored messages, and events.
+// Applies access control (routing/gate.hpp) to the inputs that the router has not checked just before: stored messages,
+// and events.
 #pragma once
 
 #include "hanse/protocols/routing/gate.hpp"

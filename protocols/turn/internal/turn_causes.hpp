@@ -2,8 +2,8 @@
 //
 // The dependencies of a stream (protocols/unicast) are in memory, and end with each try. So a durable engine also names
 // its *causes* by their numbers: the undelivered messages of its own outbox, and the causes of the messages that it has
-// taken. A durable receiver compares those that are addressed to it with its marks. It turns a message away while a
-// cause is missing, and the sender repeats the message. That is rare, because the router holds such a message for a
+// taken. A durable receiver compares those that are addressed to it with its watermarks. It turns a message away while
+// a cause is missing, and the sender repeats the message. That is rare, because the router holds such a message for a
 // while (reliable_unicast.hpp).
 //
 // A cause that is learned after a message was sent may itself follow that message. So the engine stores its past as it
@@ -12,9 +12,9 @@
 // Only the sender of a cause knows that it has given the cause up. So the engine asks it, and then also the receiver,
 // and forgets a cause when either says that it is settled. The router answers for an engine that was deleted.
 //
-// A plain engine has neither marks nor an outbox, so a message to it, or about it, cannot name a lasting cause. The
-// order then rests on the dependencies of the stream, which cover only the cause's first try. The engine watches such
-// *unnamed* causes, and reports the order as given up if one of them needs more than that.
+// A plain engine has neither watermarks nor an outbox, so a message to it, or about it, cannot name a lasting cause.
+// The order then rests on the dependencies of the stream, which cover only the cause's first try. The engine watches
+// such *unnamed* causes, and reports the order as given up if one of them needs more than that.
 #pragma once
 
 #include "hanse/protocols/turn/internal/sender_watermarks.hpp"

@@ -22,7 +22,7 @@ enum class input_kind : std::uint8_t {
 
 enum class turn_result : std::uint8_t {
   succeeded,
-  declined, ///< by a handler's own error, by the gate, or for want of a handler
+  declined, ///< by a handler's own error, by access control, or for want of a handler
   threw,    ///< and has tries left
   failed,   ///< in its last try, or with an error that will come again
   outbox_full,
@@ -34,7 +34,7 @@ enum class fate : std::uint8_t {
   wait,        ///< it comes again later, and this try does not count
   try_again,   ///< at once
   reject,      ///< whoever has the other copy gets the error
-  dead_letter, ///< the engine keeps it as a given-up message
+  dead_letter, ///< the engine keeps it as a dead letter
   hold,        ///< its object keeps it, and tries it again before any other
 };
 

@@ -52,7 +52,7 @@ struct turn_input {
   bool is_counted = false;         ///< its next turn is among its stored tries
   bool is_scanned = false;         ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;       ///< a large message of a durable engine, whose pieces were lost in a restart
-  bool is_answer = false;          ///< to the question of an object; it reaches no handler
+  bool is_answer = false;          ///< to the durable call of an object; it reaches no handler
   question_id question = {};       ///< set if its answer has to be stored, or if it is a notice
   durable_call_notice notice = {}; ///< about `question`; it reaches no handler either
   std::optional<request_outcome> outcome =
@@ -136,7 +136,7 @@ public:
   /// The place is after the queued and the waiting events. Error: `not_found` if the engine is no subscriber.
   expected<topic_position> place_in(const identity& topic) const;
 
-  /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier mark.
+  /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier watermark.
   expected<unit> set_place(const topic_position& place);
   expected<std::uint64_t> pass(const identity& topic, const chain_mark& mark);
 

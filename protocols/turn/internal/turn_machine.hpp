@@ -7,7 +7,7 @@
 //   when `wakes` is set:       while (auto in = begin_next()) { get, put, send, …; commit or abort }
 //
 // Messages, timers, events and notices are all a turn_input, and pass the same rules. An input that needs no handler
-// (a repetition, an answer, a notice about a question, or one that is set aside) gets a turn that the machine ends
+// (a repetition, an answer, a notice about a durable call, or one that is set aside) gets a turn that the machine ends
 // itself. turn_fates.hpp says what becomes of an input whose turn fails.
 //
 // turn_inputs has what waits for a turn, open_turn the turn itself, and turn_sender all that leaves the engine.
@@ -109,11 +109,12 @@ public:
   /// Otherwise it is `unhandled` if the turn has lacked room, and `failed` for any other error.
   void set_outcome(std::optional<request_outcome> outcome);
 
-  /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
+  /// Lets go of the messages, answers, idempotency keys and watermarks that take the shares of `holder`. It is a
+  /// maintenance task.
   expected<unit> drop_holdings(const identity& holder);
 
   /// Ends the doubts of a restore and the waits for missing causes, and gives up the messages for these receivers. It
-  /// is a chore. `at_router`: the causes for which the router has held its messages so far.
+  /// is a maintenance task. `at_router`: the causes for which the router has held its messages so far.
   expected<unit> end_waiting(const std::vector<identity>& retired, const std::vector<missing_cause>& at_router = {});
   std::vector<missing_cause> missing_causes() const { return sender_.causes().missing(now()); }
   const turn_causes& causes() const noexcept { return sender_.causes(); }
@@ -126,7 +127,7 @@ public:
   void send_between_turns(post message);
   expected<unit> take_given_up_between_turns(std::uint64_t number, bool sends_again);
 
-  /// Runs `chore` in a turn of its own as soon as none is open. If it fails, it is undone and logged.
+  /// Runs a maintenance task in a turn of its own as soon as none is open. If it fails, it is undone and logged.
   expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> task);
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
@@ -248,7 +249,7 @@ private:
   std::uint32_t failures_ = 0;   ///< of turns without an input, since the last input that was handled
 
   inbound own_message_;                ///< from the engine to itself, for timers, events and notices
-  std::optional<shared_bytes> notice_; ///< the body that tells the engine of given-up messages
+  std::optional<shared_bytes> notice_; ///< the body that tells the engine of dead letters
 
   suspect suspect_ = suspect::none;
   time_ms suspect_ms_ = 0, woken_ms_ = 0;

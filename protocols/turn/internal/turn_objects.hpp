@@ -59,7 +59,7 @@ public:
   /// the start may have mended them.
   expected<unit> hold_failed();
 
-  /// `close` erases the object with its timers and conversations, and breaks its promises.
+  /// `close` erases the object with its timers and workflows, and breaks its promises.
   expected<unit> done();
 
   /// Answers a promise of any object. `types` names the results for a caller that does not know them.
@@ -112,7 +112,7 @@ public:
   /// The turn may postpone its message beyond the limits and the quota.
   void waive_limits() noexcept { turn_.has_no_limits = true; }
 
-  /// Another engine answers the turn's message. Returns whether it is a question for which nobody waits.
+  /// Another engine answers the turn's message. Returns whether it is a durable call for which nobody waits.
   expected<bool> let_go();
 
   /// The postponed messages of the key wait for so long, or until `go_on`, and new ones wait behind them.
@@ -148,7 +148,7 @@ public:
   /// Tells the sender of a dropped message once, if it waits for an answer.
   void refuse(const envelope& kept, const error& why) const;
 
-  /// Errors: `stale` if the object of a given-up message has ended.
+  /// Errors: `stale` if the object of a dead letter has ended.
   expected<unit> check_alive(byte_view message) const;
 
 private:
@@ -166,7 +166,7 @@ private:
     std::uint64_t reserved_promise = 0;
     std::vector<envelope> answered_with_keys = {}; ///< the promised requests that have idempotency keys
     bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
-    bool is_withdrawn = false; ///< the handler has postponed a question for which nobody waits
+    bool is_withdrawn = false; ///< the handler has postponed a durable call for which nobody waits
     bool has_let_go = false, has_no_limits = false;
   };
 

@@ -5,11 +5,11 @@
 // needs only the last number to refuse repetitions and to keep the order. Answers need no number, because a caller
 // takes only the first one.
 //
-// Each destination has a lane with a window of its own. After a failure the window is one message, so a dead receiver
+// Each destination has a queue with a window of its own. After a failure the window is one message, so a dead receiver
 // takes up next to nothing of what the router has for all. After a full queue, the window grows from there again.
 //
-// A withdrawn question that may have arrived leaves a placeholder with its number (stored_answers.hpp). So its receiver
-// can tell whether it has had the question, and never takes a late copy.
+// A withdrawn durable call that may have arrived leaves a placeholder with its number (stored_answers.hpp). So its
+// receiver can tell whether it has had the call, and never takes a late copy.
 //
 // All outboxes of a node share a little memory for bodies. Further bodies stay on the disk until they are sent.
 //
@@ -35,7 +35,7 @@ inline constexpr std::size_t queue_places_at_first = 512;
 
 bool is_answer_kind(const envelope& e);
 
-/// Whether the message is an answer of any form, also one to the question of an object.
+/// Whether the message is an answer of any form, also one to the durable call of an object.
 bool is_any_answer(const envelope& e);
 
 /// The largest body of a reliable message, which is smaller under a small bound on memory.
@@ -53,7 +53,7 @@ struct ended_message {
   post message; ///< as it was added; its id is its number
   answer outcome;
   bool is_given_up = false;  ///< if so, call `release` when the next commit is durable
-  question_id question = {}; ///< a question stays stored until `erase_rows`, which commits with its outcome
+  question_id question = {}; ///< a durable call stays stored until `erase_rows`, which commits with its outcome
   bool is_dropped = false;   ///< by an operator
   identity cause = {};       ///< the other node that has caused it
   question_id answered = {}; ///< set if it is a stored answer
@@ -108,7 +108,7 @@ public:
   /// Whether a message has a number whose time is above `after`, and at most `until`.
   bool has_number_in(std::uint64_t after, std::uint64_t until) const;
 
-  /// Returns the last call before `number` to each engine but `except`. It looks at no more than `most` lanes.
+  /// Returns the last call before `number` to each engine but `except`. It looks at no more than `most` queues.
   std::vector<lasting_cause> calls_before(std::uint64_t number, const identity& except, std::size_t most) const;
 
   bool has_sibling_messages_to(const identity& sibling) const;
@@ -122,8 +122,8 @@ public:
   /// Returns the first key, starting at `from`, whose object has sent an undelivered call since the start.
   std::optional<std::string> next_sender(std::string_view from) const;
 
-  /// Sends a question no more, and frees its room. Returns whether it may have arrived. If it turns out later that it
-  /// has not, it ends with `withdrawal`. Errors: those of the disk.
+  /// Sends a durable call no more, and frees its room. Returns whether it may have arrived. If it turns out later that
+  /// it has not, it ends with `withdrawal`. Errors: those of the disk.
   expected<bool> withdraw(const identity& asked, const question_id& question);
 
   /// Erases the rows of a message that has ended.
@@ -182,15 +182,15 @@ private:
     stage at = stage::held;
     time_ms tried_ms = 0;         ///< when its last try began
     bool may_be_handled = false;  ///< an earlier copy may have reached its receiver
-    std::size_t window_bytes = 0; ///< what it takes of its lane's window while it is under way
+    std::size_t window_bytes = 0; ///< what it takes of its queue's window while it is under way
     std::size_t piece_bytes = 0;  ///< the same for `sent_piece_bytes`
     bool is_dropped = false;      ///< by an operator
     bool has_cause_row = false;
     bool is_for_sibling = false; ///< it may have the only copy of an object
     bool is_loaded_call = false;
     std::optional<std::map<std::string, std::size_t, std::less<>>::iterator> sender = {};
-    bool is_needless = false; ///< a recall whose question has never arrived
-    /// A placeholder remains the question until the last copy of that has an outcome.
+    bool is_needless = false; ///< a recall whose durable call has never arrived
+    /// A placeholder remains the durable call until the last copy of that has an outcome.
     std::optional<durable_call_part> part = {};
   };
   struct open_answer {
@@ -239,7 +239,7 @@ private:
   const capacity& limits_;
   std::map<std::uint64_t, unsent> unsent_;
   std::map<identity, destination_queue> queues_;
-  std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
+  std::set<std::pair<time_ms, identity>> retries_; ///< the queues that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
   std::map<durable_call_part, std::uint64_t> parts_;        ///< their numbers
   std::map<identity, caused_calls> caused_;                 ///< by node

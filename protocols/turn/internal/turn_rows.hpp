@@ -29,7 +29,7 @@ enum class row_kind : char {
   idempotency = 'i',  ///< see idempotency_rows.hpp
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row
-  told = 'l',         ///< the engine has been told of the given-up messages up to this number
+  told = 'l',         ///< the engine has been told of the dead letters up to this number
   watermark = 'm',    ///< sender -> sender_watermark
   skipped = 'n',      ///< number -> kept_message
   unsent = 'o',       ///< number -> envelope
@@ -38,7 +38,7 @@ enum class row_kind : char {
   outcome = 'r',      ///< likewise
   subscription = 's', ///< topic -> the date of its cursor, and topic_position::began_ms if there is one
   timer = 't',        ///< name -> time, body
-  forgotten = 'u',    ///< node -> the highest number in the marks of its senders that were erased to make room
+  forgotten = 'u',    ///< node -> the highest number in the watermarks of its senders that were erased to make room
   value = 'v',
   waiting_caller = 'w',   ///< request, caller -> node, envelope
   set_aside = 'x',        ///< slot -> set_aside_message
@@ -76,7 +76,7 @@ expected<std::uint64_t> only_number_in(byte_view row);
 
 struct engine_header {
   std::uint64_t used_bytes = 0;
-  std::uint64_t last_number = 0; ///< of a stored message, an object or a conversation
+  std::uint64_t last_number = 0; ///< of a stored message, an object or a workflow
   std::uint64_t set_aside = 0;   ///< how many so far
   std::uint64_t restores = 0;    ///< for the numbers that receivers compare; restore_doubts stores it
   bool was_restored = false;     ///< likewise

@@ -26,7 +26,7 @@ public:
 
 private:
   const turn_config& config_;
-  std::map<std::uint64_t, trace_place> waits_; ///< by the number of the conversation
+  std::map<std::uint64_t, trace_place> waits_; ///< by the number of the workflow
 };
 
 } // namespace hanse::internal

@@ -1,13 +1,13 @@
-// The conversations of an engine's objects. Each one has a timer whose message is its continuation. The timer is due at
-// the timeout, and is brought forward when enough outcomes are there. So a continuation runs exactly once, and is tried
-// again or given up, for the same reasons as any timer.
+// The workflows of an engine's objects, which the interface calls conversations. Each one that waits has a timer whose
+// message is its continuation. The timer is due at the timeout, and is brought forward when enough outcomes are there.
+// So a continuation runs exactly once, and is tried again or given up, for the same reasons as any timer.
 //
-// However a wait ends, a notice follows each open question (stored_answers.hpp). It is ahead of all that the object
-// sends later, so none of that overtakes a question that is postponed. After a timeout it is a recall: the questions
-// also leave the outbox, and the continuation waits a moment for the word of the asked engines. Otherwise it is a
+// However a wait ends, a notice follows each open durable call (stored_answers.hpp). It is ahead of all that the object
+// sends later, so none of that overtakes a durable call that is postponed. After a timeout it is a recall: the durable
+// calls also leave the outbox, and the continuation waits a moment for the word of the asked engines. Otherwise it is a
 // parting.
 //
-// A backup can lack an answer that its engine had taken. So an engine inquires after its accepted questions when it
+// A backup can lack an answer that its engine had taken. So an engine inquires after its accepted durable calls when it
 // starts, and then ever more rarely.
 #pragma once
 
@@ -31,11 +31,11 @@ public:
       : rows_(rows), state_(state), timers_(timers), outbox_(outbox), now_us_(now), send_first_(std::move(send_first)) {
   }
 
-  /// Stores a conversation of the object `continuation.key`, and returns its questions.
+  /// Stores a workflow of the object `continuation.key`, and returns its durable calls.
   /// Errors: `bad_value`, `too_long`.
   expected<std::vector<post>> begin(std::uint64_t number, conversation_plan plan, const object_message& continuation);
 
-  /// Returns false unless a conversation waits for this outcome from this party.
+  /// Returns false unless a workflow waits for this outcome from this party.
   expected<bool> take_outcome(const question_id& question, const identity& from, const question_outcome& outcome);
 
   expected<bool> waits_for(const question_id& question) const;
@@ -43,16 +43,16 @@ public:
   /// Ends the wait like a timeout. Errors: `not_found`.
   expected<unit> cut_short(std::uint64_t number);
 
-  /// The timer with this `continuation` has fired. Erases the conversation, and returns an outcome for each question.
-  /// Returns none if the conversation has set the timer again, to wait for its recalls.
+  /// The timer with this `continuation` has fired. Erases the workflow, and returns an outcome for each durable call.
+  /// Returns none if the workflow has set the timer again, to wait for its recalls.
   expected<std::optional<std::vector<question_outcome>>> finish(std::uint64_t number, byte_view continuation);
 
-  /// Erases the conversation of an object that ends, except for its timer.
+  /// Erases the workflow of an object that ends, except for its timer.
   expected<unit> abandon(std::uint64_t number);
 
   // --- these need no turn ---
 
-  /// Notes what an engine has replied to a question. One that does not understand notices gets no more of them.
+  /// Notes what an engine has replied to a durable call. One that does not understand notices gets no more of them.
   void note_reply(const identity& asked, byte_view reply);
 
   /// Returns the inquiries that are due.
@@ -85,8 +85,8 @@ private:
   std::set<identity> deaf_engines_; ///< they are not durable, or run on a node of 0.5
 
   time_ms inquiry_ms_ = 0, inquiry_pause_ms_ = inquiry_pause_min_ms;
-  std::uint64_t inquired_ = 0;               ///< the last conversation of this round so far
-  std::uint64_t inquire_up_to_ = UINT64_MAX; ///< later conversations have begun since the last round
+  std::uint64_t inquired_ = 0;               ///< the last workflow of this round so far
+  std::uint64_t inquire_up_to_ = UINT64_MAX; ///< later workflows have begun since the last round
 };
 
 } // namespace hanse::internal

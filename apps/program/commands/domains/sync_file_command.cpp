@@ -1,4 +1,4 @@
-// hanse domain export, import: a domain's news in a file, for a site without a connection.
+// hanse domain export, import: a domain's changes in a sync file, for a site without a connection.
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/program/commands/content/content_tree.hpp"
 #include "hanse/program/commands/request_command.hpp"

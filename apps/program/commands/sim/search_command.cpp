@@ -161,8 +161,8 @@ private:
     shrinking_runs_ = shrink(*failure_, plan_.scenario, runs_);
   }
 
-  /// Shrinks with little patience, and repeats the result with more. If that ends, the run may only have been slow. The
-  /// search then goes on from this run, with so much patience that a second hang needs no repetition.
+  /// Shrinks with a short timeout, and repeats the result with a longer one. If that ends, the run may only have been
+  /// slow. The search then goes on from this run, with so long a timeout that a second hang needs no repetition.
   void shrink_hang() {
     auto found = failure_->attempt;
     runs_.set_hang_timeout(hang_timeout::shrinking);

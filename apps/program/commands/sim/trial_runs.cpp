@@ -10,7 +10,7 @@
 
 namespace hanse::sim {
 
-// A result comes from another process, as JSON. A run has hundreds of landmarks, so each is a plain list.
+// A result comes from another process, as JSON. A run has hundreds of coverage points, so each is a plain list.
 void to_json(nlohmann::json& out, const coverage_point& l) {
   out = std::tie(l.feature, l.step, l.at, l.node, l.peer, l.handler, l.count);
 }
@@ -39,7 +39,7 @@ struct hang_limit {
   std::chrono::milliseconds for_usual(std::chrono::milliseconds usual) const { return least + usual_runs * usual; }
 };
 
-/// By patience. Finding, shrinking and confirming a hang should take less than a minute together.
+/// By hang_timeout. Finding, shrinking and confirming a hang should take less than a minute together.
 constexpr std::array<hang_limit, 4> hang_limits{{{std::chrono::seconds{1}, 4},
                                                  {std::chrono::seconds{4}, 30},
                                                  {std::chrono::seconds{20}, 50},

@@ -20,7 +20,7 @@ struct trial {
   std::set<std::string> idle_attacks, hit_aims, unjudged; ///< see run_report and run_history
   std::set<std::string> early_checks;                     ///< see run_report
   std::vector<std::string> notes, actions;                ///< only after a failure; see actions_in_words
-  std::vector<std::string> usual_handlers;                ///< see sim::briefing
+  std::vector<std::string> usual_handlers;                ///< see sim::search_setup
   bool has_engine_messages = false;
   std::size_t failed_steps = 0;          ///< all but the last are checks without evidence
   time_ms work_ms = 0;                   ///< from the first load to the end
@@ -57,8 +57,8 @@ public:
   enum class story_choice : std::uint8_t { none, failing, all };
   story_choice stories = story_choice::none;
 
-  /// Without a trace, runs are much quicker. Their trials then lack the landmarks, the story, and the names of handlers
-  /// and messages. A run that draws a picture is always traced.
+  /// Without a trace, runs are much quicker. Their trials then lack the coverage points, the story, and the names of
+  /// handlers and messages. A run that draws a picture is always traced.
   bool is_traced = true;
 
   /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.

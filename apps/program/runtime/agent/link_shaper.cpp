@@ -85,8 +85,8 @@ link_shaper::ways link_shaper::ways_of(const std::optional<identity>& peer) cons
   return found == paths_.end() ? ways{} : found->second;
 }
 
-/// No lane delays TCP's handshake, or the two flights of TLS that reach the peer before it knows who has dialled. So
-/// the dial waits for as long as these would take.
+/// No shaped_stream delays TCP's handshake, or the two flights of TLS that reach the peer before it knows who has
+/// dialled. So the dial waits for as long as these would take.
 expected<unit> link_shaper::await_path(const dial_options& dial) {
   const auto deadline = steady_now() + milliseconds{dial.timeout_ms};
   for (auto open_since = steady_now();;) {

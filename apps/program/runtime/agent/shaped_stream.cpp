@@ -55,7 +55,7 @@ steady_time shaped_stream::write_at() const {
   return packets_.empty() || is_stalled_ ? steady_time::max() : packets_.front().due;
 }
 
-/// If the socket has closed, its bytes are dropped. The opposite lane reports the close.
+/// If the socket has closed, its bytes are dropped. The opposite direction reports the close.
 void shaped_stream::write(const sim_path& path, steady_time now, random_source& random) {
   is_stalled_ = false;
   while (!packets_.empty() && packets_.front().due <= now) {

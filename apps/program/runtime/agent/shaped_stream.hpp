@@ -11,16 +11,17 @@ namespace hanse::app {
 /// The end of the stream takes the same way as its bytes. No function blocks.
 class shaped_stream {
 public:
-  /// Both sockets must outlive the lane. The lanes that share a rate share `free_at`, the time at which it has room.
-  /// If `charges_only`, bytes use up the rate but do not wait for it, because the receiver's lane lets them wait.
+  /// Both sockets must outlive the stream. The streams that share a rate share `free_at`, the time at which it has
+  /// room. If `charges_only`, bytes use up the rate but do not wait for it, because the receiver's stream lets them
+  /// wait.
   shaped_stream(int from, int to, steady_time& free_at, bool charges_only)
       : from_(from), to_(to), free_at_(free_at), charges_only_(charges_only) {}
 
-  /// Returns when the lane may read again, or `steady_time::max()` if it has to write first or has ended.
+  /// Returns when the stream may read again, or `steady_time::max()` if it has to write first or has ended.
   steady_time read_at(const sim_path& path) const;
   void read(const sim_path& path, steady_time now, random_source& random);
 
-  /// Returns when the next bytes are due, or `steady_time::max()` if there are none or the lane is stalled.
+  /// Returns when the next bytes are due, or `steady_time::max()` if there are none or the stream is stalled.
   steady_time write_at() const;
   void write(const sim_path& path, steady_time now, random_source& random);
 

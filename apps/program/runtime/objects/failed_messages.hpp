@@ -10,7 +10,7 @@
 
 namespace hanse::app {
 
-/// Describes a given-up message without its body.
+/// Describes a dead letter without its body.
 nlohmann::json describe_dead_letter(const given_up_message& m);
 nlohmann::json describe_failed(const failed_object& turn);
 

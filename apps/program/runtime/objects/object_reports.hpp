@@ -13,7 +13,7 @@ control_result list_object_states(node& n, const identity& engine, const std::st
                                   const std::optional<std::string>& after, bool with_digests);
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after);
 
-/// Shows an object as it is, and then may end its conversations or erase it. Errors: `not_found`, `engine_down`.
+/// Shows an object as it is, and then may end its workflows or erase it. Errors: `not_found`, `engine_down`.
 control_result show_object(node& n, const identity& engine, const std::string& key, bool ends_waiting, bool erases);
 
 } // namespace hanse::app
