@@ -1,5 +1,6 @@
 // The module that takes the place of CAF's middleman. See caf_module.hpp.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_module.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
