@@ -4,7 +4,7 @@
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 
 namespace hanse {
@@ -153,8 +153,7 @@ void engine_context::event(std::string name, std::vector<event_field> fields) co
                  engine_name = profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_)] {
     if (const auto alive = core.lock()) report_event(*alive, self, engine_name, event, fields);
   };
-  if (auto* turn = durable_engine::current()) return turn->defer(std::move(report));
-  report();
+  internal::run_when_committed(std::move(report));
 }
 
 } // namespace hanse

@@ -2,7 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/bodies/handle_scope.hpp"
-#include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -187,8 +187,7 @@ void certify_in(const std::shared_ptr<node_core>& core, group_question question,
     if (!alive) return;
     if (const auto asked = ask_for_signatures(*alive, question, tell); !asked) tell(asked.error());
   };
-  if (auto* turn = durable_engine::current()) return turn->defer(std::move(begin));
-  begin();
+  run_when_committed(std::move(begin));
 }
 
 } // namespace hanse::internal

@@ -4,11 +4,6 @@
 #include "hanse/actors/engine/bodies/handle_scope.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
-#include "hanse/protocols/wire/quota.hpp"
-#include <mutex>
-#include <set>
-#include <unordered_map>
-
 #include <caf/init_global_meta_objects.hpp>
 
 #include <mutex>

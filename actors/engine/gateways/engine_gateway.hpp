@@ -6,8 +6,10 @@
 // message's reply_channel.
 //
 // Invariants:
-// - Nothing is decoded, and no proxy is made, before the access control has admitted the message.
-// - A message keeps its credit until the actor has handled it. That is what slows a fast sender.
+// - No arguments reach an actor, and no sender is made, before the access control has admitted the message. Of a
+//   refused message, only an error is decoded, for the log.
+// - A message keeps its credit until the actor has handled it. That is what slows a fast sender. The exceptions are a
+//   few one-way messages to an engine that keeps up (`may_trust`), and those to a blocking actor.
 // - A message for which the sender waits gets exactly one answer or result.
 //
 // This class has what all gateways do. mailbox_gateway.hpp completes it for plain actors, and

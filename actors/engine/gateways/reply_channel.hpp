@@ -52,9 +52,6 @@ public:
   /// Is called before the answer or result. `content` is empty if the actor had ended.
   virtual void note_handled(open_request&, const caf::message& /* content */) {}
 
-  /// Runs an effect of a handler as soon as the handler cannot be undone any more.
-  virtual void when_final(std::function<void()> effect) { effect(); }
-
   /// Whether the sender may go on although its messages still wait in a mailbox; see hanse::when_sent.
   virtual bool has_spare_capacity() const { return false; }
 

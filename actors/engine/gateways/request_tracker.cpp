@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -18,6 +19,7 @@ std::uint64_t request_tracker::open(open_request&& r) {
   return number;
 }
 
+/// Only the router's streams have such a window, so the results go straight to the router.
 void request_tracker::reach(std::uint64_t marker) {
   const std::lock_guard guard{mutex_};
   for (const auto& result : open_.reach(marker)) context_->posts->add(result, nullptr);
@@ -144,9 +146,8 @@ void request_tracker::reply_in_pieces(const open_request& r, const call_header& 
                              : fault_post(self, request, lost_answer(transfer.error())),
                     later);
   };
-  r.replies->when_final([context = context_, like = reply_to(self_, r.message, {}).message,
-                         results = std::move(results), proceed = std::move(proceed),
-                         is_reliable = r.message.stream.has_value()]() mutable {
+  run_when_committed([context = context_, like = reply_to(self_, r.message, {}).message, results = std::move(results),
+                      proceed = std::move(proceed), is_reliable = r.message.stream.has_value()]() mutable {
     send_in_pieces(context->outlet(), like, shared_bytes{std::move(results)}, std::move(proceed), nullptr, is_reliable);
   });
 }
@@ -169,6 +170,7 @@ void request_tracker::expire(bool is_working, compat::host_type* host) {
   is_ticking_ = open_.size() != 0;
   if (is_ticking_) tick_later();
   guard.unlock();
+  // A notice only says that the engine still works. It has no effect that a commit must cover.
   for (auto& notice : notices) context_->posts->add(std::move(notice), host);
   for (const auto& r : given_up) fail(r, open_.too_late(), host);
 }

@@ -10,7 +10,7 @@
 // Every channel keeps these rules:
 //
 // - Messages of one sender leave in the order of `send`, unless they are marked `overtakes`.
-// - A message with a `request` or a `done` gets exactly one outcome, through remote_actor::finish or `fail`.
+// - A message with a `request` or a `done` gets exactly one outcome, unless the turn that has sent it is undone.
 // - A channel holds none of its locks while it calls the proxy, because the proxy may send again.
 //
 // gateways/reply_channel.hpp is the counterpart, through which a gateway answers.

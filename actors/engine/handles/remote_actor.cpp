@@ -156,6 +156,7 @@ void remote_actor::follow_stream(outgoing& message, compat::host_type* host) {
 }
 
 /// The check is unreliable, so that it stays behind the messages that it counts. It is repeated until it has an answer.
+/// Like all probes of the proxy itself, it is no effect of a handler, and so does not wait for a turn.
 void remote_actor::check_stream(std::uint64_t reader_flow, std::uint64_t number) {
   const auto done = [this, reader_flow, number](const caf::error& why, compat::host_type* host) {
     const auto self = handle();
@@ -343,6 +344,8 @@ post remote_actor::make_post(const outgoing& message, const plan& how, byte_view
   p.message.trace = message.trace.trace;
   p.parent_span = message.trace.parent_span;
   if (message.request) p.message.set_idempotency_key(options.idempotency_key);
+  // A deadline is final. Without one, a request waits for as long as its engine works, and for as long as its link
+  // makes progress.
   p.is_patient = !is_tell && message.deadline_ms == 0;
   p.message.transport.patient &= message.deadline_ms == 0;
   if (message.deadline_ms != 0) p.message.ttl_ms = ttl_until(message.deadline_ms);

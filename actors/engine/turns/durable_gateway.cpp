@@ -23,11 +23,6 @@ public:
     durable_->set_result(message, result);
   }
 
-  void when_final(std::function<void()> effect) override {
-    if (auto* turn = durable_engine::current()) return turn->defer(std::move(effect));
-    effect();
-  }
-
   void note_handled(open_request& r, const caf::message& content) override {
     // A stopping node waits for credits, so a request keeps them until its answer leaves.
     if (is_in_turn() && r.is_request() && !r.delivery) durable_->defer([credits = std::move(r.credits)] {});

@@ -25,7 +25,8 @@ private:
   void join_pieces(inbound& in, call_header header);
 
   const std::shared_ptr<durable_engine> durable_;
-  std::set<identity> checked_topics_; ///< only the thread of the open turn uses it
+  /// Only the thread of the open turn uses it. The router's thread admits nothing but pieces, and those are no events.
+  std::set<identity> checked_topics_;
 };
 
 } // namespace hanse::internal

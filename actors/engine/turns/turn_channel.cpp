@@ -16,7 +16,7 @@ void add_to_commit(durable_engine& turn, remote_actor& to, outgoing message) {
   const auto& how = to.plan_for(message, *arguments, std::move(scope.passed), call_form::with_result);
   auto p = to.make_post(message, how, *arguments);
   remote_actor::recycle(std::move(*arguments));
-  to.await_answer(p, std::move(message), how, nullptr);
+  to.await_answer(p, std::move(message), how, nullptr); // cannot fail, because the outbox limits reliable calls
   turn.send(std::move(p));
 }
 

@@ -87,6 +87,12 @@ void finish_engine(durable_engine& engine, std::function<void()> done);
 /// at most stop_patience_ms for an open turn.
 expected<unit> drain(const node_core& core, durable_engine& engine);
 
+/// Runs an effect that cannot be undone. If this thread runs a turn, the effect waits for that turn's commit.
+inline void run_when_committed(std::function<void()> effect) {
+  if (auto* turn = durable_engine::current()) return turn->defer(std::move(effect));
+  effect();
+}
+
 /// Makes the calling thread run the turn of `engine`, or of none.
 class turn_scope {
 public:
