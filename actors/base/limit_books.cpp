@@ -68,9 +68,9 @@ public:
     return used_;
   }
 
-  bool has_room(std::size_t room, const account& who, std::size_t amount) const override {
+  bool has_room(std::size_t total, const account& who, std::size_t amount) const override {
     const std::lock_guard guard{mutex_};
-    return fits_share(room, used_, held_.of(who.node), amount, who.established);
+    return fits_share(total, used_, held_.of(who.node), amount, who.established);
   }
 
 private:

@@ -49,7 +49,7 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
   const auto pieces = capacity.piece_bytes;
   capacity.fit_into(memory);
   if (options.limits.is_memory_inferred) {
-    // The room for pieces decides how large a message may be. More than half of the memory would let peers end the
+    // The quota for pieces decides how large a message may be. More than half of the memory would let peers end the
     // node.
     capacity.piece_bytes = pieces.resized(std::min<std::size_t>(pieces.size(), memory / 2));
     capacity.unsent_size_min = message_size_max;

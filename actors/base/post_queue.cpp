@@ -7,16 +7,16 @@ namespace hanse {
 
 namespace {
 
-constexpr std::size_t burst_room_min = 1000; ///< bytes; saves a burst its first reallocations
-constexpr std::size_t burst_room_growth = 8; ///< a vector's own doubling would copy each byte twice
+constexpr std::size_t burst_capacity_min = 1000; ///< bytes; saves a burst its first reallocations
+constexpr std::size_t burst_capacity_growth = 8; ///< a vector's own doubling would copy each byte twice
 constexpr std::size_t blob_head_size_max = 5;
-constexpr std::size_t burst_room_max = burst_bytes_max + blob_head_size_max + burst_body_size_max;
+constexpr std::size_t burst_capacity_max = burst_bytes_max + blob_head_size_max + burst_body_size_max;
 constexpr std::size_t reserved_posts_max = 256; ///< the queue expects as many posts as last time, up to this number
 
 void append_to_burst(bytes& bodies, byte_view header, byte_view arguments) {
   const auto size = header.size() + arguments.size();
   if (const auto needed = bodies.size() + blob_head_size_max + size; needed > bodies.capacity())
-    bodies.reserve(std::max(needed, std::min(burst_room_growth * bodies.size(), burst_room_max)));
+    bodies.reserve(std::max(needed, std::min(burst_capacity_growth * bodies.size(), burst_capacity_max)));
   internal::append_blob_head(bodies, size);
   append(bodies, header);
   append(bodies, arguments);
@@ -46,7 +46,7 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
   } else {
     end_burst(burst);
     burst = {sender, waiting_.size(), counted_by ? counted_by->new_body() : std::make_shared<bytes>()};
-    burst.bodies->reserve(burst_room_min);
+    burst.bodies->reserve(burst_capacity_min);
     waiting_.push_back(pattern);
   }
   append_to_burst(*burst.bodies, header, arguments);

@@ -28,7 +28,7 @@ struct removal_list {
 using removal_message = std::variant<removal_notice, removal_ask, removal_list>;
 
 constexpr auto removal_fields = overloaded{
-    [](is<removal_notice> auto& /*news*/, const auto& f) { f(); },
+    [](is<removal_notice> auto& /*notice*/, const auto& f) { f(); },
     [](is<removal_ask> auto& m, const auto& f) { f(m.after); },
     [](is<removal_list> auto& m, const auto& f) {
       f(m.after, m.blocks.last, internal::list_of(m.blocks.names, removed_names_max));
@@ -59,16 +59,16 @@ time_ms block_shell::end_of_downloads(const identity& domain) const {
   return now() + 1000 * seconds;
 }
 
-expected<std::uint64_t> block_shell::remove_content(const get_request& wish, bool force) {
+expected<std::uint64_t> block_shell::remove_content(const get_request& request, bool force) {
   if (failed_) return *failed_;
-  auto released = checked(disk_->own->remove(lineage_of(wish.domain), wish.content, force, now()));
+  auto released = checked(disk_->own->remove(lineage_of(request.domain), request.content, force, now()));
   settle_commits();
-  const auto e = entries_.find(wish.domain);
-  if (released && *released != 0) static_cast<void>(checked(disk_->own->forget_refusals(lineage_of(wish.domain))));
-  if (e != entries_.end() && e->second.repairs.found.count != 0) repair_soon(wish.domain, e->second);
+  const auto e = entries_.find(request.domain);
+  if (released && *released != 0) static_cast<void>(checked(disk_->own->forget_refusals(lineage_of(request.domain))));
+  if (e != entries_.end() && e->second.repairs.found.count != 0) repair_soon(request.domain, e->second);
   if (released && e != entries_.end() && e->second.members.size() <= told_members_max)
     for (const auto& member : e->second.members)
-      send(wish.domain, removal_protocol(), removal_to(member, removal_notice{}));
+      send(request.domain, removal_protocol(), removal_to(member, removal_notice{}));
   send_posts();
   return released;
 }
@@ -126,7 +126,7 @@ expected<unit> block_shell::receive_removal(const identity& domain, const identi
   }
   if (const auto* list = std::get_if<removal_list>(&message)) {
     HANSE_TRY(const auto heard, checked(own.heard_of(domain, from)));
-    if (list->after != heard || list->blocks.last <= heard) return ok(); // the answer to a repeated question
+    if (list->after != heard || list->blocks.last <= heard) return ok(); // the answer to a repeated request
     HANSE_CHECK(checked(own.follow_removal(lineage_of(domain), from, list->blocks, end_of_downloads(domain), now())));
   }
   ask_for_removals(domain, from);

@@ -12,14 +12,14 @@ namespace hanse {
 
 namespace {
 
-constexpr time_ms repair_pause_ms = 5'000; ///< between two passes, each of which reads all wishes for replicas
+constexpr time_ms repair_pause_ms = 5'000; ///< between two passes, each of which reads all requests for replicas
 constexpr std::size_t named_shortfalls_max = 8;
 
 } // namespace
 
 // --- who still has a replica ---
 
-/// Names are hashes, so one page of them is a fair sample. The next question goes on after it.
+/// Names are hashes, so one page of them is a fair sample. The next request goes on after it.
 void block_shell::ask_holder(const identity& domain, entry& e, const identity& member) {
   if (!negotiate({blocks_protocol()}, e.protocol.id)) return;
   auto& asked = e.repairs.asked[member];

@@ -11,7 +11,7 @@ namespace {
 constexpr time_ms ledger_grace_ms =
     24ULL * 3600 * 1000; // how long a record outlives its leases, in case the clock is ahead
 constexpr std::size_t downloads_dropped_at_once = 64;
-/// The first pauses after a refusal. Room rarely appears by itself, but a member soon hears of a new permission.
+/// The first pauses after a refusal. Free space rarely appears by itself, but a member soon hears of a new permission.
 constexpr time_ms pause_when_full_ms = 3'600'000, pause_after_refusal_ms = 5'000;
 
 bool is_in(const std::vector<identity>& domains, const block_lease& lease) {

@@ -28,8 +28,8 @@ enum ledger_statement : std::size_t {
   ledger_heard_of,
   ledger_note_heard,
   ledger_want,
-  ledger_drop_wish,
-  ledger_forget_wishes,
+  ledger_drop_replica_request,
+  ledger_forget_replica_requests,
   ledger_add_holder,
   ledger_note_reached,
   ledger_drop_holder,
@@ -189,7 +189,7 @@ expected<unit> put_ledger::finish(const put& p, const digest& root) {
 
 expected<std::optional<put_ledger::put>> put_ledger::withdraw(const identity& domain, const digest& root) {
   HANSE_CHECK(file_.begin());
-  HANSE_CHECK(sqlite_file::query(file_, ledger_drop_wish).blob(1, domain.wire()).blob(2, root.view()).run());
+  HANSE_CHECK(sqlite_file::query(file_, ledger_drop_replica_request).blob(1, domain.wire()).blob(2, root.view()).run());
   sqlite_file::query q{file_, ledger_withdraw};
   HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, root.view()).step());
   return found ? std::optional{put{q.number_at(0), domain}} : std::nullopt;
@@ -242,7 +242,7 @@ expected<std::uint64_t> put_ledger::claimed_until(const identity& domain, const 
 
 expected<unit> put_ledger::forget_until(std::uint64_t time) {
   HANSE_CHECK(file_.begin());
-  HANSE_CHECK(sqlite_file::query(file_, ledger_forget_wishes).number(1, time).run());
+  HANSE_CHECK(sqlite_file::query(file_, ledger_forget_replica_requests).number(1, time).run());
   return sqlite_file::query(file_, ledger_forget).number(1, time).run();
 }
 

@@ -62,8 +62,8 @@ trace_context actor_traces::current_context() const {
   if (!message) return {};
   auto& known = *table_.load();
   if (message->mid.is_response()) return known.find(known.requests, message->mid.request_id().integer_value());
-  const auto mark = message->enqueue_time.time_since_epoch().count();
-  return mark < 0 ? known.find(known.messages, static_cast<std::uint64_t>(-mark)) : trace_context{};
+  const auto stamp = message->enqueue_time.time_since_epoch().count();
+  return stamp < 0 ? known.find(known.messages, static_cast<std::uint64_t>(-stamp)) : trace_context{};
 }
 
 void actor_traces::note_arrival(caf::mailbox_element& message) {

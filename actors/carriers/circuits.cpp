@@ -226,8 +226,8 @@ private:
     }
     first.insert(first.end(), second.begin(), second.end());
     const auto used = (options.advertise.empty() ? options.listen : options.advertise).size();
-    const auto room = advert_addresses_max - std::min(advert_addresses_max, used + options.advertise_too.size());
-    first.resize(std::min(first.size(), std::max(room, options.relay.tickets.size())));
+    const auto free_slots = advert_addresses_max - std::min(advert_addresses_max, used + options.advertise_too.size());
+    first.resize(std::min(first.size(), std::max(free_slots, options.relay.tickets.size())));
     options.advertise_too.insert(options.advertise_too.begin(), first.begin(), first.end());
   }
 
@@ -361,9 +361,9 @@ private:
     if (const auto ack = c.flow.next_ack(c.pipe->pending()))
       host().tell_over_link(id.relay, head_of(id).encoded_with(*ack));
     const auto now = services().now_ms();
-    while (const auto room = c.flow.room()) {
+    while (const auto credit = c.flow.room()) {
       c.full_since.reset();
-      const auto read = c.pipe->read(std::min<std::size_t>(room, circuit_data_max));
+      const auto read = c.pipe->read(std::min<std::size_t>(credit, circuit_data_max));
       if (!read) {
         send_close(id, errc::link_closed);
         return erase(i);

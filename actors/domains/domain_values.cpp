@@ -128,7 +128,7 @@ void domain_shell::pass_readers_on(domain_values& values, const identity& heir) 
   }
 }
 
-/// Performs the writes that have become possible, and answers the watches that have news.
+/// Performs the writes that have become possible, and answers the watches whose values have changed.
 void domain_shell::serve_values() {
   if (std::exchange(serves_values_, true)) return; // a write leads here again
   for (auto& [domain, values] : values_) {

@@ -65,7 +65,7 @@ expected<std::vector<record>> domain_shell::apply_turn_write(const inbound& in) 
   if (must_wait(domain)) return error{errc::queue_full, "this node may not write in that domain yet"};
 
   const auto done = change_value(domain, {wanted.key, wanted.value});
-  // The engine would repeat a write after `table_full`, although only the domain's owner can make room.
+  // The engine would repeat a write after `table_full`, although only the domain's owner can free space.
   if (done.code() == errc::table_full) return error{errc::constraint, done.error().detail};
   if (!done) return done.error();
   writer.last_number = in.position.number;

@@ -71,7 +71,7 @@ private:
     });
   }
 
-  /// Ends the child if it runs, and calls `then` when all that it has committed is delivered or given up.
+  /// Ends the child if it runs, and calls `then` when all that it has committed is delivered or a dead letter.
   expected<unit> deliver_last_messages(const std::shared_ptr<node_core>& core, const step& then) const {
     auto engine = core->durable->find(id_);
     if (engine && engine->state().is_closed && !engine->state().is_idle) { // its last commit is under way

@@ -240,10 +240,11 @@ expected<spread_progress> progress_of_spread(node& n, const identity& engine, st
     *found = {resharding->from, resharding->to, resharding->at != stage::greeting, resharding->at == stage::finished};
     found->waits_for = found->has_begun ? resharding->unfinished : std::vector(unheard.begin(), unheard.end());
     HANSE_TRY(const auto* rows, machine.rows());
-    HANSE_TRY(const auto marks, internal::scan_key_transfers(*rows, {}, limit));
-    for (const auto& mark : marks)
-      found->keys.push_back({mark.key, mark.is_kept() ? engine : mark.other, mark.is_kept() ? mark.other : engine,
-                             mark.is == internal::key_transfer::kind::disputed});
+    HANSE_TRY(const auto transfers, internal::scan_key_transfers(*rows, {}, limit));
+    for (const auto& transfer : transfers)
+      found->keys.push_back({transfer.key, transfer.is_kept() ? engine : transfer.other,
+                             transfer.is_kept() ? transfer.other : engine,
+                             transfer.is == internal::key_transfer::kind::disputed});
     HANSE_TRY(found->open_questions, internal::count_forwarded_calls(*rows, 1024));
     return ok();
   }));

@@ -168,17 +168,19 @@ entrance joining(std::string ticket, join_options options) {
     if (!given) return op.fail(given.error());
     look_up_domain(op, given->value.domain, [=](const domain_report& summary, const signed_domain_advert* known) {
       const auto role = summary.role;
-      const bool has_news = !known || known->value.version < given->value.version;
+      const bool has_newer_advert = !known || known->value.version < given->value.version;
       const auto open = [=] { open_when_ready(op, given->value.domain, options.timeout_ms, done); };
-      const auto enter = [=, advert = has_news ? *given : *known] { enter_and_open(op, advert, options, done); };
+      const auto enter = [=, advert = has_newer_advert ? *given : *known] {
+        enter_and_open(op, advert, options, done);
+      };
       if (role == domain_role::leaving)
         return op.retry(options.timeout_ms, {errc::timed_out, "this node is still leaving the domain; join again"},
                         [=] { joining(ticket, options)(op, done); });
-      if (role == domain_role::joining && has_news) // begin again, because the introducers may have moved
+      if (role == domain_role::joining && has_newer_advert) // begin again, because the introducers may have moved
         return op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, given->value.domain}, enter);
       if (role == domain_role::joining) return open();
       if (role != domain_role::member || !options.psk.empty()) return enter();
-      if (!has_news) return open();
+      if (!has_newer_advert) return open();
       op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{given->wire}}, open);
     });
   };

@@ -98,7 +98,7 @@ private:
     const auto own = ask<std::vector<bytes>>(parts_.topics->handle(), load_atom_v, theirs.topic, std::string{});
     if (!own) return;
     const auto here = parse_topic_cursor(as_text(own->front()));
-    const auto is_ahead = [&here](const auto& mark) { return mark.second > here->mark_of(mark.first); };
+    const auto is_ahead = [&here](const auto& watermark) { return watermark.second > here->mark_of(watermark.first); };
     if (here && result_.problems.empty() && std::any_of(theirs.marks.begin(), theirs.marks.end(), is_ahead))
       note(std::string{"its writer has events that it has left out"} + earlier_advice);
   }

@@ -84,7 +84,7 @@ void topic_shell::archives::restore(const std::vector<record>& records) {
   }
   for (auto& [topic, a] : own_) {
     archive_effects replies;
-    static_cast<void>(a.rows.ask(topic, {UINT32_MAX}, shell_.now(), replies)); // its first asker finds room
+    static_cast<void>(a.rows.ask(topic, {UINT32_MAX}, shell_.now(), replies)); // its first asker finds quota
     for (const auto& reply : replies) {
       auto told = decode_archive_message(std::get<archive_reply>(reply).body);
       if (auto* loss = told ? std::get_if<archive_loss>(&*told) : nullptr) a.loss = std::move(*loss);

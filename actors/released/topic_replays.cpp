@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t topic_archive_asks = 8;          ///< nodes asked for an archive at once
 constexpr std::uint32_t topic_archive_wait_ms = 2000;  ///< how long to wait for their answers
 constexpr std::uint32_t topic_archive_get_ms = 20'000; ///< how long fetching a segment or a body may take
-constexpr std::size_t topic_archive_losses_max = 3;    ///< missing segments before the rest is given up
+constexpr std::size_t topic_archive_losses_max = 3;    ///< missing segments before the rest is abandoned
 
 topic_delivery delivery_of(topic_event&& e) {
   return {e.topic, e.chain.publisher, e.chain.epoch, e.seq, e.published_ms, true, std::move(e.body)};
@@ -95,14 +95,14 @@ void topic_shell::archives::begin_replay(std::uint64_t token, replay& r) {
   for (const auto& node : info->nodes)
     if (shell_.machine().lacks_logs(r.topic, node)) r.to_ask.push_back(node);
   if (r.held.size() >= r.wanted || r.to_ask.empty()) return end_replay(token);
-  auto marks = shell_.machine().marks(r.topic);
-  for (auto& m : marks)
+  auto watermarks = shell_.machine().marks(r.topic);
+  for (auto& m : watermarks)
     if (const auto first = r.first.find(m.chain); first != r.first.end()) m.seq = first->second - 1;
   const auto may_publish = [this, topic = r.topic](const identity& publisher) {
     return shell_.machine().may_publish(topic, publisher) && !shell_.notes_[topic].forked.contains(publisher);
   };
-  r.reader =
-      std::make_unique<archive_reader>(r.topic, shell_.machine_->verifier, may_publish, r.wanted, r.held.size(), marks);
+  r.reader = std::make_unique<archive_reader>(r.topic, shell_.machine_->verifier, may_publish, r.wanted, r.held.size(),
+                                              watermarks);
   r.domain = info->advert.value.domain;
   for (std::size_t i = r.to_ask.size(); i > 1; --i)
     std::swap(r.to_ask[i - 1], r.to_ask[shell_.machine_->random.below(i)]);
@@ -171,14 +171,15 @@ void topic_shell::archives::read_on(std::uint64_t token) {
 /// Calls `then` with the bytes, or with nothing if they cannot be fetched.
 void topic_shell::archives::get_bytes(std::uint64_t token, replay& r, const eris_capability& content,
                                       std::size_t size_max, bytes_function then) {
-  get_request wish{.domain = r.domain, .content = content, .size_max = size_max};
-  if (const auto& from = r.reader->source(); from != shell_.core_->services->self) wish.providers.push_back(from);
+  get_request wanted_content{.domain = r.domain, .content = content, .size_max = size_max};
+  if (const auto& from = r.reader->source(); from != shell_.core_->services->self)
+    wanted_content.providers.push_back(from);
   r.waits = true;
   const auto go_on = [this, token, then = std::move(then)](std::vector<bytes>& data) {
     resume(token, [&](replay& at) { then(at, data); });
   };
   compat::request(shell_.self_, shell_.blocks_, std::chrono::milliseconds{topic_archive_get_ms}, load_atom_v,
-                  std::move(wish))
+                  std::move(wanted_content))
       .then([go_on](std::vector<bytes>& data) { go_on(data); },
             [this, go_on, topic = r.topic](const caf::error& why) {
               shell_.refuse("archive_content_lost", topic, to_hanse(why));

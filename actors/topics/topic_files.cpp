@@ -58,7 +58,7 @@ caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, 
                                                          const std::vector<bytes>& items) {
   if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
   const auto log = log_of_replica(topic);
-  const auto count = log ? (*log)->take_news(author, items, now()) : log.error();
+  const auto count = log ? (*log)->take_from_file(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
   answer_when_committed(promise, internal::encode_array(count->first, count->second, 0U));

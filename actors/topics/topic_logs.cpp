@@ -54,8 +54,8 @@ void topic_shell::logs::write(internal::log_writes writes, std::function<void()>
                       });
 }
 
-void topic_shell::logs::restore(const std::vector<record>& wishes) {
-  for (const auto& r : wishes) {
+void topic_shell::logs::restore(const std::vector<record>& requests) {
+  for (const auto& r : requests) {
     topic_retention retention;
     msgpack_reader in{r.value};
     internal::read_array(in, retention.age_ms, retention.size_bytes);
@@ -96,8 +96,8 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
     return error{errc::bad_value, "a retention is at least 1, and at most topic_retention::unlimited"};
   std::optional<topic_retention> before;
-  if (const auto wish = requested_replicas_.extract(topic)) {
-    before = wish.mapped();
+  if (const auto requested = requested_replicas_.extract(topic)) {
+    before = requested.mapped();
     shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
   }
   std::optional<topic_retention> stated;
@@ -106,9 +106,10 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   const auto after = wanted ? std::optional{retention.value_or(before.value_or(topic_retention{}))} : std::nullopt;
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) {
-    const auto wish = after.value_or(topic_retention{0, 0});
-    requested_replicas_[topic] = wish;
-    shell_.write(topic_kept_table, to_bytes(topic.wire()), internal::encode_array(wish.age_ms, wish.size_bytes));
+    const auto requested = after.value_or(topic_retention{0, 0});
+    requested_replicas_[topic] = requested;
+    shell_.write(topic_kept_table, to_bytes(topic.wire()),
+                 internal::encode_array(requested.age_ms, requested.size_bytes));
     return ok();
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
@@ -127,13 +128,13 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   return review(topic);
 }
 
-/// A retention of 0 wishes to end the keeping.
+/// A retention of 0 asks to remove this node's log replica.
 void topic_shell::logs::start_requested_replica(const identity& topic) {
-  const auto wish = requested_replicas_.find(topic);
-  if (wish == requested_replicas_.end()) return;
-  const auto retention = wish->second;
+  const auto requested = requested_replicas_.find(topic);
+  if (requested == requested_replicas_.end()) return;
+  const auto retention = requested->second;
   const bool is_wanted = retention.age_ms != 0 && !shell_.machine().is_removed(topic);
-  requested_replicas_.erase(wish);
+  requested_replicas_.erase(requested);
   const bool has_own = retention != topic_retention{};
   if (const auto done = keep(topic, is_wanted, is_wanted && has_own ? std::optional{retention} : std::nullopt); !done)
     return shell_.core_->services->log(log_level::error, "topic_not_kept",
@@ -312,7 +313,9 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
 std::vector<multicast_deliver> topic_shell::logs::restore_unlogged(const identity& topic, kept_topic& log) {
   auto events = shell_.unlogged_.events_of(topic);
   std::map<chain_key, std::uint64_t> causes;
-  const auto note = [&causes](const auto& mark) { causes[mark.chain] = std::max(causes[mark.chain], mark.seq); };
+  const auto note = [&causes](const auto& watermark) {
+    causes[watermark.chain] = std::max(causes[watermark.chain], watermark.seq);
+  };
   for (const auto& d : events) {
     std::ranges::for_each(d.event.deps, note);
     std::ranges::for_each(d.event.seen, note);
@@ -406,8 +409,9 @@ void topic_shell::logs::return_to_multicast(const identity& topic, const interna
         shell_.deliver(again);
     }
     for (const auto& [chain, top] : tops)
-      if (const auto mark = stream.cursor.mark_of(chain); mark < top && (mark != 0 || stream.cursor.since_ms == 0))
-        shell_.tell_gap(token, s, {topic, {chain, mark + 1, top}, gap_reason::not_kept});
+      if (const auto watermark = stream.cursor.mark_of(chain);
+          watermark < top && (watermark != 0 || stream.cursor.since_ms == 0))
+        shell_.tell_gap(token, s, {topic, {chain, watermark + 1, top}, gap_reason::not_kept});
   }
 }
 
@@ -656,7 +660,7 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
                       log.totals().size_bytes, static_cast<std::size_t>(log.totals().entries),
                       static_cast<std::size_t>(log.uncommitted_events()), lost};
   report.unconfirmed_events = log.unsafe_own_events();
-  report.awaited_keepers = kept->awaited_keepers();
+  report.awaited_keepers = kept->awaited_replicas();
   if (kept->failure().code != errc::none) report.why = kept->failure();
 }
 

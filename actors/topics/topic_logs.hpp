@@ -11,8 +11,8 @@ class topic_shell::logs {
 public:
   explicit logs(topic_shell& shell) : shell_(shell) {}
 
-  /// Reads which logs the disk has. `wishes`: the records of topic_kept_table.
-  void restore(const std::vector<record>& wishes);
+  /// Reads which logs the disk has. `requests` are the records of topic_kept_table.
+  void restore(const std::vector<record>& requests);
 
   /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
   expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);

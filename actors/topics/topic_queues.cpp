@@ -9,7 +9,7 @@ namespace hanse {
 
 namespace {
 
-constexpr std::size_t queued_bytes_min = 8 << 20; ///< has room for the largest event
+constexpr std::size_t queued_bytes_min = 8 << 20; ///< holds the largest event
 constexpr std::size_t shared_body_min = 1024;     ///< a smaller body counts for each subscriber, which saves a look-up
 constexpr time_ms active_fetcher_ms = 10'000;     ///< a subscriber that has fetched within this time is still there
 
@@ -66,7 +66,7 @@ bool topic_shell::drop_oldest(subscription& s) {
   return true;
 }
 
-/// Frees an eighth of the room at once, because it has to look at all subscriptions.
+/// Frees an eighth of the capacity at once, because it has to look at all subscriptions.
 void topic_shell::shorten_queues() {
   const auto size_of = [](const subscription& s) { return s.bytes + s.events.size() * sizeof(topic_delivery); };
   std::size_t size_max = 0;
@@ -79,8 +79,8 @@ void topic_shell::shorten_queues() {
   }
 }
 
-/// Returns how many bytes to read from a log for this subscriber. In the last half of the room, the node does not read
-/// ahead. In the last quarter, it first ends the subscriptions that nobody fetches; their cursors lose nothing.
+/// Returns how many bytes to read from a log for this subscriber. In the last half of the capacity, the node does not
+/// read ahead. In the last quarter, it first ends the subscriptions that nobody fetches; their cursors lose nothing.
 std::size_t topic_shell::room_to_read(subscription& s) {
   if (s.bytes > topic_answer_bytes_max || s.events.size() > topic_fetch_events_max / 8) return 0;
   if (s.listener || queued_bytes_ < queued_bytes_max() / 2)

@@ -10,7 +10,7 @@ void disk_backlog::remove(std::size_t size) {
   wake_if_free();
 }
 
-void disk_backlog::await_room(std::uint64_t last_commit_us, std::function<void()> wake) {
+void disk_backlog::await_capacity(std::uint64_t last_commit_us, std::function<void()> wake) {
   {
     const std::lock_guard guard{mutex_};
     waiting_.emplace(last_commit_us, std::move(wake));

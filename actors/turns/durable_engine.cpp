@@ -36,7 +36,7 @@ void post_in_pieces(const std::shared_ptr<node_core>& core, post p, compat::host
     if (!transfer) return tell_outcome(p.reply_to, failed(p.token, fault_of(transfer.error())));
     h.transfer = *transfer;
     p.message.body = shared_bytes{encode(h)};
-    posts->add(std::move(p), later); // if the node has stopped, its next life sends the message
+    posts->add(std::move(p), later); // if the node has stopped, its next incarnation sends the message
   };
   internal::send_in_pieces({core->system, core->services, core->posts}, p.message, body.slice(call->arguments),
                            std::move(proceed), host);
@@ -89,15 +89,15 @@ public:
   void defer(turn_action effect) override { step(*this)->defer(std::move(effect)); }
   void set_result(const stream_ref& message, errc result) override { step(*this)->set_result(message, result); }
   void set_unreadable(const error& why) override { step(*this)->set_unreadable(why); }
-  expected<unit> on_given_up(byte_view body) override { return step(*this)->on_given_up(body); }
+  expected<unit> on_given_up(byte_view body) override { return step(*this)->on_dead_letter(body); }
   expected<unit> take_given_up(std::uint64_t number, bool sends_again) override {
-    return step(*this)->take_given_up(number, sends_again);
+    return step(*this)->take_dead_letter(number, sends_again);
   }
   expected<unit> add_child(const identity& child, std::string_view name) override;
   void spoil(error why) override { step(*this)->spoil(std::move(why)); }
   void send_between_turns(post message) override { step(*this)->send_between_turns(std::move(message)); }
   expected<unit> take_given_up_between_turns(std::uint64_t number, bool sends_again) override {
-    return step(*this)->take_given_up_between_turns(number, sends_again);
+    return step(*this)->take_dead_letter_between_turns(number, sends_again);
   }
   expected<bool> subscribe(const identity& topic, time_ms since_ms) override {
     return step(*this)->subscribe(topic, since_ms);
@@ -269,7 +269,7 @@ void turn_shell::mind_backlog() {
   awaits_backlog_ = true;
   machine_->set_disk_behind(true);
   effects_.emplace_back([this] {
-    backlog_->await_room(last_commit_us_, [weak = weak_from_this()] {
+    backlog_->await_capacity(last_commit_us_, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) {
         const step machine{*self};
         self->awaits_backlog_ = false;
@@ -390,7 +390,7 @@ durable_engine::status turn_shell::state() {
   const auto& m = *machine_;
   return {m.may_work(),  m.has_committed() && !is_performing_,
           m.is_closed(), m.is_hopeless(),
-          m.failure(),   m.has_lacked_room(),
+          m.failure(),   m.has_lacked_quota(),
           m.is_ending(), m.has_delivered()};
 }
 

@@ -161,7 +161,7 @@ public:
     bool is_closed = false;
     bool is_hopeless = false;     ///< it keeps failing without a message that could be set aside
     error failure = {};           ///< why it was halted
-    bool has_lacked_room = false; ///< the last undone turn has only lacked room, for example at a receiver
+    bool has_lacked_room = false; ///< the last undone turn has only lacked quota, for example at a receiver
     bool is_ending = false;       ///< it takes no more messages, and closes when it has delivered its own
     bool has_delivered = false;   ///< it has closed for that reason
   };

@@ -1,5 +1,5 @@
 // See ../engine_copies.hpp. A move raises the generation to the next hundred, and a restore raises it by one. So a
-// restored copy replaces the earlier lives on its own node, but not a copy that has moved away since the backup.
+// restored copy replaces the earlier incarnations on its own node, but not a copy that has moved away since the backup.
 #include "hanse/actors/engine_copies.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"

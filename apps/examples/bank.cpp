@@ -22,7 +22,7 @@ struct transfer {
   std::string from, to;
   std::uint32_t amount = 0;
   hanse::test::reply<void> answer = {};
-  int teller_life = 0;
+  int teller_incarnation = 0;
 };
 
 class branches {
@@ -79,7 +79,7 @@ std::string outcome_of(const transfer& t) {
   return !t.answer || !*t.answer ? "no answer" : **t.answer ? "confirmed" : to_string((*t.answer)->error());
 }
 
-void check_books(world& w, branches& accounts, const std::vector<transfer>& transfers, int teller_life) {
+void check_books(world& w, branches& accounts, const std::vector<transfer>& transfers, int teller_incarnation) {
   std::map<std::string, ledger> books;
   std::int64_t surplus = 0;
   for (const auto& name : names) {
@@ -91,7 +91,7 @@ void check_books(world& w, branches& accounts, const std::vector<transfer>& tran
     const auto& t = transfers[number];
     const auto paid = -books[t.from][hanse::numbered_key("paid/", number)];
     const bool is_confirmed = t.answer && *t.answer && **t.answer;
-    w.expect(is_confirmed || t.teller_life != teller_life,
+    w.expect(is_confirmed || t.teller_incarnation != teller_incarnation,
              "a transfer succeeds unless its caller crashes: " + std::to_string(number) + " of " + t.from + ", " +
                  outcome_of(t));
     w.expect(paid == t.amount || (paid == 0 && !is_confirmed), "a transfer is debited once");
@@ -101,8 +101,8 @@ void check_books(world& w, branches& accounts, const std::vector<transfer>& tran
 
 void money_is_never_made_or_lost(world& w) {
   branches accounts{w};
-  int teller_life = 0;
-  w.start("teller", [&](hanse::node&) { ++teller_life; });
+  int teller_incarnation = 0;
+  w.start("teller", [&](hanse::node&) { ++teller_incarnation; });
   w.run_for(2'000); // for the adverts: a call to an account that its node has never heard of fails with `no_route`
   const auto any_name = [&] { return names[w.random().below(names.size())]; };
   std::vector<transfer> transfers(transfers_per_seed);
@@ -115,7 +115,7 @@ void money_is_never_made_or_lost(world& w) {
       const auto payer =
           w["teller"].remote<bank::account_actor>(accounts.id(t.from), {.reliable = true, .ttl_ms = deadline_ms});
       t.answer = w.call<void>(payer, bank::transfer_atom_v, number, t.to, t.amount);
-      t.teller_life = teller_life;
+      t.teller_incarnation = teller_incarnation;
     });
   }
   const hanse::test::faults faults{.partitions = 1, .crashes = 3, .length_min = 10, .length_max = 2'000};
@@ -125,7 +125,7 @@ void money_is_never_made_or_lost(world& w) {
   w.run_with(faults, phase_ms);
   // A credit may follow a call that was lost with the teller. It waits until that call expires, and is then repeated.
   w.run_for(deadline_ms + 40'000);
-  check_books(w, accounts, transfers, teller_life);
+  check_books(w, accounts, transfers, teller_incarnation);
 }
 
 } // namespace

@@ -1,5 +1,5 @@
 // Accounts that move money by reliable messages. No crash makes or loses any, because the debit and its message commit
-// together, and so do the credit and the mark that its message was handled.
+// together, and so do the credit and the record that its message was handled.
 #pragma once
 
 #include <hanse/actors/durable.hpp>

@@ -20,7 +20,7 @@ constexpr time_ms further_members_ms = 60'000;
 kept_topic::kept_topic(log_host host, const std::vector<log_label>& labels, time_ms now)
     : context_{std::move(host)}, poll_ms_(now) {
   const auto& h = context_.host;
-  context_.last_ticket = h.random.below(wire_number_max / 2); // an answer to the last life must not fit
+  context_.last_ticket = h.random.below(wire_number_max / 2); // an answer to the last incarnation must not fit
   for (const auto& label : labels) {
     auto& log = label.kind == log_kind::growing ? second_log_ : log_;
     log = std::make_unique<topic_log>(h.disk, label);
@@ -80,18 +80,18 @@ bool kept_topic::is_full() const {
   return log_->label().kind == log_kind::tail && log_->totals().size_bytes > unkept_bytes_max(context_.host);
 }
 
-bool kept_topic::has_room() const {
+bool kept_topic::has_capacity() const {
   return !is_paused() && log_->uncommitted_bytes() <= context_.host.limits.uncommitted_bytes.size();
 }
 
 bool kept_topic::has_caught_up(time_ms now) const {
-  return failure_.code == errc::none && is_current() && has_room() && early_.empty() && !fetch_.is_stuck() &&
+  return failure_.code == errc::none && is_current() && has_capacity() && early_.empty() && !fetch_.is_stuck() &&
          !fetch_.is_busy(now);
 }
 
 void kept_topic::import(const entry_ptr& entry, time_ms now) {
   survives(log_->append(entry, now));
-  if (import_ == import_stage::remote) news_ = {identity{}, {entry->range.chain, entry->range.last}};
+  if (import_ == import_stage::remote) last_fetched_ = {identity{}, {entry->range.chain, entry->range.last}};
 }
 
 void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
@@ -103,7 +103,7 @@ void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
 bool kept_topic::place(const early_entry& e, time_ms now) {
   const auto& entry = *e.entry;
   if (!log_->lacks_some_of(entry.range, now)) return true;
-  if (e.origin == live_origin::earlier ? is_paused() : !has_room() || is_full()) return false;
+  if (e.origin == live_origin::earlier ? is_paused() : !has_capacity() || is_full()) return false;
   if (!log_->fits(entry)) {
     const bool has_waited = readers_.is_current() && now >= e.came_ms + unlogged_timeout_ms && !fetch_.is_busy(now);
     if (e.origin == live_origin::logged || (e.origin == live_origin::unlogged && !has_waited)) return false;
@@ -117,7 +117,7 @@ bool kept_topic::place(const early_entry& e, time_ms now) {
   return true;
 }
 
-/// What finds no room to wait is fetched later.
+/// An event that does not fit into the queue is fetched later.
 void kept_topic::offer(entry_ptr entry, live_origin origin, time_ms now) {
   early_entry e{std::move(entry), origin, now};
   if (failure_.code != errc::none || place(e, now)) return;
@@ -156,8 +156,8 @@ void kept_topic::follow_role() {
     return retention && other != *retention && other.age_ms <= retention->age_ms &&
            other.size_bytes <= retention->size_bytes;
   };
-  // A log that keeps longer than all others holds nothing for them. Any other log leaves a quarter of its room for new
-  // events, so that publishers go on while any replica takes them.
+  // A log that keeps longer than all others holds nothing for them. Any other log leaves a quarter of its capacity for
+  // new events, so that publishers go on while any replica takes them.
   const auto reserve_bytes = std::ranges::all_of(others, is_shorter) ? 0 : unkept_bytes_max(context_.host) / 4 * 3;
   log_->set_retention(retention.value_or(of_tail), others, reserve_bytes);
   log_->erase_until(context_.peers.erased_ms);
@@ -258,12 +258,12 @@ log_effects kept_topic::take_effects(time_ms now) {
 time_ms kept_topic::next_timer() const {
   if (failure_.code != errc::none || is_paused()) return UINT64_MAX;
   auto next = std::min({early_ms_, publishing_.next_timer(), readers_.next_timer(), poll_ms_, ahead_ms_});
-  if (has_room()) next = std::min(next, fetch_.next_timer());
+  if (has_capacity()) next = std::min(next, fetch_.next_timer());
   if (!log_->is_filling()) next = std::min(next, repair_.next_timer());
   if (publishing_.awaits_receipts(*log_)) next = std::min(next, receipt_ms_);
   if (absence_ && log_->is_overdue()) next = std::min(next, absence_->over_ms);
   if (is_committing_) return next;
-  if (news_) next = std::min(next, notice_ms_);
+  if (last_fetched_) next = std::min(next, notice_ms_);
   return std::min(next, log_->next_trim_ms());
 }
 

@@ -30,8 +30,8 @@ expected<entry_ptr> open_entry(const identity& topic, const chain_range& range,
   entry.events.reserve(count);
   entry.places.reserve(count);
   std::map<chain_key, std::uint64_t> needs;
-  const auto need = [&](const auto& mark) {
-    if (mark.chain != range.chain) needs[mark.chain] = std::max(needs[mark.chain], mark.seq);
+  const auto need = [&](const auto& watermark) {
+    if (watermark.chain != range.chain) needs[watermark.chain] = std::max(needs[watermark.chain], watermark.seq);
   };
   for (std::uint32_t place = 0; place < parcel->events.size() && entry.events.size() < count; ++place) {
     HANSE_TRY(auto e, event_at(*parcel, place));
@@ -42,7 +42,7 @@ expected<entry_ptr> open_entry(const identity& topic, const chain_range& range,
     if (is_event_content(e.body.view()) != has_large_body) return misfit;
     if (has_large_body) e.body = entry.large.content;
     for (const auto& dep : e.deps) need(dep);
-    for (const auto& mark : e.seen) need(mark);
+    for (const auto& watermark : e.seen) need(watermark);
     entry.places.push_back(place);
     entry.events.push_back(std::move(e));
   }

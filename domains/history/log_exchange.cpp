@@ -54,7 +54,7 @@ void kept_topic::set_peers(log_peers peers, time_ms now) {
   }
 }
 
-/// A question names all chains, so with many chains it is asked more rarely.
+/// A request names all chains, so with many chains it is sent more rarely.
 time_ms kept_topic::busy_pause_ms() const {
   return std::max<time_ms>(poll_pause_min_ms, 2 * log_->tops().marks.size());
 }
@@ -68,9 +68,9 @@ void kept_topic::look(time_ms now) {
   poll_soon(live_lead_ms, now);
 }
 
-void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_ms now) {
-  if (mark.seq <= log_->tops().mark_of(mark.chain)) return;
-  if (auto& marks = ahead_[node]; marks.size() < ahead_watermarks_max) marks.push_back(mark);
+void kept_topic::note_ahead(const identity& node, const chain_mark& watermark, time_ms now) {
+  if (watermark.seq <= log_->tops().mark_of(watermark.chain)) return;
+  if (auto& watermarks = ahead_[node]; watermarks.size() < ahead_watermarks_max) watermarks.push_back(watermark);
   ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
 }
 
@@ -154,8 +154,8 @@ void kept_topic::reconcile(time_ms now) {
   }
   if (now >= ahead_ms_) {
     const auto is_lacked = [this](const chain_mark& m) { return m.seq > log_->tops().mark_of(m.chain); };
-    for (const auto& [node, marks] : std::exchange(ahead_, {}))
-      if (std::ranges::any_of(marks, is_lacked)) fetch_.add(node, now);
+    for (const auto& [node, watermarks] : std::exchange(ahead_, {}))
+      if (std::ranges::any_of(watermarks, is_lacked)) fetch_.add(node, now);
     ahead_ms_ = UINT64_MAX;
   }
   for (const auto& node : readers_.take_leaders()) fetch_.add(node, now);
@@ -164,19 +164,19 @@ void kept_topic::reconcile(time_ms now) {
       for (const auto& node : context_.partners(1)) fetch_.add(node, now);
     receipt_ms_ = now + live_lead_ms / 4;
   }
-  if (news_ && now >= notice_ms_ && !is_committing_) {
+  if (last_fetched_ && now >= notice_ms_ && !is_committing_) {
     for (const auto& node : peers.near)
-      if (node != news_->first) context_.send(node, log_notice{news_->second});
-    news_.reset();
+      if (node != last_fetched_->first) context_.send(node, log_notice{last_fetched_->second});
+    last_fetched_.reset();
     notice_ms_ = now + live_lead_ms;
   }
-  if (!has_room()) return;
+  if (!has_capacity()) return;
   for (const auto& gap : fetch_.gaps(log_->tops(), {}, now)) append_gap(gap, now);
   if (const auto next = fetch_.next(now)) {
     auto ask = fetch_.ask(next->second, log_->tops());
     if (is_full()) ask.page_bytes = 0;
     ask.may_skip = may_skip_ && !peers.retention;
-    // The offer grows with each question. If it grew with each event, it would never end in a busy topic.
+    // The offer grows with each request. If it grew with each event, it would never end in a busy topic.
     if (is_offering()) offer_unconfirmed();
     ask.receipts = wanted_receipts(next->first);
     context_.send(next->first, ask);
@@ -184,7 +184,7 @@ void kept_topic::reconcile(time_ms now) {
   if (peers.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
 }
 
-std::vector<identity> kept_topic::awaited_keepers() const {
+std::vector<identity> kept_topic::awaited_replicas() const {
   std::set<identity> replicas;
   readers_.add_silent_replicas(replicas);
   return {replicas.begin(), replicas.end()};
@@ -240,7 +240,7 @@ void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ran
 void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   if (answer.ticket.reader == log_repair::reader) {
     for (const auto& entry : repair_.take(from, std::move(answer), *log_, now))
-      if (survives(log_->append(entry, now))) news_ = {from, {entry->range.chain, entry->range.last}};
+      if (survives(log_->append(entry, now))) last_fetched_ = {from, {entry->range.chain, entry->range.last}};
     return;
   }
   if (answer.ticket.reader != 0) return readers_.take(from, std::move(answer), now);
@@ -252,16 +252,16 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
     if (!survives(log_->append(entry, now))) return fetch_.forget(from);
     if (is_replica) log_->note_safe(entry->range);
-    news_ = {from, {entry->range.chain, entry->range.last}};
+    last_fetched_ = {from, {entry->range.chain, entry->range.last}};
   }
 }
 
-void kept_topic::take(const identity& from, const log_notice& news, time_ms now) {
-  note_ahead(from, news.mark, now);
+void kept_topic::take(const identity& from, const log_notice& notice, time_ms now) {
+  note_ahead(from, notice.watermark, now);
   repair_.note_new_events(from, now);
 }
 
-// --- questions ---
+// --- requests ---
 
 /// Returns null if the node has had its share of this second.
 kept_topic::served* kept_topic::allowance_of(const identity& node, time_ms now) {
@@ -272,7 +272,7 @@ kept_topic::served* kept_topic::allowance_of(const identity& node, time_ms now) 
   return s.size_bytes <= served_bytes_per_second ? &s : nullptr;
 }
 
-/// A question for receipts waits for the commit that is under way, which probably has the asker's events.
+/// A request for receipts waits for the commit that is under way, which probably has the asker's events.
 void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
   if (ask.ticket.reader == 0)
     for (const auto& [chain, seq] : ask.from.marks) note_ahead(from, {chain, seq}, now);
@@ -282,8 +282,8 @@ void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
     answer(from, ask, now);
 }
 
-/// If this log lacks earlier events of a chain, a mark for the last of them precedes the receipt. Release 0.7 takes
-/// that mark for a lesser receipt.
+/// If this log lacks earlier events of a chain, a watermark for the last of them precedes the receipt. Release 0.7
+/// takes that watermark for a lesser receipt.
 void kept_topic::give_receipts(const identity& to, const log_ask& ask, log_answer& answer, time_ms now) {
   if (ask.ticket.reader != 0) {
     for (const auto& chain : ask.receipts) answer.receipts.push_back({chain, log_->stored_top(chain)});

@@ -1,4 +1,4 @@
-// The questions to other logs, their answers, and the verdict on gaps.
+// The requests to other logs, their answers, and the verdict on gaps.
 #include "hanse/domains/history/internal/log_fetch.hpp"
 
 #include <algorithm>
@@ -17,9 +17,9 @@ constexpr time_ms stranger_timeout_ms = 10'000; ///< an unknown publisher may tu
 constexpr time_ms lagging_timeout_ms = 10'000;  ///< how long a gap waits for a replica that has not got so far
 constexpr std::size_t fetch_strangers_max = 64;
 
-/// In a chain without a mark, the cursor's date may cover the first events.
-bool continues(const topic_cursor& at, std::uint64_t mark, std::uint64_t first) {
-  return first <= mark + 1 || (mark == 0 && at.since_ms != 0);
+/// In a chain without a watermark, the cursor's date may cover the first events.
+bool continues(const topic_cursor& at, std::uint64_t watermark, std::uint64_t first) {
+  return first <= watermark + 1 || (watermark == 0 && at.since_ms != 0);
 }
 
 bool has_gap(const std::vector<log_obstacle>& obstacles) {
@@ -131,10 +131,10 @@ std::optional<std::pair<identity, log_request_tag>> log_fetch::next(time_ms now)
 
 log_ask log_fetch::ask(const log_request_tag& ticket, const topic_cursor& from) const {
   const auto page_bytes = std::min(page_bytes_, context_.host.limits.held_event_bytes.size());
-  log_ask question{ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
-  question.free_until_ms = free_until_ms();
-  for (const auto& [chain, range] : doubted_) question.receipts.push_back(chain);
-  return question;
+  log_ask request{ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
+  request.free_until_ms = free_until_ms();
+  for (const auto& [chain, range] : doubted_) request.receipts.push_back(chain);
+  return request;
 }
 
 bool log_fetch::is_busy(time_ms now) const {
@@ -166,7 +166,7 @@ bool log_fetch::expects(const identity& from, const log_request_tag& ticket) con
   return s != sources_.end() && s->second.number != 0 && s->second.number == ticket.number;
 }
 
-/// Plans the next question to that node.
+/// Plans the next request to that node.
 void log_fetch::note_answer(const identity& from, time_ms now) {
   auto& s = sources_.at(from);
   const auto took_ms = now - std::min(now, s.asked_ms);
@@ -230,13 +230,13 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
   std::map<chain_key, std::uint64_t> reached;
   for (auto& packed : answer.page.entries) {
     const auto range = packed.range;
-    auto& mark = reached.try_emplace(range.chain, at.mark_of(range.chain)).first->second;
-    if (range.last <= mark) continue;
-    if (!continues(at, mark, range.first)) return blame({errc::bad_value, "a page of a log leaves events out"});
+    auto& watermark = reached.try_emplace(range.chain, at.mark_of(range.chain)).first->second;
+    if (range.last <= watermark) continue;
+    if (!continues(at, watermark, range.first)) return blame({errc::bad_value, "a page of a log leaves events out"});
     if (!context_.host.may_publish(range.chain.publisher) && !context_.host.may_vouch(from)) {
       if (!entries.empty()) break;
       s.is_refused = true;
-      return end_with({{{range.chain, std::max(range.first, mark + 1), range.last}, gap_reason::refused, now}});
+      return end_with({{{range.chain, std::max(range.first, watermark + 1), range.last}, gap_reason::refused, now}});
     }
     if (const auto part = packed.large.content.size(); part != 0 && part < answer.body_size) {
       if (part < log_page_bytes_min && answer.body_offset + part < answer.body_size)
@@ -248,7 +248,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
     auto entry = open_entry(context_.host.topic, std::move(packed));
     if (!entry) return blame(entry.error());
     entries.push_back(*std::move(entry));
-    mark = range.last;
+    watermark = range.last;
   }
   if (const auto verified = verify(entries, are_stored); !verified) return blame(verified.error());
   if (entries.empty()) return put_off(log_fetch_timeout_ms / 4);
@@ -279,8 +279,8 @@ time_ms log_fetch::wait_deadline(const topic_cursor& at, time_ms now) {
 /// Whether all nodes that can be reached have given an answer that fits the cursor. Asks those that have not.
 bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
   const auto is_stale = [&at](const log_obstacle& o) {
-    const auto mark = at.mark_of(o.range.chain);
-    return o.range.first <= mark || !continues(at, mark, o.range.first);
+    const auto watermark = at.mark_of(o.range.chain);
+    return o.range.first <= watermark || !continues(at, watermark, o.range.first);
   };
   const bool is_new = !std::exchange(stuck_ms_, stuck_ms_.value_or(now));
   for (const auto& [node, has_disk] : context_.peers.replicas) {
@@ -384,7 +384,7 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
   return gaps;
 }
 
-/// Returns the earliest date of the entries that are still held back. The first question only asks for the dates.
+/// Returns the earliest date of the entries that are still held back. The first request only asks for the dates.
 time_ms log_fetch::next_held_date(const std::vector<log_obstacle>& here) const {
   if (free_until_ms_ == no_date_ms) return no_date_ms + 1;
   auto next = any_date_ms;

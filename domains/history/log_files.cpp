@@ -50,8 +50,9 @@ expected<std::vector<bytes>> kept_topic::sync_items_after(topic_cursor& cursor,
   for (const auto& packed : page.entries) {
     HANSE_TRY(const auto entry, open_entry(context_.host.topic, packed));
     for (const auto& need : entry->needs)
-      if (const auto mark = cursor.mark_of(need.chain); mark < need.seq && log_->stored_top(need.chain) < need.seq)
-        add({{{need.chain, mark + 1, need.seq}}, gap_reason::forgotten});
+      if (const auto watermark = cursor.mark_of(need.chain);
+          watermark < need.seq && log_->stored_top(need.chain) < need.seq)
+        add({{{need.chain, watermark + 1, need.seq}}, gap_reason::forgotten});
     add({packed});
   }
   for (const auto& obstacle : page.obstacles)
@@ -59,8 +60,8 @@ expected<std::vector<bytes>> kept_topic::sync_items_after(topic_cursor& cursor,
   return items;
 }
 
-expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const identity& author,
-                                                                        std::span<const bytes> items, time_ms now) {
+expected<std::pair<std::uint64_t, std::uint64_t>>
+kept_topic::take_from_file(const identity& author, std::span<const bytes> items, time_ms now) {
   if (failure_.code != errc::none) return failure_;
   if (is_paused()) return error{errc::queue_full, "the topic's archive of an earlier release is being imported"};
   context_.out.wakes = true;
@@ -86,7 +87,7 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
     const auto before = log_->totals().events;
     HANSE_CHECK(log_->append(entry, now));
     taken += log_->totals().events - before;
-    news_ = {author, {range.chain, range.last}};
+    last_fetched_ = {author, {range.chain, range.last}};
   }
   return std::pair{taken, left};
 }

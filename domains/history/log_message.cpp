@@ -88,7 +88,7 @@ constexpr auto log_message_fields = overloaded{
     [](is<log_start_answer> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, m.is_known, cursor_field(m.start));
     },
-    [](is<log_notice> auto& m, const auto& f) { chain_mark_fields(m.mark, f); },
+    [](is<log_notice> auto& m, const auto& f) { chain_mark_fields(m.watermark, f); },
 };
 
 constexpr auto check_log_message = overloaded{

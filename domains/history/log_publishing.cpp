@@ -26,10 +26,10 @@ expected<unit> log_publishing::add(const std::shared_ptr<event_signer>& signer, 
     screened = screen_number(message_kind::ask, p.position, last == numbers.end() ? 0 : last->second);
     if (screened == errc::queue_full) return error{errc::queue_full, "an earlier event of the engine must come first"};
   }
-  const auto room = unkept_bytes_max(context_.host);
-  if (!screened && queued_bytes_ + log.uncommitted_bytes() > room)
+  const auto quota = unkept_bytes_max(context_.host);
+  if (!screened && queued_bytes_ + log.uncommitted_bytes() > quota)
     return error{errc::queue_full, "events come faster than the disk takes them; wait for earlier ones"};
-  if (!screened && log.bytes_of(signer->publisher()) > room && log.unsafe_own_events() != 0)
+  if (!screened && log.bytes_of(signer->publisher()) > quota && log.unsafe_own_events() != 0)
     return error{errc::queue_full,
                  "this node holds as many events as it can for the topic's log replicas, which are away; "
                  "start one of them, or see `hanse topic show`"};
@@ -65,7 +65,7 @@ void log_publishing::seal(topic_log& log, time_ms now) {
   }
 }
 
-/// The first event depends on all heads. If it has no room for them, join events take some in before it.
+/// The first event depends on all heads. If they do not fit into it, join events take some in before it.
 void log_publishing::seal_parcel_of(own_chain& c, std::vector<chain_mark>& heads, topic_log& log, time_ms now) {
   std::vector<bytes> wires;
   std::vector<digest> ids;

@@ -9,14 +9,14 @@ namespace {
 
 constexpr time_ms reader_rest_ms = 500;
 constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
-/// How long an inquiry waits for further keepers. Shorter: more gaps for old events that only a slow keeper had.
-constexpr time_ms further_keepers_ms = 10'000;
+/// How long an inquiry waits for further replicas. Shorter: more gaps for old events that only a slow replica had.
+constexpr time_ms further_replicas_ms = 10'000;
 
 } // namespace
 
 void log_readers::set_current() {
   is_current_ = true;
-  for (const auto token : asking_) readers_.at(token).has_news = true;
+  for (const auto token : asking_) readers_.at(token).has_changed = true;
 }
 
 // --- where a subscription begins ---
@@ -102,7 +102,7 @@ void log_readers::take(const identity& from, log_start_answer answer) {
   if (found == readers_.end() || !found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
   auto& r = found->second;
   r.fetch.forget(from);
-  r.has_news = true;
+  r.has_changed = true;
   // A tail may have missed whole chains, which its cursor then includes from their beginnings.
   if (r.searches->history != 0 && !context_.peers.replicas.contains(from)) {
     std::uint64_t old_events = 0;
@@ -153,16 +153,16 @@ std::vector<std::uint64_t> log_readers::tokens() const {
 // --- which events are older than a subscription ---
 
 void log_readers::begin_copying() noexcept {
-  is_new_keeper_ = true;
+  is_new_replica_ = true;
   caught_up_ms_ = UINT64_MAX;
 }
 
-/// A keeper that has begun later got the old events when it copied them, so it can tell only what has come since.
+/// A replica that has begun later got the old events when it copied them, so it can tell only what has come since.
 expected<std::optional<topic_cursor>> log_readers::arrivals_before(time_ms since_ms, time_ms at_ms) const {
   if (log_->label().kind != log_kind::whole) return std::optional<topic_cursor>{};
   HANSE_TRY(auto arrivals, log_->stored_between(0, at_ms));
-  const bool was_keeper = !is_new_keeper_ && (context_.peers.keeping_ms <= at_ms || !arrivals.marks.empty());
-  if (!was_keeper && caught_up_ms_ >= at_ms) {
+  const bool was_replica = !is_new_replica_ && (context_.peers.keeping_ms <= at_ms || !arrivals.marks.empty());
+  if (!was_replica && caught_up_ms_ >= at_ms) {
     if (caught_up_ms_ == UINT64_MAX) return std::optional<topic_cursor>{};
     HANSE_TRY(arrivals, log_->stored_between(0, caught_up_ms_ + 1));
     since_ms += caught_up_ms_ + 1 - at_ms;
@@ -204,7 +204,7 @@ expected<unit> log_readers::inquire(time_ms now) {
       if (is_due)
         context_.send(node, log_start_ask{q.ticket, log_arrivals_wanted, q.since_ms, now - std::min(now, q.since_ms)});
     }
-    if (q.arrivals.since_ms != 0) q.end_ms = std::min(q.end_ms, now + further_keepers_ms);
+    if (q.arrivals.since_ms != 0) q.end_ms = std::min(q.end_ms, now + further_replicas_ms);
     if (!is_complete && now < q.end_ms) {
       ++i;
       continue;
@@ -244,7 +244,7 @@ bool log_readers::fill_from_memory(reader& r, std::size_t bytes_max) {
 }
 
 expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now) {
-  r.has_news = false;
+  r.has_changed = false;
   if (fill_from_memory(r, bytes_max)) return ok();
   r.recent.reset();
   HANSE_TRY(auto page, log_->read(r.at, bytes_max, r.fetch.free_until_ms()));
@@ -275,7 +275,7 @@ expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max
     size += r.ready.front()->size();
     batch.entries.push_back(std::move(r.ready.front()));
     r.ready.pop_front();
-    r.has_news = true;
+    r.has_changed = true;
   }
   return batch;
 }
@@ -285,7 +285,7 @@ void log_readers::stored(const std::vector<topic_log::appended>& entries) {
   auto first_needed = first_recent_ + recent_.size();
   for (auto& [token, r] : readers_) {
     first_needed = std::min(first_needed, r.recent.value_or(first_needed));
-    r.has_news = true;
+    r.has_changed = true;
     r.rests_until = 0;
   }
   const auto bytes_max = context_.host.limits.held_event_bytes.size() / 4;
@@ -308,7 +308,7 @@ void log_readers::take(const identity& from, log_answer answer, time_ms now) {
   const auto found = readers_.find(answer.ticket.reader);
   if (found == readers_.end() || found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
   auto& [token, r] = *found;
-  r.has_news = true;
+  r.has_changed = true;
   if (answer.is_skip) return r.fetch.forget(from);
   for (const auto& entry : r.fetch.take(from, std::move(answer), r.at, false, now)) {
     if (!add(r, entry)) {
@@ -324,14 +324,14 @@ void log_readers::take(const identity& from, log_answer answer, time_ms now) {
 void log_readers::wake(const std::vector<identity>& nodes, time_ms now) {
   for (const auto token : asking_) {
     auto& r = readers_.at(token);
-    r.has_news = true;
+    r.has_changed = true;
     for (const auto& node : nodes) r.fetch.wake(node, now);
   }
 }
 
 time_ms log_readers::next_timer(const reader& r) const {
   if (!r.ready.empty()) return UINT64_MAX;
-  const auto next = r.has_news ? 0 : std::min(r.fetch.next_timer(), r.searches ? r.searches->round_ms : UINT64_MAX);
+  const auto next = r.has_changed ? 0 : std::min(r.fetch.next_timer(), r.searches ? r.searches->round_ms : UINT64_MAX);
   return std::max(next, r.rests_until);
 }
 
@@ -346,7 +346,7 @@ expected<unit> log_readers::ask(time_ms now) {
   for (const auto token : std::vector<std::uint64_t>{asking_.begin(), asking_.end()}) {
     auto& r = readers_.at(token);
     if (next_timer(r) > now) continue;
-    r.has_news = false;
+    r.has_changed = false;
     if (r.searches) {
       HANSE_CHECK(search_start(token, r, now));
       continue;

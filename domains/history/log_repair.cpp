@@ -1,4 +1,4 @@
-// Asks other logs for the events of holes, with the question that any reader uses.
+// Asks other logs for the events of holes, with the request that any reader uses.
 #include "hanse/domains/history/internal/log_repair.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
@@ -72,9 +72,9 @@ std::optional<std::uint64_t> log_repair::watermark_for(const identity& node, con
 }
 
 std::uint64_t log_repair::receipt(const identity& node, const chain_mark& top, time_ms now) {
-  const auto mark = watermark_for(node, top.chain);
-  if (mark) search(node, now);
-  return std::min(top.seq, mark.value_or(top.seq));
+  const auto watermark = watermark_for(node, top.chain);
+  if (watermark) search(node, now);
+  return std::min(top.seq, watermark.value_or(top.seq));
 }
 
 /// The cursor is at the end of all chains but those with holes.
@@ -89,9 +89,9 @@ topic_cursor log_repair::cursor_for(const identity& node, const topic_log& log) 
 void log_repair::ask(const topic_log& log, time_ms now) {
   if (log.is_filling()) return; // one page at a time bounds the memory, and lets the retention act
   if (const auto next = fetch_.next(now)) {
-    auto question = fetch_.ask(next->second, cursor_for(next->first, log));
-    question.free_until_ms = any_date_ms;
-    context_.send(next->first, question);
+    auto request = fetch_.ask(next->second, cursor_for(next->first, log));
+    request.free_until_ms = any_date_ms;
+    context_.send(next->first, request);
   }
   is_busy_ = is_busy_ && fetch_.is_busy(now);
 }
@@ -112,9 +112,9 @@ std::vector<entry_ptr> log_repair::take(const identity& from, log_answer answer,
   bool has_moved = false;
   for (const auto& o : *obstacles) {
     const auto& [chain, first, last] = o.range;
-    const auto mark = watermark_for(from, chain);
+    const auto watermark = watermark_for(from, chain);
     const bool is_foreign = log.tops().mark_of(chain) == 0 && passed.mark_of(chain) == 0;
-    if (!o.gap || !(mark ? *mark < last : is_foreign)) continue;
+    if (!o.gap || !(watermark ? *watermark < last : is_foreign)) continue;
     passed.pass(chain, last);
     has_moved = true;
   }

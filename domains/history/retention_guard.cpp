@@ -37,9 +37,9 @@ bool retention_guard::is_longest(const topic_retention& retention) const {
   return std::ranges::find(creditors_, retention, &replica_progress::retention) != creditors_.end();
 }
 
-bool retention_guard::note_receipt(const topic_retention& of_giver, const chain_mark& mark) {
-  if (!awaits(of_giver, mark)) return false;
-  std::ranges::find(creditors_, of_giver, &replica_progress::retention)->confirmed[mark.chain] = mark.seq;
+bool retention_guard::note_receipt(const topic_retention& of_giver, const chain_mark& watermark) {
+  if (!awaits(of_giver, watermark)) return false;
+  std::ranges::find(creditors_, of_giver, &replica_progress::retention)->confirmed[watermark.chain] = watermark.seq;
   return true;
 }
 

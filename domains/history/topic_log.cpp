@@ -299,9 +299,9 @@ void topic_log::note_seen(const log_entry& entry) {
 }
 
 std::vector<chain_mark> topic_log::heads() const {
-  std::vector<chain_mark> marks;
-  for (const auto& key : heads_) marks.push_back({key, chains_.at(key).head});
-  return marks;
+  std::vector<chain_mark> watermarks;
+  for (const auto& key : heads_) watermarks.push_back({key, chains_.at(key).head});
+  return watermarks;
 }
 
 void topic_log::note_sender(const identity& engine, std::uint64_t number) {
@@ -407,11 +407,11 @@ std::vector<log_obstacle> topic_log::skippable(const topic_cursor& from, std::ui
   std::uint64_t events = 0;
   bool has_dropped_some = false;
   for (const auto& [key, c] : chains_) {
-    const auto mark = from.mark_of(key), safe = std::min(safe_top(key), c.stored);
-    if (safe <= mark) continue;
-    ranges.push_back({{key, mark + 1, safe}, gap_reason::lost, c.top.stored_ms});
-    events += std::min(safe - mark, events_min + 1);
-    has_dropped_some |= mark < c.floor;
+    const auto watermark = from.mark_of(key), safe = std::min(safe_top(key), c.stored);
+    if (safe <= watermark) continue;
+    ranges.push_back({{key, watermark + 1, safe}, gap_reason::lost, c.top.stored_ms});
+    events += std::min(safe - watermark, events_min + 1);
+    has_dropped_some |= watermark < c.floor;
   }
   return events > events_min || has_dropped_some ? ranges : std::vector<log_obstacle>{};
 }
@@ -433,10 +433,10 @@ void topic_log::suspend_expiry(bool is_suspended) {
   if (std::exchange(is_expiry_suspended_, is_suspended) && !is_suspended && is_overdue_) trim_soon();
 }
 
-void topic_log::note_receipt(const topic_retention& of_giver, chain_mark mark) {
-  const auto c = chains_.find(mark.chain);
-  mark.seq = c == chains_.end() ? 0 : std::min(mark.seq, c->second.top.last);
-  if (drop_guard_.note_receipt(of_giver, mark) && is_overdue_) trim_soon();
+void topic_log::note_receipt(const topic_retention& of_giver, chain_mark watermark) {
+  const auto c = chains_.find(watermark.chain);
+  watermark.seq = c == chains_.end() ? 0 : std::min(watermark.seq, c->second.top.last);
+  if (drop_guard_.note_receipt(of_giver, watermark) && is_overdue_) trim_soon();
 }
 
 std::vector<chain_key> topic_log::owed_chains(const topic_retention& retention) const {

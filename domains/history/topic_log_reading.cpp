@@ -71,8 +71,8 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   struct chain_reader {
     const chain_key& key;
     const chain& of;
-    std::uint64_t mark;
-    bool skips_old; ///< the cursor has no mark in it, so its date applies
+    std::uint64_t watermark;
+    bool skips_old; ///< the cursor has no watermark in it, so its date applies
     std::deque<entry_key> keys = {};
     time_ms date_ms = 0; ///< of its next entry, once that was read
   };
@@ -80,12 +80,12 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       readers; // by the position and the date of their next entry
   std::map<chain_key, log_obstacle> obstacles;
   const auto go_on = [&](chain_reader l, std::size_t keys_ahead) -> expected<unit> {
-    if (l.mark >= l.of.stored) return ok();
+    if (l.watermark >= l.of.stored) return ok();
     l.date_ms = 0;
-    if (l.mark == l.of.stored_floor) {
+    if (l.watermark == l.of.stored_floor) {
       HANSE_TRY(l.keys.emplace_back(), first_of(l.key, l.of));
     } else if (l.keys.empty()) {
-      HANSE_TRY(const auto keys, keys_from(l.key, l.mark + 1, keys_ahead));
+      HANSE_TRY(const auto keys, keys_from(l.key, l.watermark + 1, keys_ahead));
       l.keys.assign(keys.begin(), keys.end());
     }
     const std::pair place{l.keys.front().position, l.keys.front().published_ms};
@@ -93,12 +93,12 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     return ok();
   };
   for (const auto& [key, c] : chains_) {
-    const auto mark = from.mark_of(key);
-    if (mark == 0 && c.top.stored_ms < from.since_ms) continue;
-    if (mark < c.stored_floor && (mark != 0 || c.floor_ms >= from.since_ms))
-      obstacles[key] = {{key, mark + 1, c.stored_floor}, c.floor_reason, c.floor_ms};
+    const auto watermark = from.mark_of(key);
+    if (watermark == 0 && c.top.stored_ms < from.since_ms) continue;
+    if (watermark < c.stored_floor && (watermark != 0 || c.floor_ms >= from.since_ms))
+      obstacles[key] = {{key, watermark + 1, c.stored_floor}, c.floor_reason, c.floor_ms};
     else
-      HANSE_CHECK(go_on({key, c, std::max(mark, c.stored_floor), mark == 0}, 1));
+      HANSE_CHECK(go_on({key, c, std::max(watermark, c.stored_floor), watermark == 0}, 1));
   }
   const auto is_behind_obstacle = [&obstacles](const chain_mark& need) {
     const auto obstacle = obstacles.find(need.chain);
@@ -109,7 +109,9 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
   std::vector<std::pair<chain_reader, std::vector<chain_mark>>> waiting;
   const auto reader_of = [&readers](const std::vector<chain_mark>& needs) {
     return std::ranges::find_if(readers, [&needs](const auto& other) {
-      const auto is_unread = [&l = other.second](const auto& need) { return need.chain == l.key && need.seq > l.mark; };
+      const auto is_unread = [&l = other.second](const auto& need) {
+        return need.chain == l.key && need.seq > l.watermark;
+      };
       return std::ranges::any_of(needs, is_unread);
     });
   };
@@ -156,7 +158,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     const auto next = l.keys.front();
     l.skips_old &= next.stored_ms < from.since_ms;
     if (!l.skips_old && free_until_ms == no_date_ms && !obstacles.empty() && next.size != 0) {
-      obstacles[l.key] = {{l.key, l.mark + 1, next.last}};
+      obstacles[l.key] = {{l.key, l.watermark + 1, next.last}};
       continue;
     }
     if (!l.skips_old) {
@@ -167,7 +169,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       const auto is_unordered = [&](const chain_mark& need) { return hides_order(need, is_out_of_place); };
       const auto is_older = [&](auto& other) { return date_of(other.second) < date_of(l); };
       if (!stored.gap && (waiting.empty() || !is_older_unread) &&
-          (is_unordered({l.key, l.mark}) || std::ranges::any_of(stored.needs, is_unordered)))
+          (is_unordered({l.key, l.watermark}) || std::ranges::any_of(stored.needs, is_unordered)))
         if (const auto older = std::ranges::find_if(readers, is_older); older != readers.end()) {
           give_way(std::move(l), older);
           continue;
@@ -182,7 +184,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
         date_ms = entry->events.front().published_ms;
       }
       if (stored.gap || date_ms > free_until_ms || std::ranges::any_of(stored.needs, is_behind_obstacle)) {
-        obstacles[l.key] = {{l.key, l.mark + 1, next.last}, stored.gap, date_ms};
+        obstacles[l.key] = {{l.key, l.watermark + 1, next.last}, stored.gap, date_ms};
         continue;
       }
       size += next.size + entry_overhead_bytes;
@@ -190,7 +192,7 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
       if (is_large) return page;
     }
     is_older_unread = false;
-    l.mark = next.last;
+    l.watermark = next.last;
     l.keys.pop_front();
     HANSE_CHECK(go_on(std::move(l), keys_ahead_max));
   }
@@ -244,7 +246,7 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
                 find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
       if (recent.first == later.first) continue;
     }
-    // Without a replica, a tail may just have got a part of an old chain. A mark would make the rest count as new.
+    // Without a replica, a tail may just have got a part of an old chain. A watermark would make the rest count as new.
     if (since_ms != 0 && label_.kind == log_kind::tail && later.first > std::max(c.safe, c.stored_floor)) {
       HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
       const auto date_ms = date_in(label_.topic, read_entry(key, rows.front()));
@@ -303,35 +305,35 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
   while (events > 0 && !readers.empty()) {
     auto node = readers.extract(readers.begin());
     auto& l = node.mapped();
-    auto& mark = at.marks[l.key];
-    if (mark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and replicas have not
-      if (mark == 0) continue;
+    auto& watermark = at.marks[l.key];
+    if (watermark <= l.of.stored_floor && may_lack_some) { // it has skipped or dropped them, and replicas have not
+      if (watermark == 0) continue;
       if (node.key().first <= l.of.floor_ms) return std::optional<topic_cursor>{};
       node.key() = {l.of.floor_ms, 0};
-    } else if (mark <= l.of.stored_floor) { // another replica may have the events of a hole, so they count
-      if (mark == 0 || l.of.floor_reason != gap_reason::lost || !retains_floor(l.of, 0)) continue;
-      const auto count = node.key().first <= l.of.floor_ms ? std::min(events, mark) : 0;
-      mark -= count;
+    } else if (watermark <= l.of.stored_floor) { // another replica may have the events of a hole, so they count
+      if (watermark == 0 || l.of.floor_reason != gap_reason::lost || !retains_floor(l.of, 0)) continue;
+      const auto count = node.key().first <= l.of.floor_ms ? std::min(events, watermark) : 0;
+      watermark -= count;
       events -= count;
       node.key() = {l.of.floor_ms, 0};
     } else if (l.keys.empty()) {
-      l.low = mark - std::min({events, events_back_max, mark - l.of.stored_floor});
-      HANSE_TRY(l.keys, keys_from(l.key, l.low + 1, mark - l.low));
-      while (l.keys.size() > 1 && l.keys[l.keys.size() - 2].last >= mark) l.keys.pop_back();
+      l.low = watermark - std::min({events, events_back_max, watermark - l.of.stored_floor});
+      HANSE_TRY(l.keys, keys_from(l.key, l.low + 1, watermark - l.low));
+      while (l.keys.size() > 1 && l.keys[l.keys.size() - 2].last >= watermark) l.keys.pop_back();
     } else if (const auto entry = l.keys.back(); entry.size != 0) {
-      if (may_lack_some && entry.position - (entry.last - mark) != position) return std::optional<topic_cursor>{};
+      if (may_lack_some && entry.position - (entry.last - watermark) != position) return std::optional<topic_cursor>{};
       // A filled entry has a date, but no time of arrival. Mixing the two could put a cause behind its effect.
       if (entry.published_ms != 0 && !may_lack_some && !std::exchange(goes_by_dates, true)) {
         begin_at_end();
         continue;
       }
       l.keys.pop_back();
-      const auto count = std::min(events, mark - (l.keys.empty() ? l.low : l.keys.back().last));
-      for (auto* number : {&mark, &events, &position}) *number -= count;
+      const auto count = std::min(events, watermark - (l.keys.empty() ? l.low : l.keys.back().last));
+      for (auto* number : {&watermark, &events, &position}) *number -= count;
     } else {
       if (may_lack_some) return std::optional<topic_cursor>{};
-      const auto h = l.of.holes.lower_bound(mark);
-      mark = (h != l.of.holes.end() ? std::min(mark, h->second.first) : mark) - 1;
+      const auto h = l.of.holes.lower_bound(watermark);
+      watermark = (h != l.of.holes.end() ? std::min(watermark, h->second.first) : watermark) - 1;
       l.keys.clear();
     }
     if (!l.keys.empty()) {
@@ -345,9 +347,9 @@ expected<std::optional<topic_cursor>> topic_log::step_back(topic_cursor at, std:
   // A filled hole can be older than events that the log has dropped. A reader that begins there needs their gap.
   identity begun;
   for (const auto& [key, c] : chains_) {
-    const auto mark = at.mark_of(key);
-    if (key.publisher == begun && mark <= c.stored_floor) at.marks[key] = 0;
-    if (mark < end.mark_of(key)) begun = key.publisher;
+    const auto watermark = at.mark_of(key);
+    if (key.publisher == begun && watermark <= c.stored_floor) at.marks[key] = 0;
+    if (watermark < end.mark_of(key)) begun = key.publisher;
   }
   return std::optional{std::move(at)};
 }

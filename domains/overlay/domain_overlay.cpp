@@ -1,4 +1,4 @@
-// domain_overlay: neighbours and their links. Bulletins and marks are in overlay_gossip.cpp.
+// domain_overlay: neighbours and their links. Bulletins and the members' status are in overlay_gossip.cpp.
 #include "hanse/domains/overlay/domain_overlay.hpp"
 
 #include <algorithm>
@@ -75,8 +75,8 @@ void domain_overlay::link_down(const identity& node, time_ms now) {
   }
 }
 
-/// A node without any link is probably cut off itself, so it marks nobody. It marks a member only once between two
-/// links. Otherwise two members that cannot reach each other would mark and refute for ever.
+/// A node without any link is probably cut off itself, so it reports nobody as away. It reports a member only once
+/// between two links. Otherwise two members that cannot reach each other would report and refute for ever.
 void domain_overlay::check_dials(time_ms now) {
   for (const auto& [node, deadline] : chosen_) {
     if (deadline == 0 || deadline > now) continue;
@@ -159,7 +159,7 @@ void domain_overlay::compare(time_ms now) {
 }
 
 /// Opens links beyond the neighbours, on which all parts of the node compare what they have. The link to a neighbour
-/// that is away ends a partition. The link to a random member reaches a node whose neighbours all withhold news.
+/// that is away ends a partition. The link to a random member reaches a node whose neighbours all withhold updates.
 void domain_overlay::visit(time_ms now) {
   std::vector<identity> all, skipped;
   for (const auto& [node, m] : members_)
@@ -196,7 +196,7 @@ time_ms domain_overlay::next_timer() const {
   return next;
 }
 
-// --- questions ---
+// --- queries ---
 
 std::optional<overlay_member> domain_overlay::find(const identity& node) const {
   const auto m = members_.find(node);

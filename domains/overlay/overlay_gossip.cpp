@@ -1,5 +1,5 @@
-// domain_overlay: bulletins and marks. News go to all neighbours at once. Two members find what one of them has missed
-// by a hello with the hash of all marks, then a summary of the marks, and then the news.
+// domain_overlay: bulletins and status entries. Updates go to all neighbours at once. Two members find what one of them
+// has missed by a hello with the hash of all entries, then a summary of the entries, and then the updates.
 #include "hanse/domains/overlay/domain_overlay.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -7,9 +7,9 @@ namespace hanse {
 
 namespace {
 
-constexpr std::size_t overlay_mark_bytes = 64;             ///< without its bulletin, at most
-constexpr std::size_t overlay_pushed_bytes_max = 8 * 1024; ///< neighbours fetch larger news, so they get them only once
-constexpr std::size_t overlay_gossip_bytes_max = 256 * 1024; ///< a message ends with the mark that exceeds this
+constexpr std::size_t overlay_mark_bytes = 64;               ///< without its bulletin, at most
+constexpr std::size_t overlay_pushed_bytes_max = 8 * 1024;   ///< neighbours fetch larger updates, so each arrives once
+constexpr std::size_t overlay_gossip_bytes_max = 256 * 1024; ///< a message ends with the entry that exceeds this
 
 } // namespace
 
@@ -91,7 +91,7 @@ expected<unit> domain_overlay::take(const identity& from, const overlay_mark& ma
     HANSE_TRY(auto b, decode_bulletin(mark.signed_bulletin));
     if (b.domain != domain_ || b.member != mark.member || b.version != mark.version)
       return error{errc::wrong_signer, "a bulletin does not belong to its mark"};
-    if (mark.member == self_) { // of an earlier life, whose clock was ahead
+    if (mark.member == self_) { // of an earlier incarnation, whose clock was ahead
       own_version_floor_ = std::max(own_version_floor_, b.version);
       needs_bulletin_ = true;
       return ok();

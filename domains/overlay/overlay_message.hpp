@@ -33,7 +33,7 @@ bytes sign_bulletin(const bulletin& b, const key_pair& key);
 /// Errors: those of msgpack_reader and of `verify`.
 expected<bulletin> decode_bulletin(byte_view wire);
 
-/// What the sender knows about one member.
+/// A status entry: what the sender knows about one member.
 struct overlay_mark {
   identity member;
   std::uint64_t version = 0; ///< of its latest bulletin; 0: none
@@ -54,6 +54,7 @@ struct overlay_summary {
   std::vector<overlay_mark> marks;
 };
 
+/// A gossip update, with the status entries that have changed or that the receiver lacks.
 struct overlay_news {
   identity domain;
   std::vector<overlay_mark> marks;

@@ -101,7 +101,7 @@ void shared_values::flush(time_ms now, membership_effects& out) {
   if (!is_started_) return;
   if (!refused_.empty() && !pull_ && (has_compared() || are_all_others_newcomers())) date_refused_anew(now);
   flush_rows(out);
-  send_news(now);
+  send_updates(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
   for (const auto& [key, before] : std::exchange(before_, {}))
     if (auto value = value_of(key); value != before) out.emplace_back(value_changed{key, std::move(value)});
@@ -145,10 +145,10 @@ void shared_values::sign(value_statement statement, const value_list& replaced, 
   statement.seen = seen_in(replaced, own_.identity());
   const auto entry = sign_entry(domain_, own_, statement);
   table_.add(entry, now);
-  add_news(entry, {});
+  add_update(entry, {});
 }
 
-/// Turns this node's values that others have replaced into marks, which replace nothing new.
+/// Turns this node's values that others have replaced into tombstones, which replace nothing new.
 void shared_values::shrink_replaced(time_ms now) {
   value_list own;
   table_.for_each([&](const value_list& entries) {
@@ -162,14 +162,14 @@ expected<unit> shared_values::write(const std::string& key, const std::optional<
   const auto& self = own_.identity();
   if (!map_.may(self, domain_action::record))
     return error{errc::permission_denied, "this node's level lacks the permission \"record\""};
-  const auto has_room = [&] {
+  const auto has_quota = [&] {
     const auto earlier = table_.find(key, self);
     const auto needed = value_entry_size_max + value_overhead_bytes;
     const bool shrinks = earlier && earlier->value && (!value || value->size() <= earlier->value->size());
     return shrinks || table_.bytes_of(self) + needed <= share_of(self, now);
   };
-  if (!has_room()) shrink_replaced(now);
-  if (!has_room())
+  if (!has_quota()) shrink_replaced(now);
+  if (!has_quota())
     return error{errc::table_full, "this node's values fill its share of " + std::to_string(share_of(self, now) >> 20) +
                                        " MiB, which grows by 1 MiB a day; erase some, or store large ones as content"};
   sign({.key = key, .stamp = stamp_of(now), .value = value}, entries_of(key), now);
@@ -228,7 +228,7 @@ void shared_values::date_anew(const value_ptr& own, time_ms now) {
   const auto entry = sign_entry(domain_, own_, {own->key, stamp, own->seen, own->value, original});
   table_.remove(own);
   table_.add(entry, now);
-  add_news(entry, {});
+  add_update(entry, {});
   give_way(own->key, now);
 }
 
@@ -242,7 +242,7 @@ void shared_values::give_way(std::string_view key, time_ms now) {
   if (winner_of(all) != own || std::none_of(all.begin(), all.end(), is_rival)) return;
   const auto tombstone = sign_entry(domain_, own_, {key, own->stamp + 1, own->seen});
   table_.add(tombstone, now);
-  add_news(tombstone, {});
+  add_update(tombstone, {});
 }
 
 /// Newcomers wait until this node has corrected its early entries. If it waited for their values first, none would go

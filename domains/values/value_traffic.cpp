@@ -135,7 +135,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
     if (is_ahead) reach_ms_ = shared_ms_ = dated_ms;
     table_.add(entry, now);
     sync_.changed(now);
-    if (!from || !sync_.overlay().neighbours.empty()) add_news(entry, from);
+    if (!from || !sync_.overlay().neighbours.empty()) add_update(entry, from);
     give_way(entry->key, now);
   }
   return got;
@@ -169,29 +169,29 @@ void shared_values::end_pull() {
   if (!waiting_peers_.empty()) compare(waiting_peers_.extract(waiting_peers_.begin()).value());
 }
 
-void shared_values::add_news(const value_ptr& entry, const identity& from) {
+void shared_values::add_update(const value_ptr& entry, const identity& from) {
   update_bytes_ += entry->wire.size();
-  if (update_bytes_ <= value_update_bytes_max) news_.push_back({entry, from});
+  if (update_bytes_ <= value_update_bytes_max) updates_.push_back({entry, from});
 }
 
-void shared_values::send_news(time_ms now) {
+void shared_values::send_updates(time_ms now) {
   const auto& neighbours = sync_.overlay().neighbours;
   const auto is_own = [](const pending_update& item) { return !item.from; };
-  if (update_bytes_ == 0 || (now < rounds_.next() && std::none_of(news_.begin(), news_.end(), is_own))) return;
+  if (update_bytes_ == 0 || (now < rounds_.next() && std::none_of(updates_.begin(), updates_.end(), is_own))) return;
   if (!neighbours.empty()) rounds_.note_round(now);
   const bool is_too_much = std::exchange(update_bytes_, 0) > value_update_bytes_max;
-  auto items = std::exchange(news_, {});
+  auto items = std::exchange(updates_, {});
   std::erase_if(items, [this](const pending_update& item) { return !table_.contains(item.entry); });
   for (const auto& to : sync_.near_peers()) {
     const bool is_neighbour = std::binary_search(neighbours.begin(), neighbours.end(), to);
-    values_update news;
+    values_update update;
     for (const auto& item : items)
       if (is_own(item) || (is_neighbour && item.from != to && item.entry->author != to))
-        news.entries.push_back(item.entry->wire.view());
+        update.entries.push_back(item.entry->wire.view());
     if (is_too_much)
       compare(to);
-    else if (!news.entries.empty() && map_.is_member(to))
-      out_.emplace_back(peer_message{to, encode(news)});
+    else if (!update.entries.empty() && map_.is_member(to))
+      out_.emplace_back(peer_message{to, encode(update)});
   }
 }
 

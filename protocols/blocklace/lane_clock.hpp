@@ -9,6 +9,7 @@
 
 namespace hanse {
 
+/// A vector clock. Each entry, called a lane, counts the blocks of one chain of one creator.
 /// Immutable; copies share the tree. A lane that was never set has the count 0.
 class lane_clock {
 public:

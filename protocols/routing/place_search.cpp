@@ -156,21 +156,21 @@ void place_search::ask_next(lookup& l, path& p, time_ms now, search_effects& out
         next.node, internal::encode_array(seek_kind, search_format, l.name, l.version.value_or(wire_number_max))});
     ++p.asks;
     p.open.push_back({std::move(next), now, now + patience_ms()});
-    internal::assert_that(p.open.size() <= p.asks, "each open question of a search counts for its path");
+    internal::assert_that(p.open.size() <= p.asks, "each open query of a search counts for its path");
     return;
   }
 }
 
 place_search::lookups::iterator place_search::end_if_done(lookups::iterator l, search_effects& out) {
   if (std::ranges::any_of(l->second.paths, [](const path& p) { return !p.open.empty(); })) return std::next(l);
-  auto &keepers = l->second.answered, &others = l->second.unproven;
-  for (auto* nodes : {&keepers, &others})
+  auto &record_holders = l->second.answered, &others = l->second.unproven;
+  for (auto* nodes : {&record_holders, &others})
     while (nodes->size() > config_.copies) nodes->erase(std::prev(nodes->end()));
-  if (!keepers.empty() && keepers.size() == config_.copies)
-    others.erase(others.upper_bound(keepers.rbegin()->first), others.end());
-  keepers.merge(others);
+  if (!record_holders.empty() && record_holders.size() == config_.copies)
+    others.erase(others.upper_bound(record_holders.rbegin()->first), others.end());
+  record_holders.merge(others);
   search_ended ended{l->first, {}, l->second.name != l->first};
-  for (const auto& [distance, node] : keepers) ended.nearest.push_back(node);
+  for (const auto& [distance, node] : record_holders) ended.nearest.push_back(node);
   out.emplace_back(std::move(ended));
   return lookups_.erase(l);
 }
@@ -298,7 +298,8 @@ expected<unit> place_search::receive(const identity& from, byte_view body, time_
 
 // --- time ---
 
-/// A search for keepers waits less long for a late answer, because any other node near the place can be a keeper, too.
+/// A search for record holders waits less long for a late answer, because any other node near the place can hold a
+/// record, too.
 void place_search::take_timeouts(lookup& l, path& p, time_ms now, search_effects& out) {
   if (std::ranges::none_of(p.open, [now](const question& q) { return q.until <= now; })) return;
   const bool is_dispensable = !l.version && !l.answered.empty();

@@ -9,7 +9,7 @@
 // trusted: adverts are signed, and the link proves the identity of the node that answers.
 //
 // A node is *proven* if this node has dialled it. Others may be behind a NAT. At least half of the nodes in an answer
-// are proven, and only proven nodes count as keepers.
+// are proven, and only proven nodes count as record holders.
 //
 // The nodes near a private domain must learn neither its identity nor its advert. So they are searched for by an alias,
 // which is a hash of the identity, and keep only a list of introducers, which a node that searches then asks.
@@ -110,7 +110,7 @@ public:
   /// Counts the proven contacts that are nearer to `place` than `node_place` is.
   std::size_t count_nearer(search_place node_place, search_place place) const;
 
-  /// Asks `keeper` to refer searches for a domain's alias to this node, whose signed advert is `advert`.
+  /// Asks `keeper`, a record holder, to refer searches for a domain's alias to this node, which has signed `advert`.
   void offer_referral(const identity& keeper, const identity& domain, const bytes& advert, search_effects& out) const;
 
   /// Tells `to` which nodes are nearer to the domain, and which introducers have offered themselves under this alias.

@@ -78,10 +78,10 @@ standing standing_of(const candidate_report& c, const route_request& request, de
   return s;
 }
 
-/// Marks the members whose quickest answer took much longer than the slowest answer of another member with the best
+/// Flags the members whose quickest answer took much longer than the slowest answer of another member with the best
 /// merit. So jobs of different lengths make no member look slow. A member that keeps us waiting does not count as
 /// quick, or it would get all calls when it hangs.
-void mark_slow_members(std::vector<standing>& all, std::span<const candidate_report> candidates) {
+void flag_slow_members(std::vector<standing>& all, std::span<const candidate_report> candidates) {
   const auto best = std::ranges::min(all);
   std::optional<std::uint64_t> quickest;
   for (const auto& s : all)
@@ -95,7 +95,7 @@ void mark_slow_members(std::vector<standing>& all, std::span<const candidate_rep
   }
 }
 
-/// Clears the mark of one idle member that would come first if it were not slow: the one that has waited longest.
+/// Clears the flag of one idle member that would come first if it were not slow: the one that has waited longest.
 void probe_slow_member(std::vector<standing>& all) {
   const auto best = std::ranges::min(all);
   standing* probed = nullptr;
@@ -129,7 +129,7 @@ std::vector<ranked_candidate> rank_candidates(std::span<const candidate_report> 
     all.back().index = all.size() - 1;
   }
   if (request.routing.key == 0) {
-    mark_slow_members(all, candidates);
+    flag_slow_members(all, candidates);
     if (request.tie % slow_member_probe_calls == 0) probe_slow_member(all);
   }
   std::ranges::sort(all);

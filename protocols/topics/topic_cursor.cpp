@@ -30,9 +30,9 @@ expected<topic_cursor> read_cursor_text(std::string_view text) {
     HANSE_TRY(const auto first_epoch, cursor_number(take_cursor_part(chains, ':')));
     if (first_epoch != 0) cursor.first_epochs[publisher] = first_epoch;
     do {
-      auto mark = take_cursor_part(chains, ',');
-      HANSE_TRY(const auto epoch, cursor_number(take_cursor_part(mark, '.')));
-      HANSE_TRY(const auto seq, cursor_number(mark));
+      auto watermark = take_cursor_part(chains, ',');
+      HANSE_TRY(const auto epoch, cursor_number(take_cursor_part(watermark, '.')));
+      HANSE_TRY(const auto seq, cursor_number(watermark));
       cursor.pass({publisher, epoch}, seq);
     } while (!chains.empty());
   }
@@ -42,19 +42,19 @@ expected<topic_cursor> read_cursor_text(std::string_view text) {
 } // namespace
 
 std::uint64_t topic_cursor::mark_of(const chain_key& chain) const {
-  if (const auto mark = marks.find(chain); mark != marks.end()) return mark->second;
+  if (const auto watermark = marks.find(chain); watermark != marks.end()) return watermark->second;
   const auto first = first_epochs.find(chain.publisher);
   return first != first_epochs.end() && chain.epoch < first->second ? wire_number_max : 0;
 }
 
 bool topic_cursor::covers(const chain_key& chain, std::uint64_t seq, time_ms published_ms) const {
-  const auto mark = mark_of(chain);
-  return mark == 0 ? published_ms < since_ms : seq <= mark;
+  const auto watermark = mark_of(chain);
+  return watermark == 0 ? published_ms < since_ms : seq <= watermark;
 }
 
 void topic_cursor::pass(const chain_key& chain, std::uint64_t seq) {
-  if (const auto mark = marks.find(chain); mark != marks.end()) {
-    mark->second = std::max(mark->second, seq);
+  if (const auto watermark = marks.find(chain); watermark != marks.end()) {
+    watermark->second = std::max(watermark->second, seq);
     return;
   }
   if (seq <= mark_of(chain)) return;

@@ -158,7 +158,7 @@ struct topic_info {
   topic_standing standing = {};
 };
 
-/// Who uses a topic at this node, and with whom its log is reconciled.
+/// A topic's local users and its peers: who uses it at this node, and with whom its log is reconciled.
 struct topic_company {
   std::vector<subscriber_token> subscribers = {};
   bool has_publishers = false;

@@ -79,7 +79,7 @@ topic_standing topics::impl::standing_of(const topic_advert& advert) const {
 void topics::impl::follow_tags(const topic_advert& advert, time_ms now, topics_effects& out) {
   if (tags_.empty() || !domains_.contains(advert.domain)) return;
   const auto standing = standing_of(advert);
-  const bool has_room =
+  const bool has_capacity =
       standing.creator || instances_.contains(advert.topic) || instances_.size() < config_.instances_max / 2;
   for (auto& t : tags_) {
     if (t.domain != advert.domain) continue;
@@ -88,7 +88,7 @@ void topics::impl::follow_tags(const topic_advert& advert, time_ms now, topics_e
       if (here != instances_.end() && here->second->led_by_name.contains(t.token))
         t.wish.since_ms = now + clock_skew_max_ms; // if the topic is listed again, no event must come twice
       unsubscribe(advert.topic, t.token, now, out);
-    } else if (has_room && std::ranges::binary_search(advert.tags, t.tag)) {
+    } else if (has_capacity && std::ranges::binary_search(advert.tags, t.tag)) {
       static_cast<void>(subscribe(advert.topic, t.token, t.wish, now, out)); // it may be subscribed already
     }
   }

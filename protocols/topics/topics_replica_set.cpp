@@ -9,13 +9,14 @@ using internal::statement_kind;
 
 namespace {
 
-constexpr std::uint32_t keepings_awaited_tries = 4; ///< a first event waits for so many questions
+constexpr std::uint32_t keepings_awaited_tries = 4; ///< a first event waits for so many requests
 
 } // namespace
 
 const identity& internal::log_mark() {
-  static const auto mark = identity::trusted(identity_kind::composite, blake2b_256(as_byte_view("hanse-log-v1")).bytes);
-  return mark;
+  static const auto feature_flag =
+      identity::trusted(identity_kind::composite, blake2b_256(as_byte_view("hanse-log-v1")).bytes);
+  return feature_flag;
 }
 
 // --- what the statements mean ---

@@ -20,7 +20,7 @@ using internal::topics_kind;
 
 namespace {
 
-constexpr std::uint32_t statements_pause_ms = 100; ///< between two questions; it doubles with each try
+constexpr std::uint32_t statements_pause_ms = 100; ///< between two requests; it doubles with each try
 constexpr std::uint32_t statements_tries_max = 10; ///< the next roster begins them again
 
 struct statement_format {
@@ -193,7 +193,7 @@ expected<unit> topics::impl::receive_statements(topics_kind message, const ident
   if (kind != statement_kind::rulings)
     purpose = internal::read_number<statements_purpose>(in, statements_purpose::answer);
   const auto count_max = statement_formats[kind].in_message_max;
-  std::vector<byte_view> wires(message == topics_kind::rulings_want ? 0 : in.array(count_max)), news;
+  std::vector<byte_view> wires(message == topics_kind::rulings_want ? 0 : in.array(count_max)), updates;
   for (auto& w : wires) w = in.blob(advert_size_max);
   if (message == topics_kind::rulings)
     purpose = wires.size() == count_max ? statements_purpose::news : statements_purpose::answer;
@@ -207,7 +207,7 @@ expected<unit> topics::impl::receive_statements(topics_kind message, const ident
       out.emplace_back(peer_faulted{from, fate.error()});
       return fate.error();
     }
-    if (*fate == internal::statement_fate::taken) news.push_back(w);
+    if (*fate == internal::statement_fate::taken) updates.push_back(w);
     is_complete = is_complete && *fate != internal::statement_fate::too_early;
   }
   auto& theirs = d->members.at(from).statements[kind];
@@ -222,17 +222,17 @@ expected<unit> topics::impl::receive_statements(topics_kind message, const ident
     for (auto& [topic, i] : instances_)
       if (i->domain == domain) start_if_ready(*i, now);
   }
-  if (news.empty()) return ok();
+  if (updates.empty()) return ok();
   if (kind != statement_kind::keepings) {
     tell_digests(*d, kind == statement_kind::rulings, now);
     return ok();
   }
-  // Publishers need keepings soon, so these do not wait for a question. In an overlay, they travel from neighbour to
-  // neighbour. Elsewhere their signer has told everybody that it reaches.
+  // Publishers need the records of log replicas soon, so these do not wait for a request. In an overlay, they travel
+  // from neighbour to neighbour. Elsewhere their signer has told everybody that it reaches.
   for (const auto& [id, other] : d->members)
     if (id != from && !other.is_distant && other.topics.contains(internal::log_mark()) &&
         (d->view.overlay.contains(id) || purpose == statements_purpose::answer))
-      send_statements(kind, id, domain, statements_purpose::news, news, out);
+      send_statements(kind, id, domain, statements_purpose::news, updates, out);
   return ok();
 }
 

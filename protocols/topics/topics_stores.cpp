@@ -15,11 +15,11 @@ void topics::impl::count_store(instance& i) {
   stored_bytes_ += i.stored_bytes;
 }
 
-/// Frees an eighth of the room at once, because it has to look at all topics. Events that exist only here go last, and
-/// only from topics in which no other node takes part.
+/// Frees an eighth of the capacity at once, because it has to look at all topics. Events that exist only here go last,
+/// and only from topics in which no other node takes part.
 void topics::impl::shorten_stores() {
-  const auto room = config_.all_stores_bytes_max, goal = room - room / 8;
-  if (stored_bytes_ <= std::max(room, shortened_bytes_ + room / 8) && !are_stores_full()) return;
+  const auto capacity_bytes = config_.all_stores_bytes_max, goal = capacity_bytes - capacity_bytes / 8;
+  if (stored_bytes_ <= std::max(capacity_bytes, shortened_bytes_ + capacity_bytes / 8) && !are_stores_full()) return;
   for (const bool spares_all_own : {true, false}) {
     std::size_t size_max = 0;
     for (const auto& [topic, i] : instances_) size_max = std::max(size_max, i->stored_bytes);

@@ -12,8 +12,8 @@ constexpr std::size_t answers_read_at_once = 16;   ///< each may have a MiB
 constexpr std::size_t old_answers_at_once = 4096;  ///< are erased in one commit
 constexpr time_ms trim_pause_ms = 60'000;
 
-std::string answer_row(const identity& asker, const question_id& question) {
-  return row_key(row_kind::delivered_answer, sortable(question.conversation), sortable(question.index),
+std::string answer_row(const identity& asker, const question_id& call_id) {
+  return row_key(row_kind::delivered_answer, sortable(call_id.conversation), sortable(call_id.index),
                  as_text(asker.wire()));
 }
 
@@ -38,11 +38,11 @@ void delivered_answers::write_total() {
 }
 
 /// An answer that is dated ahead would outlast all others.
-expected<unit> delivered_answers::remember(const envelope& answer, const question_id& question, time_ms now) {
+expected<unit> delivered_answers::remember(const envelope& answer, const question_id& call_id, time_ms now) {
   const auto outcome = split_call(answer.body.view()).arguments;
   const auto cost = answer_overhead_bytes + outcome.size();
-  if (cost > bytes_max_ / 4 || question.conversation / 1000 > now + clock_skew_max_ms) return ok();
-  auto row = answer_row(answer.destination, question);
+  if (cost > bytes_max_ / 4 || call_id.conversation / 1000 > now + clock_skew_max_ms) return ok();
+  auto row = answer_row(answer.destination, call_id);
   HANSE_TRY(const auto earlier, rows_.get(row));
   if (!earlier.empty()) return ok(); // the asker has taken only the first one
   rows_.next[std::move(row)] = to_bytes(outcome);
@@ -52,13 +52,13 @@ expected<unit> delivered_answers::remember(const envelope& answer, const questio
 }
 
 expected<std::optional<question_outcome>> delivered_answers::recollect(const identity& asker,
-                                                                       const question_id& question) const {
-  HANSE_TRY(const auto stored, rows_.get(answer_row(asker, question)));
+                                                                       const question_id& call_id) const {
+  HANSE_TRY(const auto stored, rows_.get(answer_row(asker, call_id)));
   if (!stored.empty()) {
     HANSE_TRY(auto outcome, decode_question_outcome(stored));
     return std::optional{std::move(outcome)};
   }
-  if (question.conversation / 1000 < complete_since_ms_) return std::optional<question_outcome>{};
+  if (call_id.conversation / 1000 < complete_since_ms_) return std::optional<question_outcome>{};
   return std::optional{question_outcome{fault_of(
       {errc::in_doubt, "the engine has no record of the durable call: it was restored from a backup, or it has "
                        "answered and does not keep the answer"})}};

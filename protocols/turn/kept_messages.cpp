@@ -10,16 +10,16 @@ namespace {
 
 constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
 
-std::string kept_call_prefix(const identity& asker, const question_id& question) {
-  return row_key(row_kind::index, as_text(asker.wire()), sortable(question.conversation), sortable(question.index));
+std::string kept_call_prefix(const identity& asker, const question_id& call_id) {
+  return row_key(row_kind::index, as_text(asker.wire()), sortable(call_id.conversation), sortable(call_id.index));
 }
 
 /// Returns no key unless the message is a durable call.
 std::string kept_call_row(const envelope& message, const std::string& row) {
   if (message.kind != message_kind::ask) return {};
   const auto call = read_call(message.body.view());
-  const auto question = call ? arrived_call_of(message, call->header) : question_id{};
-  return question ? kept_call_prefix(message.source, question) + row : std::string{};
+  const auto call_id = call ? arrived_call_of(message, call->header) : question_id{};
+  return call_id ? kept_call_prefix(message.source, call_id) + row : std::string{};
 }
 
 } // namespace
@@ -67,8 +67,8 @@ expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, c
 }
 
 expected<std::optional<kept_message>> find_kept_call(const turn_rows& rows, const identity& asker,
-                                                     const question_id& question) {
-  const auto prefix = kept_call_prefix(asker, question);
+                                                     const question_id& call_id) {
+  const auto prefix = kept_call_prefix(asker, call_id);
   HANSE_TRY(const auto found, rows.scan(prefix, {}, 1));
   if (found.empty()) return std::optional<kept_message>{};
   auto row = found.front().first.substr(prefix.size());
@@ -78,8 +78,8 @@ expected<std::optional<kept_message>> find_kept_call(const turn_rows& rows, cons
   return std::optional{std::move(kept)};
 }
 
-expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question) {
-  const auto row = kept_call_row(question.in.message, question.row);
+expected<unit> set_unawaited(engine_state& state, const kept_message& call) {
+  const auto row = kept_call_row(call.in.message, call.row);
   return row.empty() ? ok() : state.overwrite(row, encode_array(true));
 }
 

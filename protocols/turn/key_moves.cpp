@@ -69,12 +69,12 @@ void key_moves::resume_resharding() {
   sweep_ms_ = resharding_->at == resharding_stage::offered ? now() + sweep_pause_ms_ : 0;
 }
 
-expected<resharding_state> key_moves::plan(const key_change& wish) const {
+expected<resharding_state> key_moves::plan(const key_change& requested) const {
   HANSE_TRY(const auto topics, m_.rows.scan(row_key(row_kind::subscription), {}, 1));
   if (!topics.empty())
     return error{errc::permission_denied, "the engine subscribes to a topic, so an object that moves could get an "
                                           "event twice; let another engine subscribe and send the messages"};
-  HANSE_TRY(auto next, next_resharding(resharding_, engine_, wish));
+  HANSE_TRY(auto next, next_resharding(resharding_, engine_, requested));
   HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
   if (next.at == resharding_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
     return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
@@ -101,8 +101,8 @@ expected<unit> key_moves::check_no_stale_objects(const resharding_state& next) c
                    to_string(engine_) + " --end-waiting`"};
 }
 
-expected<unit> key_moves::change(const key_change& wish) {
-  HANSE_TRY(const auto next, plan(wish));
+expected<unit> key_moves::change(const key_change& requested) {
+  HANSE_TRY(const auto next, plan(requested));
   if (resharding_ && next.name() == name_ && next.lost == resharding_->lost) return ok();
   HANSE_CHECK(write_resharding(m_.state, next));
   m_.doubts.take_change(next);
@@ -128,8 +128,8 @@ expected<unit> key_moves::reach(resharding_stage next) {
 
 expected<unit> key_moves::check_finished() {
   if (resharding_->at != resharding_stage::offered || !resharding_->unfinished.empty()) return ok();
-  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, {}, 1));
-  return marks.empty() ? reach(resharding_stage::finished) : ok();
+  HANSE_TRY(const auto transfers, scan_key_transfers(m_.rows, {}, 1));
+  return transfers.empty() ? reach(resharding_stage::finished) : ok();
 }
 
 void key_moves::compare_with(const std::optional<resharding_record>& known) {
@@ -177,11 +177,13 @@ expected<key_moves::place> key_moves::place_of(std::string_view key) const {
   if (!resharding_) return place{};
   const auto at = resharding_->at;
   if (at == resharding_stage::offering || at == resharding_stage::offered) {
-    HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
-    if (mark && mark->is_kept())
-      return place{.is = kind::leaving, .engine = mark->other, .has_detour = mark->is == key_transfer::kind::detoured};
-    if (mark && mark->is == key_transfer::kind::disputed) return place{.is_disputed = true};
-    if (mark) return place{mark->is == key_transfer::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
+    HANSE_TRY(const auto transfer, read_key_transfer(m_.rows, key));
+    if (transfer && transfer->is_kept())
+      return place{
+          .is = kind::leaving, .engine = transfer->other, .has_detour = transfer->is == key_transfer::kind::detoured};
+    if (transfer && transfer->is == key_transfer::kind::disputed) return place{.is_disputed = true};
+    if (transfer)
+      return place{transfer->is == key_transfer::kind::lent ? kind::elsewhere : kind::claimed, transfer->other};
   }
   const auto owner = rendezvous(key, at == resharding_stage::greeting ? resharding_->from : resharding_->to);
   const auto former = resharding_->unfinished.empty() ? engine_ : rendezvous(key, resharding_->from);
@@ -314,8 +316,8 @@ expected<unit> key_moves::prepare_to_leave(std::string_view key, inbound& in) {
   auto& e = in.message;
   if (is_sibling(e.destination)) return ok();
   e.destination = engine_; // it may have been a domain
-  const auto question = call_id_of_request(e);
-  return question ? note_forwarded_call(m_.state, e.source, question, key) : ok();
+  const auto call_id = call_id_of_request(e);
+  return call_id ? note_forwarded_call(m_.state, e.source, call_id, key) : ok();
 }
 
 /// Makes a carried message one of this engine.
@@ -329,16 +331,16 @@ expected<unit> key_moves::settle_in(inbound& in, time_ms behind_ms) {
   }
   if (e.destination != engine_ && !is_sibling(e.destination))
     return error{errc::untrusted, "the message has come through an engine that has never shared keys with this one"};
-  const auto question = e.destination == engine_ ? call_id_of_request(e) : question_id{};
-  return question ? forget_forwarded_call(m_.state, e.source, question) : ok();
+  const auto call_id = e.destination == engine_ ? call_id_of_request(e) : question_id{};
+  return call_id ? forget_forwarded_call(m_.state, e.source, call_id) : ok();
 }
 
-expected<bool> key_moves::follow_call(const question_id& question) {
+expected<bool> key_moves::follow_call(const question_id& call_id) {
   if (!resharding_) return false;
   const auto& notice = m_.objects.message()->message;
   auto key = turn_.key ? turn_.key : m_.objects.key_of_turn();
   if (!is_sibling(notice.destination)) {
-    HANSE_TRY(key, key_of_forwarded_call(m_.rows, notice.source, question));
+    HANSE_TRY(key, key_of_forwarded_call(m_.rows, notice.source, call_id));
   }
   if (!key) return is_sibling(notice.destination);
   HANSE_TRY(auto at, place_of(*key));
@@ -381,8 +383,8 @@ expected<unit> key_moves::answer_restored(const identity& from) {
 /// Repeats the claims that a restored sibling may have forgotten. It does not wait for messages that are under way,
 /// because this may be the sibling's last reminder.
 expected<unit> key_moves::repeat_claims(const identity& from) {
-  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, {}, SIZE_MAX));
-  for (const auto& [key, is, other] : marks) {
+  HANSE_TRY(const auto transfers, scan_key_transfers(m_.rows, {}, SIZE_MAX));
+  for (const auto& [key, is, other] : transfers) {
     if (other != from || is_congested(from)) continue;
     if (is == key_transfer::kind::claimed) tell(from, sibling_message_kind::claim, key);
     if (is == key_transfer::kind::lent && !m_.state.exceeds_quota()) HANSE_CHECK(claim(from, key));
@@ -503,11 +505,11 @@ expected<unit> key_moves::give_keys(const identity& to) {
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key, bool is_from_backup) {
-  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
-  if (mark && (mark->is == key_transfer::kind::claimed || mark->other != from)) return ok();
+  HANSE_TRY(const auto transfer, read_key_transfer(m_.rows, key));
+  if (transfer && (transfer->is == key_transfer::kind::claimed || transfer->other != from)) return ok();
   HANSE_TRY(const auto head, head_of_key(key));
   const bool has_object = head.born != 0 || head.postponed != 0;
-  if (is_from_backup && !mark && !has_object && !std::ranges::binary_search(resharding_->unfinished, from)) {
+  if (is_from_backup && !transfer && !has_object && !std::ranges::binary_search(resharding_->unfinished, from)) {
     tell(from, sibling_message_kind::conflict, key); // the object has ended since that backup
     return ok();
   }
@@ -515,12 +517,12 @@ expected<unit> key_moves::take_offer(const identity& from, std::string_view key,
     resharding_->at = resharding_stage::offered;
     HANSE_CHECK(write_resharding(m_.state, *resharding_));
   }
-  if ((!mark || mark->is == key_transfer::kind::disputed) && has_object) {
+  if ((!transfer || transfer->is == key_transfer::kind::disputed) && has_object) {
     tell(from, sibling_message_kind::conflict, key);
     return write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::disputed, from});
   }
   if (!m_.state.exceeds_quota()) return claim(from, key);
-  if (!mark) m_.report({"key_stays", {errc::table_full, "the quota is too full for \"" + std::string{key} + '"'}});
+  if (!transfer) m_.report({"key_stays", {errc::table_full, "the quota is too full for \"" + std::string{key} + '"'}});
   return write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::lent, from});
 }
 
@@ -549,14 +551,14 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   HANSE_CHECK(share_old_keys());
   HANSE_TRY(const auto may_move, is_idle(key));
   HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
-  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
+  HANSE_TRY(const auto transfer, read_key_transfer(m_.rows, key));
   const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
   const auto can_leave = [this](const carried_message& m) { // only this engine knows that a call is from a backup
     const auto doubt = m_.doubts.about(m.in.message.source, call_id_of_request(m.in.message));
     return may_leave(m.in) && doubt && *doubt == restore_doubts::doubt::none;
   };
   const bool has_sent_nothing =
-      is_new && !mark && resharding_->at >= resharding_stage::offered; // or the sweep had marked it
+      is_new && !transfer && resharding_->at >= resharding_stage::offered; // or the sweep had recorded its transfer
   if (!packed || (!may_move && !has_sent_nothing) || !std::ranges::all_of(packed->promised, can_leave) ||
       !std::ranges::all_of(packed->waiting, can_leave)) {
     tell(from, sibling_message_kind::stays, key);
@@ -589,8 +591,8 @@ expected<unit> key_moves::take_object(std::string_view key, byte_view wire, time
 }
 
 expected<unit> key_moves::take_refusal(const identity& from, std::string_view key) {
-  HANSE_TRY(const auto mark, read_key_transfer(m_.rows, key));
-  if (!mark || mark->is != key_transfer::kind::claimed) return ok();
+  HANSE_TRY(const auto transfer, read_key_transfer(m_.rows, key));
+  if (!transfer || transfer->is != key_transfer::kind::claimed) return ok();
   HANSE_CHECK(write_key_transfer(m_.state, {std::string{key}, key_transfer::kind::lent, from}));
   return m_.objects.go_on(key);
 }
@@ -616,8 +618,8 @@ expected<std::optional<inbound>> key_moves::take_carried(const identity& from, s
   auto& in = carried.in;
   HANSE_CHECK(settle_in(in, behind));
   in.sender_node = {in.peer, limits_.unsent_bytes.is_established(in.peer) || in.peer == node_};
-  if (const auto question = call_id_of_request(in.message)) { // a sibling and its restore may both pass it on
-    HANSE_TRY(const auto kept, find_kept_call(m_.rows, in.message.source, question));
+  if (const auto call_id = call_id_of_request(in.message)) { // a sibling and its restore may both pass it on
+    HANSE_TRY(const auto kept, find_kept_call(m_.rows, in.message.source, call_id));
     if (kept) return std::optional<inbound>{};
   }
   if (m_.objects.refuse_if_late(in.message, now())) return std::optional<inbound>{};
@@ -721,17 +723,17 @@ expected<unit> key_moves::offer_next_objects() {
 }
 
 expected<unit> key_moves::offer_again() {
-  HANSE_TRY(const auto marks, scan_key_transfers(m_.rows, swept_, keys_swept_at_once));
-  for (const auto& mark : marks) {
-    const auto& [key, is, other] = mark;
+  HANSE_TRY(const auto transfers, scan_key_transfers(m_.rows, swept_, keys_swept_at_once));
+  for (const auto& transfer : transfers) {
+    const auto& [key, is, other] = transfer;
     if (resharding_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
-    if (!mark.is_kept() || is_congested(other) || m_.outbox.is_failing(other)) continue;
+    if (!transfer.is_kept() || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
     HANSE_TRY(const auto rival, m_.doubts.rival_for(key));
     if (may_move || rival) tell(other, sibling_message_kind::offer, key, rival ? from_backup() : bytes{});
   }
-  const bool is_at_end = marks.size() < keys_swept_at_once;
-  swept_ = is_at_end ? std::string{} : marks.back().key + '\1';
+  const bool is_at_end = transfers.size() < keys_swept_at_once;
+  swept_ = is_at_end ? std::string{} : transfers.back().key + '\1';
   sweep_ms_ = now() + (is_at_end ? sweep_pause_ms_ : congested_pause_ms);
   if (is_at_end) sweep_pause_ms_ = std::min(2 * sweep_pause_ms_, sweep_pause_max_ms);
   if (is_at_end && m_.doubts.has_missed_change()) // their `offered_all` may have come after the backup

@@ -8,9 +8,9 @@ namespace {
 
 constexpr char object_timer_tag = '\xff';
 
-std::optional<object_row_name> parse_after(char mark, std::string_view name) {
+std::optional<object_row_name> parse_after(char prefix, std::string_view name) {
   const auto end = name.find('\0');
-  if (!name.starts_with(mark) || end == name.npos || end + 1 == name.size()) return std::nullopt;
+  if (!name.starts_with(prefix) || end == name.npos || end + 1 == name.size()) return std::nullopt;
   return object_row_name{name.substr(1, end - 1), static_cast<object_part>(name[end + 1]), name.substr(end + 2)};
 }
 

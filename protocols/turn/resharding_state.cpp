@@ -17,17 +17,17 @@ std::string key_transfer_row(std::string_view key) {
   return row_key(row_kind::resharding, "k").append(key);
 }
 
-std::string forwarded_call_row(const identity& asker, const question_id& question) {
-  return row_key(row_kind::resharding, "q").append(as_text(asker.wire())) + sortable(question.conversation) +
-         sortable(question.index);
+std::string forwarded_call_row(const identity& asker, const question_id& call_id) {
+  return row_key(row_kind::resharding, "q").append(as_text(asker.wire())) + sortable(call_id.conversation) +
+         sortable(call_id.index);
 }
 
 expected<key_transfer> decode_key_transfer(std::string key, byte_view value) {
-  key_transfer mark{std::move(key)};
+  key_transfer entry{std::move(key)};
   msgpack_reader in{value};
-  read_array(in, field(mark.is, key_transfer::kind::detoured), mark.other);
+  read_array(in, field(entry.is, key_transfer::kind::detoured), entry.other);
   HANSE_CHECK(in.finish());
-  return mark;
+  return entry;
 }
 
 std::vector<identity> united(std::vector<identity> a, const std::vector<identity>& b) {
@@ -50,13 +50,14 @@ std::vector<identity> resharding_state::others(const identity& self) const {
 }
 
 expected<resharding_state> next_resharding(const std::optional<resharding_state>& present, const identity& self,
-                                           const key_change& wish) {
-  resharding_state next{.from = united(wish.from, {}), .to = united(wish.to, {}), .lost = united(wish.lost, {})};
+                                           const key_change& requested) {
+  resharding_state next{
+      .from = united(requested.from, {}), .to = united(requested.to, {}), .lost = united(requested.lost, {})};
   const auto has_self = [&self](const std::vector<identity>& list) { return std::ranges::binary_search(list, self); };
   for (const auto* list : {&next.from, &next.to})
     if (list->empty() || list->size() > resharding_engines_max || std::ranges::count(*list, identity{}) > 0)
       return error{errc::bad_value, "each list has 1 to " + std::to_string(resharding_engines_max) + " engines"};
-  if (next.from.size() != wish.from.size() || next.to.size() != wish.to.size())
+  if (next.from.size() != requested.from.size() || next.to.size() != requested.to.size())
     return error{errc::bad_value, "a list names an engine twice"};
   for (const auto& engine : next.lost)
     if (engine == self || std::ranges::count(next.from, engine) == 0 || std::ranges::count(next.to, engine) != 0)
@@ -106,23 +107,23 @@ expected<unit> write_resharding(engine_state& state, const resharding_state& res
 expected<std::optional<key_transfer>> read_key_transfer(const turn_rows& rows, std::string_view key) {
   HANSE_TRY(const auto stored, rows.get(key_transfer_row(key)));
   if (stored.empty()) return std::optional<key_transfer>{};
-  HANSE_TRY(auto mark, decode_key_transfer(std::string{key}, stored));
-  return std::optional{std::move(mark)};
+  HANSE_TRY(auto entry, decode_key_transfer(std::string{key}, stored));
+  return std::optional{std::move(entry)};
 }
 
 expected<std::vector<key_transfer>> scan_key_transfers(const turn_rows& rows, std::string_view from,
                                                        std::size_t limit) {
   const auto prefix = key_transfer_row({});
   HANSE_TRY(const auto stored, rows.scan(prefix, key_transfer_row(from), limit));
-  std::vector<key_transfer> marks;
+  std::vector<key_transfer> transfers;
   for (const auto& [row, value] : stored) {
-    HANSE_TRY(marks.emplace_back(), decode_key_transfer(row.substr(prefix.size()), value));
+    HANSE_TRY(transfers.emplace_back(), decode_key_transfer(row.substr(prefix.size()), value));
   }
-  return marks;
+  return transfers;
 }
 
-expected<unit> write_key_transfer(engine_state& state, const key_transfer& mark) {
-  return state.overwrite(key_transfer_row(mark.key), encode_array(mark.is, mark.other));
+expected<unit> write_key_transfer(engine_state& state, const key_transfer& entry) {
+  return state.overwrite(key_transfer_row(entry.key), encode_array(entry.is, entry.other));
 }
 
 expected<unit> erase_key_transfer(engine_state& state, std::string_view key) {
@@ -130,8 +131,8 @@ expected<unit> erase_key_transfer(engine_state& state, std::string_view key) {
 }
 
 expected<std::optional<std::string>> key_of_forwarded_call(const turn_rows& rows, const identity& asker,
-                                                           const question_id& question) {
-  HANSE_TRY(const auto stored, rows.get(forwarded_call_row(asker, question)));
+                                                           const question_id& call_id) {
+  HANSE_TRY(const auto stored, rows.get(forwarded_call_row(asker, call_id)));
   if (stored.empty()) return std::optional<std::string>{};
   std::string key;
   msgpack_reader in{stored};
@@ -145,13 +146,13 @@ expected<std::size_t> count_forwarded_calls(const turn_rows& rows, std::size_t l
   return stored.size();
 }
 
-expected<unit> note_forwarded_call(engine_state& state, const identity& asker, const question_id& question,
+expected<unit> note_forwarded_call(engine_state& state, const identity& asker, const question_id& call_id,
                                    std::string_view key) {
-  return state.overwrite(forwarded_call_row(asker, question), encode_array(key));
+  return state.overwrite(forwarded_call_row(asker, call_id), encode_array(key));
 }
 
-expected<unit> forget_forwarded_call(engine_state& state, const identity& asker, const question_id& question) {
-  return state.overwrite(forwarded_call_row(asker, question), {});
+expected<unit> forget_forwarded_call(engine_state& state, const identity& asker, const question_id& call_id) {
+  return state.overwrite(forwarded_call_row(asker, call_id), {});
 }
 
 } // namespace hanse::internal

@@ -24,8 +24,8 @@ std::string doubt_prefix() {
   return row_key(row_kind::restored, "q");
 }
 
-std::string doubt_row(const identity& asker, const question_id& question) {
-  return doubt_prefix().append(as_text(asker.wire())) + sortable(question.conversation) + sortable(question.index);
+std::string doubt_row(const identity& asker, const question_id& call_id) {
+  return doubt_prefix().append(as_text(asker.wire())) + sortable(call_id.conversation) + sortable(call_id.index);
 }
 
 std::string kept_key_row(std::string_view key) {
@@ -68,15 +68,15 @@ expected<bool> restore_doubts::load(const restore_info& info, const std::optiona
     HANSE_CHECK(in.finish());
   }
   has_calls_ = header_.was_restored = !stored.empty();
-  HANSE_TRY(const auto mark, rows_.get(gone_back_row(0).first));
-  if (!info.has_gone_back && mark.empty()) return false;
+  HANSE_TRY(const auto stored_row, rows_.get(gone_back_row(0).first));
+  if (!info.has_gone_back && stored_row.empty()) return false;
 
   header_.was_restored = true;
   // The count keeps new numbers above forgotten ones if the clock was ahead. But a receiver on Hanse 0.6 that has seen
   // a count drops all numbers without one, and this engine would send those if its node went back to 0.6. For the same
   // reason, an engine that has a count must keep it.
   if (header_.restores != 0 || !info.knows_older_node) {
-    HANSE_TRY(const auto least, only_number_in(mark));
+    HANSE_TRY(const auto least, only_number_in(stored_row));
     restores_of_backup_ = header_.restores;
     header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   }
@@ -107,15 +107,15 @@ time_ms restore_doubts::next_timer() const noexcept {
 }
 
 expected<std::vector<kept_message>> restore_doubts::end_waiting() {
-  std::vector<kept_message> questions;
+  std::vector<kept_message> calls;
   HANSE_TRY(const auto all, rows_.scan(doubt_prefix()));
   for (const auto& [row, value] : all) {
     HANSE_TRY(const auto doubted, read_doubted_call(row.substr(doubt_prefix().size())));
     HANSE_TRY(auto kept, settle(doubted.first, doubted.second, false));
-    if (kept) questions.push_back(*std::move(kept));
+    if (kept) calls.push_back(*std::move(kept));
   }
   if (has_missed_change()) HANSE_CHECK(forget_owners());
-  return questions;
+  return calls;
 }
 
 // --- durable calls ---
@@ -141,12 +141,12 @@ expected<std::vector<post>> restore_doubts::ask() {
   has_calls_ = !page.empty() || !asked_until_.empty();
   for (const auto& [row, value] : page) {
     HANSE_TRY(const auto doubted, read_doubted_call(row.substr(doubt_prefix().size())));
-    const auto& [asker, question] = doubted;
-    HANSE_TRY(const auto kept, find_kept_call(rows_, asker, question));
+    const auto& [asker, call_id] = doubted;
+    HANSE_TRY(const auto kept, find_kept_call(rows_, asker, call_id));
     if (!kept && rows_.turn.empty())
       rows_.next[row] = {};
     else if (value == encode_doubt(doubt::open))
-      posts.push_back(doubt_about(engine_, asker, question));
+      posts.push_back(doubt_about(engine_, asker, call_id));
   }
   const bool is_at_end = page.size() < doubts_at_once;
   asked_until_ = is_at_end ? std::string{} : page.back().first + '\0';
@@ -165,23 +165,23 @@ expected<std::set<identity>> restore_doubts::awaited_askers() const {
   return askers;
 }
 
-expected<restore_doubts::doubt> restore_doubts::about(const identity& asker, const question_id& question) const {
-  if (!has_calls_ || !question) return doubt::none;
-  HANSE_TRY(const auto stored, rows_.get(doubt_row(asker, question)));
+expected<restore_doubts::doubt> restore_doubts::about(const identity& asker, const question_id& call_id) const {
+  if (!has_calls_ || !call_id) return doubt::none;
+  HANSE_TRY(const auto stored, rows_.get(doubt_row(asker, call_id)));
   if (stored.empty()) return doubt::none;
   return stored == encode_doubt(doubt::open) ? doubt::open : doubt::unwanted;
 }
 
-expected<std::optional<kept_message>> restore_doubts::settle(const identity& asker, const question_id& question,
+expected<std::optional<kept_message>> restore_doubts::settle(const identity& asker, const question_id& call_id,
                                                              bool is_wanted) {
-  HANSE_TRY(const auto state, about(asker, question));
+  HANSE_TRY(const auto state, about(asker, call_id));
   if (state != doubt::open) return std::optional<kept_message>{};
-  rows_.turn[doubt_row(asker, question)] = is_wanted ? bytes{} : encode_doubt(doubt::unwanted);
-  return find_kept_call(rows_, asker, question);
+  rows_.turn[doubt_row(asker, call_id)] = is_wanted ? bytes{} : encode_doubt(doubt::unwanted);
+  return find_kept_call(rows_, asker, call_id);
 }
 
-void restore_doubts::forget(const identity& asker, const question_id& question) {
-  rows_.turn[doubt_row(asker, question)] = {};
+void restore_doubts::forget(const identity& asker, const question_id& call_id) {
+  rows_.turn[doubt_row(asker, call_id)] = {};
 }
 
 // --- keys ---

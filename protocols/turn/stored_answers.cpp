@@ -16,9 +16,8 @@ bool is_note_between_actors(const envelope& message) {
 
 } // namespace
 
-post notice_about(const identity& asked, const question_id& question, durable_call_notice what) {
-  const call_header header{
-      .kind = call_kind::answer, .handler = static_cast<std::uint64_t>(what), .question = question};
+post notice_about(const identity& asked, const question_id& call_id, durable_call_notice what) {
+  const call_header header{.kind = call_kind::answer, .handler = static_cast<std::uint64_t>(what), .question = call_id};
   auto p = note_to({}, asked, actors_protocol(), shared_bytes{hanse::encode(header)});
   p.reliable = p.is_patient = what != durable_call_notice::inquiry && what != durable_call_notice::unwanted;
   return p;
@@ -68,8 +67,8 @@ question_outcome outcome_of_fault(byte_view body) {
   return fault ? question_outcome{*std::move(fault)} : unusable_answer("cannot be read");
 }
 
-post acceptance_of(const identity& engine, const envelope& question) {
-  return reply_to(engine, question, shared_bytes{hanse::encode(call_header{.kind = call_kind::answer, .handler = 1})});
+post acceptance_of(const identity& engine, const envelope& request) {
+  return reply_to(engine, request, shared_bytes{hanse::encode(call_header{.kind = call_kind::answer, .handler = 1})});
 }
 
 bool promises_notices(byte_view reply) {
@@ -77,27 +76,27 @@ bool promises_notices(byte_view reply) {
   return call && call->header.kind == call_kind::answer && call->header.handler != 0;
 }
 
-post stored_answer(const identity& engine, const identity& asker, const question_id& question,
+post stored_answer(const identity& engine, const identity& asker, const question_id& call_id,
                    const question_outcome& outcome) {
-  auto body = hanse::encode(call_header{.kind = call_kind::answer, .question = question});
+  auto body = hanse::encode(call_header{.kind = call_kind::answer, .question = call_id});
   append(body, encode(outcome));
   auto p = note_to(engine, asker, actors_protocol(), shared_bytes{std::move(body)});
   p.reliable = true;
   return p;
 }
 
-post doubt_about(const identity& engine, const identity& asker, const question_id& question) {
-  const call_header header{.kind = call_kind::answer, .question = question};
+post doubt_about(const identity& engine, const identity& asker, const question_id& call_id) {
+  const call_header header{.kind = call_kind::answer, .question = call_id};
   return note_to(engine, asker, actors_protocol(), shared_bytes{hanse::encode(header)});
 }
 
-post as_stored_answer(const post& reply, const question_id& question) {
+post as_stored_answer(const post& reply, const question_id& call_id) {
   const auto& e = reply.message;
-  assert(question && (e.kind == message_kind::reply || e.kind == message_kind::fault));
+  assert(call_id && (e.kind == message_kind::reply || e.kind == message_kind::fault));
   const auto outcome = e.kind == message_kind::fault
                            ? outcome_of_fault(e.body.view())
                            : outcome_of_reply(e.body.view()).value_or(unusable_answer("cannot be read"));
-  auto p = stored_answer(e.source, e.destination, question, outcome);
+  auto p = stored_answer(e.source, e.destination, call_id, outcome);
   p.message.trace = e.trace;
   if (e.trace) p.parent_span = receiver_span(e);
   return p;

@@ -8,7 +8,7 @@
 namespace hanse::internal {
 namespace {
 
-constexpr time_ms cause_pause_min_ms = 1000, cause_pause_max_ms = 30'000; ///< between two rounds of questions
+constexpr time_ms cause_pause_min_ms = 1000, cause_pause_max_ms = 30'000; ///< between two rounds of requests
 constexpr time_ms absence_memory_ms = 4 * outbox_retry_max_ms; ///< a sender that still waits has tried again by then
 
 /// An engine cannot see the tries of another engine's message. It asks twice within this time, and takes a cause that
@@ -62,14 +62,14 @@ bool is_out_of_time(const lasting_cause& cause, time_ms now) {
 
 } // namespace
 
-std::optional<envelope> answer_of_deleted_engine(const envelope& question) {
-  const auto call = read_call(question.body.view());
-  const auto part = call && is_sibling_message(question, call->header) ? read_sibling_part(question) : errc::bad_type;
+std::optional<envelope> answer_of_deleted_engine(const envelope& request) {
+  const auto call = read_call(request.body.view());
+  const auto part = call && is_sibling_message(request, call->header) ? read_sibling_part(request) : errc::bad_type;
   if (!part || part->of.word != sibling_message_kind::causes_wanted) return std::nullopt;
   auto answer =
-      sibling_posts(question.destination, question.source, {sibling_message_kind::causes}, 0, part->payload).front();
-  answer.message.id = question.id;
-  answer.message.sent_ms = question.sent_ms;
+      sibling_posts(request.destination, request.source, {sibling_message_kind::causes}, 0, part->payload).front();
+  answer.message.id = request.id;
+  answer.message.sent_ms = request.sent_ms;
   return std::move(answer.message);
 }
 
@@ -90,7 +90,7 @@ bool turn_causes::is_waived(const lasting_cause& cause) const {
 }
 
 bool turn_causes::has_come(const lasting_cause& cause, time_ms now) const {
-  return !rising_number::is_later(cause.number, marks_.number_of(cause.source)) || is_out_of_time(cause, now) ||
+  return !rising_number::is_later(cause.number, watermarks_.number_of(cause.source)) || is_out_of_time(cause, now) ||
          is_waived(cause);
 }
 
@@ -130,7 +130,7 @@ void turn_causes::absorb(const inbound& in, time_ms now) {
     has_changed |= add_cause(*past, *cause);
   }
   if (!has_changed) return;
-  // A question that comes too soon is wasted, because most causes arrive within a round trip.
+  // A request that comes too soon is wasted, because most causes arrive within a round trip.
   ask_ms_ = pasts_.empty() ? now + cause_pause_min_ms : std::min(ask_ms_, now + cause_pause_min_ms);
   pause_ms_ = 0;
   auto place = header_.last_number;
@@ -227,10 +227,10 @@ post turn_causes::word_to(const identity& engine, sibling_message_kind word, con
 }
 
 std::vector<post> turn_causes::ask(time_ms now) {
-  std::vector<post> questions;
-  if (now < next_timer()) return questions;
+  std::vector<post> requests;
+  if (now < next_timer()) return requests;
   forget([now](const lasting_cause& cause) { return is_out_of_time(cause, now); });
-  if (pasts_.empty()) return questions;
+  if (pasts_.empty()) return requests;
   std::map<identity, causes> by_engine;
   causes all; // the last past has all causes, except those that a restart has brought back
   for (const auto& [last_number, past] : pasts_)
@@ -241,17 +241,17 @@ std::vector<post> turn_causes::ask(time_ms now) {
       by_engine[cause.destination].push_back(cause);
   }
   for (const auto& [engine, some] : by_engine)
-    questions.push_back(word_to(engine, sibling_message_kind::causes_wanted, some));
+    requests.push_back(word_to(engine, sibling_message_kind::causes_wanted, some));
   pause_ms_ = std::clamp(2 * pause_ms_, cause_pause_min_ms, cause_pause_max_ms);
   ask_ms_ = now + pause_ms_;
-  return questions;
+  return requests;
 }
 
 /// Returns the number up to which this engine knows that the queue of the cause is settled.
 std::uint64_t turn_causes::settled_part_of(const lasting_cause& cause) const {
   if (cause.source == engine_) return std::min(cause.number, outbox_.first_call_to(cause.destination) - 1);
   if (cause.destination != engine_) return 0;
-  return is_waived(cause) ? cause.number : std::min(cause.number, marks_.number_of(cause.source));
+  return is_waived(cause) ? cause.number : std::min(cause.number, watermarks_.number_of(cause.source));
 }
 
 std::optional<post> turn_causes::hear(const identity& from, const sibling_part& part) {

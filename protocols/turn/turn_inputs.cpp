@@ -14,8 +14,8 @@ namespace {
 constexpr std::size_t timers_per_read = 64;
 constexpr time_ms notice_pause_ms = 1000;
 
-/// How many inputs of an earlier life get a commit of their own before their turn. If a later one ends the process,
-/// these have committed, so it is nearer to the front in the next life.
+/// How many inputs of an earlier incarnation get a commit of their own before their turn. If a later one ends the
+/// process, these have committed, so it is nearer to the front in the next incarnation.
 constexpr std::size_t suspects_max = 32;
 
 expected<std::uint64_t> first_number_of(byte_view row) {
@@ -33,7 +33,7 @@ std::string cursor_row_of(const identity& topic, const chain_key& chain) {
 input_kind kind_on_arrival(const turn_input& input) {
   if (!input.in.delivery) return input_kind::unreliable;
   if (input.position.number == 0) return input_kind::reliable;
-  return input.question ? input_kind::question : input_kind::numbered;
+  return input.call_id ? input_kind::durable_call : input_kind::numbered;
 }
 
 /// Stands for a timer. Its kind is `timer` until the row turns out to hold a postponed request or event.
@@ -53,7 +53,7 @@ void turn_input::read_header() {
   is_answer = is_stored_answer(in.message, call->header);
   is_from_sibling = !in.was_kept && is_sibling_message(in.message, call->header);
   notice = notice_in(in.message, call->header);
-  question = notice == durable_call_notice::none ? arrived_call_of(in.message, call->header) : call->header.question;
+  call_id = notice == durable_call_notice::none ? arrived_call_of(in.message, call->header) : call->header.question;
   if (in.delivery) position = call->header.position;
   lacks_pieces = call->header.transfer && position.number != 0;
 }
@@ -110,7 +110,7 @@ void turn_inputs::add(inbound&& in, time_ms now) {
     input.name = row_key(row_kind::watermark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
     input.made_ms = number != 0 ? rising_number::time_of(number) / 1000 : m.sent_ms;
   }
-  if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) {
+  if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.call_id) {
     input.heard_ms = now;
     notices_ms_ = std::min(notices_ms_, now + notice_pause_ms);
   }
@@ -209,10 +209,10 @@ expected<unit> turn_inputs::add_notice(inbound pattern, const shared_bytes& body
   }
   HANSE_TRY(const auto stored, rows_.get(cursor));
   HANSE_TRY(const auto told, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
-  const auto given_up = row_key(row_kind::dead_letter);
-  HANSE_TRY(const auto news, rows_.scan(given_up, given_up + sortable(told + 1), 1));
-  if (news.empty()) return ok();
-  const auto& first = news.front().first;
+  const auto prefix = row_key(row_kind::dead_letter);
+  HANSE_TRY(const auto untold, rows_.scan(prefix, prefix + sortable(told + 1), 1));
+  if (untold.empty()) return ok();
+  const auto& first = untold.front().first;
   pattern.message.body = body;
   queue_.push_back({.in = std::move(pattern),
                     .kind = input_kind::reliable,
@@ -247,14 +247,14 @@ expected<topic_position> turn_inputs::place_in(const identity& topic) const {
   HANSE_CHECK(in.finish());
   const auto prefix = row_key(row_kind::cursor, as_text(topic.wire()));
   HANSE_TRY(const auto cursors, rows_.scan(prefix));
-  std::vector<std::pair<std::string, std::uint64_t>> marks;
+  std::vector<std::pair<std::string, std::uint64_t>> watermarks;
   if (const auto queued = subscriptions_.find(topic); queued != subscriptions_.end())
-    marks.assign(queued->second.begin(), queued->second.end());
+    watermarks.assign(queued->second.begin(), queued->second.end());
   for (const auto& [key, value] : cursors) {
     HANSE_TRY(const auto seq, first_number_of(value));
-    marks.emplace_back(key, seq);
+    watermarks.emplace_back(key, seq);
   }
-  for (const auto& [key, seq] : marks) {
+  for (const auto& [key, seq] : watermarks) {
     const auto chain = std::string_view{key}.substr(prefix.size());
     HANSE_TRY(const auto publisher, identity::decode_unchecked(as_byte_view(chain.substr(0, identity::size_bytes))));
     place.cursor.pass({publisher, from_sortable(chain.substr(identity::size_bytes))}, seq);
@@ -270,12 +270,12 @@ expected<unit> turn_inputs::set_place(const topic_position& place) {
   return ok();
 }
 
-expected<std::uint64_t> turn_inputs::pass(const identity& topic, const chain_mark& mark) {
+expected<std::uint64_t> turn_inputs::pass(const identity& topic, const chain_mark& watermark) {
   if (!subscriptions_.contains(topic)) return std::uint64_t{0};
-  const auto key = cursor_row_of(topic, mark.chain);
+  const auto key = cursor_row_of(topic, watermark.chain);
   HANSE_TRY(const auto stored, rows_.get(key));
   HANSE_TRY(const auto last, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
-  if (last < mark.seq) rows_.turn[key] = encode_array(mark.seq);
+  if (last < watermark.seq) rows_.turn[key] = encode_array(watermark.seq);
   return last;
 }
 
@@ -320,7 +320,7 @@ expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound&
   }
   const auto waiting = waiting_topics_.find(event.topic);
   const bool waits = waiting != waiting_topics_.end();
-  // Topics that wait leave half of the room to the others.
+  // Topics that wait leave half of the capacity to the others.
   if (!event.is_paced && event_bytes_max_.is_reached_by(waits ? 2 * event_bytes_ : event_bytes_))
     return std::uint64_t{1};
   input.event_bytes = 1024 + event.body.size();

@@ -29,7 +29,7 @@ identity holder_of(const turn_input& input, const identity& engine) {
 
 } // namespace
 
-// --- its life ---
+// --- starting and stopping ---
 
 turn_machine::turn_machine(turn_config config, turn_rows rows, random_source& random, time_us now)
     : config_(std::move(config)), random_(random), now_us_(now), rows_(std::move(rows)) {}
@@ -38,7 +38,7 @@ expected<unit> turn_machine::load() {
   HANSE_TRY(const auto header, rows_.get(row_key(row_kind::header)));
   HANSE_TRY(header_, decode_engine_header(header));
   HANSE_CHECK(keys_.load());
-  HANSE_CHECK(marks_.load());
+  HANSE_CHECK(watermarks_.load());
   HANSE_CHECK(moves_.load());
   HANSE_TRY(const auto has_gone_back, doubts_.load(config_.restore, moves_.resharding()));
   if (has_gone_back) commits_.require(now_us_);
@@ -56,7 +56,7 @@ void turn_machine::reopen_keys() {
 void turn_machine::describe(engine_entry& entry) {
   entry.is_durable = true;
   moves_.set_rules(entry.access.get());
-  entry.streams = marks_.streams(config_.engine, now());
+  entry.streams = watermarks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
   access_.describe(entry, protocol);
@@ -209,7 +209,7 @@ void turn_machine::tick() {
     auto doubts = is_node_unheard_ ? std::vector<post>{} : doubts_.ask();
     if (!doubts) return halt(doubts.error());
     for (auto& doubt : *doubts) ready_.effects.emplace_back(std::move(doubt));
-    for (auto& question : sender_.causes().ask(now())) ready_.effects.emplace_back(std::move(question));
+    for (auto& request : sender_.causes().ask(now())) ready_.effects.emplace_back(std::move(request));
     if (moves_.begin_sweep()) maintenance_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
@@ -311,7 +311,7 @@ bool turn_machine::is_cleared(turn_input& input) {
   if (suspect_ != suspect::none) return false;
   if (input.is_from_sibling && !moves_.is_sibling(input.in.message.source)) return true;
   if (!inputs_.is_suspect(input) || inputs_.tries(input) >= turn_tries_max) return true;
-  if (input.in.delivery && (input.is_answer || marks_.screen(input.in, input.position, now()))) return true;
+  if (input.in.delivery && (input.is_answer || watermarks_.screen(input.in, input.position, now()))) return true;
   if (sender_.causes().lacks_cause(input.in, now())) return true; // it gets no turn
   if (inputs_.tries(input) > 0 && suspect_ms_ == 0) suspect_ms_ = now() + random_.below(suspect_jitter_ms);
   if (now() < suspect_ms_) return false;
@@ -325,15 +325,15 @@ bool turn_machine::is_cleared(turn_input& input) {
 /// Tells the sender of a reliable message what has become of it, if it is a repetition or cannot be taken now.
 bool turn_machine::is_settled_without_turn(const turn_input& input) {
   const auto& in = input.in;
-  auto result = marks_.screen(in, input.position, now());
-  const bool is_durable_call = static_cast<bool>(input.question);
+  auto result = watermarks_.screen(in, input.position, now());
+  const bool is_durable_call = static_cast<bool>(input.call_id);
   if (is_durable_call && result == errc::replayed) { // its answer is stored
     sender_.after_commit(acceptance_of(config_.engine, in.message));
     result = errc::none;
   }
   if (is_durable_call && !result) { // it gets a stored answer even if its turn fails
     const auto any_answer = acceptance_of(config_.engine, in.message);
-    if (!sender_.outbox()->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
+    if (!sender_.outbox()->check_quota({&any_answer}, {in.message.source})) result = errc::table_full;
   }
   if (!result && sender_.causes().lacks_cause(in, now())) result = errc::cancelled; // its sender repeats it
   if (!result && input.lacks_pieces) {                                              // its sender repeats it
@@ -365,7 +365,7 @@ void turn_machine::take_stored_answer(const inbound& in) {
   end_turn();
 }
 
-/// A notice that follows its durable call to another engine needs room, like any message.
+/// A notice that follows its durable call to another engine needs quota, like any message.
 void turn_machine::take_notice() {
   auto done = answer_notice(*turn_->input);
   if (!objects_.has_turn()) {
@@ -381,32 +381,32 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   const auto& asker = notice.in.message.source;
   const auto& asked = notice.in.message.destination;
   const auto reply = [&](const question_outcome& outcome, bool is_stored) {
-    auto p = stored_answer(moves_.is_sibling(asked) ? asked : config_.engine, asker, notice.question, outcome);
+    auto p = stored_answer(moves_.is_sibling(asked) ? asked : config_.engine, asker, notice.call_id, outcome);
     p.reliable = is_stored;
     send(std::move(p));
     return ok();
   };
   if (const bool is_wanted = notice.notice == durable_call_notice::inquiry;
       is_wanted || notice.notice == durable_call_notice::unwanted) {
-    HANSE_TRY(const auto doubted, doubts_.settle(asker, notice.question, is_wanted));
+    HANSE_TRY(const auto doubted, doubts_.settle(asker, notice.call_id, is_wanted));
     if (doubted || !is_wanted) return doubted ? try_again(*doubted) : ok();
   }
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
   const auto what = is_numbered ? notice.notice : durable_call_notice::inquiry;
-  if (!notice.question || sender_.outbox()->has_answer(asker, notice.question)) return ok();
+  if (!notice.call_id || sender_.outbox()->has_answer(asker, notice.call_id)) return ok();
   const auto withdraw = [&](std::uint64_t stored_number) {
-    if (!doubts_.may_have_forgotten(std::min(stored_number, notice.question.conversation)))
+    if (!doubts_.may_have_forgotten(std::min(stored_number, notice.call_id.conversation)))
       return reply({withdrawal()}, true);
     return reply({fault_of({errc::in_doubt, "the engine was restored, and may have had the durable call before"})},
                  true);
   };
   if (what == durable_call_notice::placeholder) return withdraw(UINT64_MAX);
-  HANSE_TRY(const auto kept, find_kept_call(rows_, asker, notice.question));
+  HANSE_TRY(const auto kept, find_kept_call(rows_, asker, notice.call_id));
   const bool is_awaited = what != durable_call_notice::parting;
   if (!kept) {
-    HANSE_TRY(const auto has_gone, moves_.follow_call(notice.question));
+    HANSE_TRY(const auto has_gone, moves_.follow_call(notice.call_id));
     if (has_gone || !is_awaited) return ok();
-    HANSE_TRY(const auto given, sender_.given().recollect(asker, notice.question));
+    HANSE_TRY(const auto given, sender_.given().recollect(asker, notice.call_id));
     return given ? reply(*given, false) : ok();
   }
   if (what == durable_call_notice::inquiry) return ok();
@@ -417,22 +417,22 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
                : ok();
   if (of_object && !is_awaited) {
     HANSE_TRY(const auto may_be_untried, objects_.may_be_untried(*of_object));
-    if (may_be_untried) return mark_as_unawaited(state_, *kept);
+    if (may_be_untried) return set_unawaited(state_, *kept);
   }
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
   return withdraw(kept->number);
 }
 
-expected<unit> turn_machine::try_again(const kept_message& question) {
-  if (const auto of_object = parse_object_row(question.row)) return objects_.go_on(of_object->key);
+expected<unit> turn_machine::try_again(const kept_message& call) {
+  if (const auto of_object = parse_object_row(call.row)) return objects_.go_on(of_object->key);
   inputs_.note_skipped(0);
   return ok();
 }
 
 expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired,
                                          const std::vector<missing_cause>& at_router) {
-  HANSE_TRY(const auto questions, doubts_.end_waiting());
-  for (const auto& question : questions) HANSE_CHECK(try_again(question));
+  HANSE_TRY(const auto calls, doubts_.end_waiting());
+  for (const auto& call : calls) HANSE_CHECK(try_again(call));
   for (const auto& receiver : retired) sender_.give_up_on(receiver);
   for (const auto& absent : missing_causes()) {
     sender_.causes().waive(absent.cause_from, now());
@@ -447,13 +447,13 @@ expected<unit> turn_machine::end_waiting(const std::vector<identity>& retired,
 bool turn_machine::is_doubted() {
   const auto& input = *turn_->input;
   const auto doubt =
-      input.in.was_kept ? doubts_.about(input.in.message.source, input.question) : restore_doubts::doubt::none;
+      input.in.was_kept ? doubts_.about(input.in.message.source, input.call_id) : restore_doubts::doubt::none;
   if (!doubt) halt(doubt.error());
   if (!doubt || *doubt == restore_doubts::doubt::none) return !doubt;
   if (*doubt == restore_doubts::doubt::unwanted) {
     const error why{errc::in_doubt, "the engine was restored, and the caller has not said that it still waits. It may "
                                     "have been told that the durable call was withdrawn, or handled"};
-    doubts_.forget(input.in.message.source, input.question);
+    doubts_.forget(input.in.message.source, input.call_id);
     turn_->input->outcome = request_outcome::in_doubt;
     keep_as_dead_letter(why);
     reject(turn_result::failed, why);
@@ -794,7 +794,7 @@ expected<unit> turn_machine::drop_holdings(const identity& holder) {
   }
   if (kept_bytes != 0) HANSE_CHECK(sender_.dead().drop_all_of(holder));
   HANSE_CHECK(keys_.drop(holder));
-  while (marks_.forget_oldest(holder, now())) continue;
+  while (watermarks_.forget_oldest(holder, now())) continue;
   sender_.drop(holder);
   return ok();
 }
@@ -805,16 +805,16 @@ expected<unit> turn_machine::commit() {
   survives(ok());
   HANSE_CHECK(check_turn());
   if (turn_->spoiled.code != errc::none) return turn_->spoiled;
-  if (turn_->given_up) HANSE_CHECK(check_quota_for_dead_letter());
+  if (turn_->dead_letter_fault) HANSE_CHECK(check_quota_for_dead_letter());
   HANSE_CHECK(finish_handling());
-  const auto room = sender_.check_room(*turn_);
-  turn_->lacks_room = !room;
-  HANSE_CHECK(room);
+  const auto quota = sender_.check_quota(*turn_);
+  turn_->lacks_quota = !quota;
+  HANSE_CHECK(quota);
   turn_->is_handled = true;
   if (turn_->input) failures_ = 0;
   if (!turn_->is_skipped) inputs_.unskip();
-  // The handler has returned, so the input is cleared by a commit of its own. If the turn's commit fails in each life,
-  // as on a full disk, the input is not blamed for it.
+  // The handler has returned, so the input is cleared by a commit of its own. If the turn's commit fails in each
+  // incarnation, as on a full disk, the input is not blamed for it.
   if (turn_->input && turn_->input->is_counted && inputs_.tries(*turn_->input) > 1) {
     inputs_.forget_tries(turn_->input->name);
     commits_.require(now_us_);
@@ -843,7 +843,7 @@ void turn_machine::end_turn() {
   const bool is_kept =
       objects_.keeps_message() || (ended.is_skipped && ended.input && ended.input->kind != input_kind::unreliable);
   const bool is_only_copy = ended.input && fates_of(ended.input->kind).declined == fate::dead_letter;
-  assert_that(!is_only_copy || ended.result == errc::none || ended.given_up,
+  assert_that(!is_only_copy || ended.result == errc::none || ended.dead_letter_fault,
               "an only copy that fails is a dead letter");
   for (const auto& request : objects_.answered_with_keys()) keys_.reopen(request); // only the object may know of it
   if (ended.holds_key) {
@@ -853,36 +853,37 @@ void turn_machine::end_turn() {
       return sender_.discard(std::move(ended.outputs));
     commits_.require(now_us_);
   }
-  message_exits exits{.has_taken_effect = ended.is_handled && !ended.given_up && (!is_kept || objects_.has_promised()),
+  message_exits exits{.has_taken_effect =
+                          ended.is_handled && !ended.dead_letter_fault && (!is_kept || objects_.has_promised()),
                       .is_kept = is_kept,
                       .passed_on = moves_.passed_on()};
-  if (ended.given_up) {
+  if (ended.dead_letter_fault) {
     auto& message = ended.input->in.message;
     if (moves_.is_sibling(message.destination)) message.destination = config_.engine;
-    sender_.give_up(message, *ended.given_up, holder_of(*ended.input, config_.engine));
+    sender_.give_up(message, *ended.dead_letter_fault, holder_of(*ended.input, config_.engine));
     exits.dead_letter = header_.last_number;
   }
   if (audits_are_on) audit_balance(rows_, ended, exits);
   objects_.end_turn();
   moves_.end_turn();
-  const auto* marked = ended.input && ended.input->delivered().delivery ? &ended.input->delivered() : nullptr;
+  const auto* delivered_input = ended.input && ended.input->delivered().delivery ? &ended.input->delivered() : nullptr;
   const auto is_reliable = [](const turn_effect& output) {
     const auto* p = std::get_if<post>(&output);
     return p && p->reliable;
   };
-  if (marked || !rows_.turn.empty() || std::ranges::any_of(ended.outputs, is_reliable))
+  if (delivered_input || !rows_.turn.empty() || std::ranges::any_of(ended.outputs, is_reliable))
     commits_.require(now_us_, rows_.end_turn());
   state_.end_turn(true);
   if (ended.input) inputs_.forget_tries(ended.input->name);
-  if (marked) {
+  if (delivered_input) {
     // A durable sender would take such a code for the network's, repeat the message, and hear that it was handled.
     if (ended.input->position.number != 0 && may_pass(ended.result)) ended.result = errc::engine_error;
     if (ended.input->carrier) ended.result = errc::none; // this engine keeps a carried message that fails
-    marks_.advance(*marked, ended.input->position, ended.result, now());
+    watermarks_.advance(*delivered_input, ended.input->position, ended.result, now());
   }
   traces_.note_waits(ended);
   sender_.send_outputs(ended, is_kept, caused_by);
-  if (marked) sender_.after_commit(handled{*marked->delivery, ended.result});
+  if (delivered_input) sender_.after_commit(handled{*delivered_input->delivery, ended.result});
   if (phase_ != run_phase::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
 }
 
@@ -893,7 +894,7 @@ void turn_machine::undo_writes() {
   state_.end_turn(false);
 }
 
-/// A sibling or a topic keeps its message while the sender's share has no room. Other dead letters have their room.
+/// A sibling or a topic keeps its message while the sender's share is full. Other dead letters have their quota.
 expected<unit> turn_machine::check_quota_for_dead_letter() const {
   const auto& in = turn_->input->in;
   const auto size = static_cast<std::size_t>(kept_cost(in.message));
@@ -908,7 +909,7 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
   const auto since_ms = input.source == input_source::skipped_row ? input.made_ms : input.put_off_ms;
   const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
                                                   : kind != input_kind::postponed_request || !turn_->is_asker_full;
-  if (may_wait && (turn_->lacks_room || moves_.is_too_early())) return turn_result::outbox_full;
+  if (may_wait && (turn_->lacks_quota || moves_.is_too_early())) return turn_result::outbox_full;
   if (may_wait && why.code == errc::table_full) return turn_result::quota_full;
   if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
   const auto result = !may_retry && turn_->is_declined_with(why) ? turn_result::declined : turn_result::failed;
@@ -924,8 +925,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const auto next = turn_->input ? fate_of(kind_of_turn(), result, holder.has_value()) : fate::done;
   const auto object = objects_.key_of_turn();
   const bool restarts = !objects_.has_turn();
-  has_lacked_room_ =
-      turn_->lacks_room || moves_.is_too_early() || (next == fate::wait && kind_of_turn() == input_kind::event);
+  has_lacked_quota_ =
+      turn_->lacks_quota || moves_.is_too_early() || (next == fate::wait && kind_of_turn() == input_kind::event);
   auto undone = *std::exchange(turn_, std::nullopt);
   auto& input = undone.input;
   if (input && !undone.has_outcome) {
@@ -1000,7 +1001,7 @@ turn_input turn_machine::undo_without_handler() {
   return *std::move(undone.input);
 }
 
-/// Lets an object try its failed turn again later. Without room for that, an event waits, and any other input is set
+/// Lets an object try its failed turn again later. Without quota for that, an event waits, and any other input is set
 /// aside.
 void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
   if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
@@ -1035,14 +1036,14 @@ void turn_machine::set_aside(turn_result result, const error& why) {
 void turn_machine::keep_as_dead_letter(const error& why) {
   const auto& input = *turn_->input;
   // If the row of the share cannot be read, `survives` halts the engine.
-  if (!turn_->given_up)
+  if (!turn_->dead_letter_fault)
     static_cast<void>(state_.change_share(holder_of(input, config_.engine), kept_cost(input.in.message)));
-  turn_->given_up = fault_of(why);
+  turn_->dead_letter_fault = fault_of(why);
 }
 
 /// Answers the request of a turn that has no handler.
 void turn_machine::answer_turn(post p) {
-  p.reliable = turn_->has_reliable_request() && sender_.outbox()->check_room({&p}, sender_.cause_of(*turn_));
+  p.reliable = turn_->has_reliable_request() && sender_.outbox()->check_quota({&p}, sender_.cause_of(*turn_));
   turn_->outputs.emplace_back(std::move(p));
 }
 
@@ -1060,7 +1061,7 @@ void turn_machine::refuse(const inbound& in, const error& why, std::optional<req
 
 // --- dead letters ---
 
-expected<unit> turn_machine::on_given_up(byte_view body) {
+expected<unit> turn_machine::on_dead_letter(byte_view body) {
   HANSE_CHECK(check_turn());
   notice_ = shared_bytes::copy_of(body);
   sender_.dead().set_notice_due();
@@ -1074,7 +1075,7 @@ expected<dead_letter> turn_machine::read_dead_letter(std::uint64_t number, bool 
 }
 
 /// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
-expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {
+expected<unit> turn_machine::take_dead_letter(std::uint64_t number, bool sends_again) {
   HANSE_CHECK(check_turn());
   HANSE_TRY(auto kept, read_dead_letter(number, sends_again));
   HANSE_CHECK(sender_.dead().erase(kept));
@@ -1090,14 +1091,15 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
   return ok();
 }
 
-expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, bool sends_again) {
+expected<unit> turn_machine::take_dead_letter_between_turns(std::uint64_t number, bool sends_again) {
   if (phase_ != run_phase::open) return error{errc::cancelled, "the engine has stopped"};
   HANSE_TRY(auto kept, read_dead_letter(number, sends_again));
   if (kept.node || (sends_again && kept.is_for_object()))
-    return run_between_turns([number, sends_again](turn_machine& m) { return m.take_given_up(number, sends_again); });
+    return run_between_turns(
+        [number, sends_again](turn_machine& m) { return m.take_dead_letter(number, sends_again); });
   if (sends_again) {
     HANSE_CHECK(sender_.prepare(kept.message));
-    HANSE_CHECK(sender_.outbox()->check_room({&kept.message}, {}));
+    HANSE_CHECK(sender_.outbox()->check_quota({&kept.message}, {}));
     sender_.send(std::move(kept.message));
   }
   sender_.dead().erase_between_turns(kept);
@@ -1116,7 +1118,7 @@ void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
   static_cast<void>(keys_.sweep(now()));
   static_cast<void>(sender_.given().trim(now())); // if the disk cannot be read, `survives` halts the engine
-  marks_.write(now());
+  watermarks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
   ready_.effects.emplace_back(turn_commit{rows_.begin_commit()});
   ready_.wakes |= commits_.is_full(); // no turn could begin, and the host may have stopped asking

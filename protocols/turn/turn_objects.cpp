@@ -31,8 +31,8 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   auto p = reply_to(request.destination, request, shared_bytes{std::move(body)});
   if (outcome.fault) p.message.kind = message_kind::fault;
   p.reliable = request.stream.has_value();
-  const auto question = call ? arrived_call_of(request, call->header) : question_id{};
-  return question ? as_stored_answer(p, question) : p;
+  const auto call_id = call ? arrived_call_of(request, call->header) : question_id{};
+  return call_id ? as_stored_answer(p, call_id) : p;
 }
 
 const identity& sender_of(const inbound& in) {
@@ -198,8 +198,8 @@ expected<unit> turn_objects::erase(std::string_view key) {
   if (object.stored_size == 0) return error{errc::not_found, "there is no object \"" + std::string{key} + '"'};
   HANSE_CHECK(erase_belongings(object));
   // After a restore, the key's new engine may have a copy of each postponed request.
-  HANSE_TRY(const auto mark, read_key_transfer(rows_, key));
-  const auto code = mark && header_.was_restored ? errc::in_doubt : errc::cancelled;
+  HANSE_TRY(const auto transfer, read_key_transfer(rows_, key));
+  const auto code = transfer && header_.was_restored ? errc::in_doubt : errc::cancelled;
   const question_outcome refusal{fault_of({code, "an operator has erased the object"})};
   for (; object.head.postponed > 0; --object.head.postponed) {
     HANSE_TRY(const auto kept, next_waiting_message(rows_, key, 0));
@@ -245,7 +245,7 @@ expected<unit> turn_objects::drop_postponed(const identity& node, const error& w
 void turn_objects::refuse(const envelope& kept, const error& why) const {
   if (kept.kind != message_kind::ask) return;
   auto refusal = late_answer_to(kept, {fault_of(why)}, {});
-  refusal.reliable = false; // a stored one would take room again
+  refusal.reliable = false; // a stored one would take quota again
   send_(std::move(refusal));
 }
 
@@ -287,8 +287,8 @@ expected<unit> turn_objects::ask(conversation_plan plan) {
   HANSE_CHECK(check_object_text(plan.handler, "the name of a handler"));
   HANSE_TRY(const auto* object, living());
   const auto continuation = message_of(*object, std::move(plan.handler), std::move(plan.arguments));
-  HANSE_TRY(auto questions, waits_.begin(header_.next_number(now_us_), std::move(plan), continuation));
-  for (auto& question : questions) send_(std::move(question));
+  HANSE_TRY(auto calls, waits_.begin(header_.next_number(now_us_), std::move(plan), continuation));
+  for (auto& call : calls) send_(std::move(call));
   return ok();
 }
 
@@ -389,13 +389,13 @@ expected<unit> turn_objects::erase_expired(open_object& object) {
   }
 }
 
-/// Fails if the object has no room to postpone the message. If the key is held, the error is `table_full`,
+/// Fails if the object has no quota to postpone the message. If the key is held, the error is `table_full`,
 /// so that a durable sender repeats the message and keeps its order. Otherwise it is `rate_limited`, because the
 /// sender's next message may be the one that the object waits for.
 ///
-/// An event without room holds up its whole topic. So a held key takes events beyond its limit, until half of the
+/// An event without quota holds up its whole topic. So a held key takes events beyond its limit, until half of the
 /// engine's quota is used.
-expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
+expected<unit> turn_objects::claim_quota(open_object& object, const inbound& in) {
   const bool is_established = !in.sender_node.node || in.sender_node.established;
   const auto fits = [&](std::uint32_t held) {
     return fits_share(postponed_max_.size(), object.head.postponed, held, 1, is_established);
@@ -419,7 +419,7 @@ expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
 expected<std::uint64_t> turn_objects::keep_postponed(open_object& object, object_part part) {
   auto in = *turn_.message;
   if (turn_.has_no_limits) in.sender_node = {};
-  if (!turn_.is_own && !turn_.has_no_limits) HANSE_CHECK(make_room(object, in));
+  if (!turn_.is_own && !turn_.has_no_limits) HANSE_CHECK(claim_quota(object, in));
   HANSE_TRY(const auto kept, add_postponed(object, part, std::move(in)));
   return kept.number;
 }
@@ -561,7 +561,7 @@ expected<unit> turn_objects::put_back(std::string_view key, const inbound& in, b
   HANSE_TRY(auto object, load(key));
   HANSE_TRY(const auto kept, add_postponed(object, object_part::postponed, in));
   store(object);
-  return is_unawaited ? mark_as_unawaited(state_, kept) : ok();
+  return is_unawaited ? set_unawaited(state_, kept) : ok();
 }
 
 // --- failed turns ---

@@ -24,11 +24,11 @@ bool is_order(const envelope& e) {
 /// fills the window, because later ones would overtake it and be refused. The window has no more messages than a
 /// stream.
 std::size_t window_cost(const envelope& e, std::size_t places, const capacity& limits) {
-  const auto lane_window_bytes = limits.lane_window_bytes.size();
+  const auto queue_window_bytes = limits.lane_window_bytes.size();
   if (e.kind == message_kind::ask) return 0;
-  if (e.body.size() > body_size_max) return lane_window_bytes;
+  if (e.body.size() > body_size_max) return queue_window_bytes;
   const auto messages = std::min(places, limits.stream_messages.size());
-  return std::max(e.body.size(), (lane_window_bytes + messages - 1) / messages);
+  return std::max(e.body.size(), (queue_window_bytes + messages - 1) / messages);
 }
 
 shared_bytes with_position(const shared_bytes& body, const outbox_position& position) {
@@ -84,8 +84,9 @@ bool is_any_answer(const envelope& e) {
 
 /// On its way over the disk, a message is in memory about ten times.
 std::size_t unsent_size_max(const capacity& limits) {
-  const auto room = limits.piece_bytes.size();
-  return room >= kept_pieces_bytes_max ? message_size_max : std::max({room / 8, body_size_max, limits.unsent_size_min});
+  const auto quota = limits.piece_bytes.size();
+  return quota >= kept_pieces_bytes_max ? message_size_max
+                                        : std::max({quota / 8, body_size_max, limits.unsent_size_min});
 }
 
 expected<unit> turn_outbox::load() {
@@ -124,7 +125,7 @@ bool turn_outbox::exceeds_share(const account& node, std::size_t size) const {
          !limits_.unsent_messages.has_room_in_book(node, calls->second.count + 1);
 }
 
-/// Returns what the message would take. An empty outbox has room for a call of any size.
+/// Returns what the message would take. An empty outbox takes a call of any size.
 turn_outbox::charge turn_outbox::find_quota(const post& p, const account& holder, bool is_call, const turn_cause& cause,
                                             bool may_use_reserve) {
   const auto size = unsent_overhead_bytes + p.message.body.size();
@@ -132,50 +133,50 @@ turn_outbox::charge turn_outbox::find_quota(const post& p, const account& holder
   const auto& party = is_call && cause.node.node ? cause.node : holder;
   const std::size_t quarters_left = exceeds_share(party, size) ? 1 : 0;
   const bool is_first = outbox_shares_.used() == 0 && is_established;
-  const auto& [room, places] = std::tie(limits_.unsent_bytes, limits_.unsent_messages);
+  const auto& [quota, places] = std::tie(limits_.unsent_bytes, limits_.unsent_messages);
   const auto& in_reserve = is_call ? cause.payer : user;
   const auto caused_by = party.node == user ? identity{} : party.node;
   if (places.has_room_in_book({user, party.established}, 1 + quarters_left * places.size() / 4) &&
-      (is_first || outbox_shares_.has_room(user, size + quarters_left * room.size() / 4, party.established)))
+      (is_first || outbox_shares_.has_room(user, size + quarters_left * quota.size() / 4, party.established)))
     return {&outbox_shares_, user, size, caused_by};
   if (may_use_reserve && reserve_.has_room(in_reserve, size, party.established))
     return {&reserve_, in_reserve, size, caused_by};
   return {nullptr, {}, 0, caused_by};
 }
 
-void turn_outbox::take(const charge& room) {
-  if (!room.to) return;
-  room.to->restore(room.user, room.size);
-  if (!room.cause) return;
-  auto& calls = caused_[room.cause];
-  calls = {calls.count + 1, calls.size + room.size};
-  limits_.unsent_bytes.charge(room.cause, room.size);
+void turn_outbox::take(const charge& cost) {
+  if (!cost.to) return;
+  cost.to->restore(cost.user, cost.size);
+  if (!cost.cause) return;
+  auto& calls = caused_[cost.cause];
+  calls = {calls.count + 1, calls.size + cost.size};
+  limits_.unsent_bytes.charge(cost.cause, cost.size);
 }
 
-void turn_outbox::give_back(const charge& room) {
-  if (!room.to) return;
-  room.to->give_back(room.user, room.size);
-  if (!room.cause) return;
-  limits_.unsent_bytes.give_back(room.cause, room.size);
-  auto& calls = caused_.at(room.cause);
-  calls = {calls.count - 1, calls.size - room.size};
-  if (calls.count == 0) caused_.erase(room.cause);
+void turn_outbox::give_back(const charge& cost) {
+  if (!cost.to) return;
+  cost.to->give_back(cost.user, cost.size);
+  if (!cost.cause) return;
+  limits_.unsent_bytes.give_back(cost.cause, cost.size);
+  auto& calls = caused_.at(cost.cause);
+  calls = {calls.count - 1, calls.size - cost.size};
+  if (calls.count == 0) caused_.erase(cost.cause);
 }
 
-expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const turn_cause& cause) {
+expected<unit> turn_outbox::check_quota(const std::vector<const post*>& messages, const turn_cause& cause) {
   std::vector<charge> taken; // by all but the last message, so that each one sees what those before it leave
   const envelope* refused = nullptr;
   const bool was_empty = outbox_shares_.used() == 0;
   for (std::size_t i = 0; i < messages.size() && !refused; ++i) {
     const auto& p = *messages[i];
     const bool is_call = !is_any_answer(p.message);
-    // The turn's calls may exceed its caller's share of an empty outbox. Waiting would never make room for the answer.
+    // The turn's calls may exceed its caller's share of an empty outbox. Waiting would never free quota for the answer.
     const bool may_use_reserve = cause.payer || (was_empty && !is_call && i > 0);
-    const auto room = find_quota(p, holder_of(p.message.destination, is_call), is_call, cause, may_use_reserve);
-    if (!room.to)
+    const auto cost = find_quota(p, holder_of(p.message.destination, is_call), is_call, cause, may_use_reserve);
+    if (!cost.to)
       refused = &p.message;
     else if (i + 1 < messages.size())
-      take(taken.emplace_back(room));
+      take(taken.emplace_back(cost));
   }
   auto holder = refused ? outbox_shares_.largest_user() : identity{};
   if (refused &&
@@ -184,7 +185,7 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     const auto most = std::ranges::max_element(of_node, {}, [](const auto& held) { return held.second; });
     if (most != of_node.end()) holder = most->first;
   }
-  for (const auto& room : taken) give_back(room);
+  for (const auto& cost : taken) give_back(cost);
   if (!refused) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
                                      to_short_string(holder ? holder : refused->destination) +
@@ -200,13 +201,13 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
   u.is_numbered = !is_answer_kind(e);
   if (e.kind == message_kind::ask || (u.is_numbered && e.protocol.name == actors_protocol().name))
     if (const auto call = read_call(e.body.view()); call) {
-      const auto& question = call->header.question;
+      const auto& call_id = call->header.question;
       u.is_numbered = !is_stored_answer(e, call->header);
       u.is_for_sibling = is_sibling_message(e, call->header);
-      if (e.kind == message_kind::ask) u.part = {e.destination, question, role::question};
-      if (!u.is_numbered) u.part = {e.destination, question, role::answer};
-      if (notice_in(e, call->header) == durable_call_notice::recall) u.part = {e.destination, question, role::recall};
-      if (!question) u.part.reset();
+      if (e.kind == message_kind::ask) u.part = {e.destination, call_id, role::call};
+      if (!u.is_numbered) u.part = {e.destination, call_id, role::answer};
+      if (notice_in(e, call->header) == durable_call_notice::recall) u.part = {e.destination, call_id, role::recall};
+      if (!call_id) u.part.reset();
     }
   if (u.is_numbered) l.calls.insert(number);
   if (u.is_for_sibling) {
@@ -283,7 +284,7 @@ std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us 
     if (const auto open = open_requests_.extract({e.destination, e.in_reply_to})) {
       rows_.next[row_key(row_kind::unsent, sortable(open.mapped().number))] = {};
       erase(open.mapped().number);
-      if (open.mapped().question) message = as_stored_answer(message, open.mapped().question);
+      if (open.mapped().call_id) message = as_stored_answer(message, open.mapped().call_id);
     }
   const auto number = e.id = rising_number::with_restores(header_.next_number(now), header_.restores);
   e.sent_ms = now / 1000;
@@ -300,21 +301,21 @@ std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us 
   return number;
 }
 
-void turn_outbox::expect_answer(const envelope& request, const question_id& question, const turn_cause& cause,
+void turn_outbox::expect_answer(const envelope& request, const question_id& call_id, const turn_cause& cause,
                                 time_us now) {
   auto doubt = refusal_of(request.destination, request,
                           {errc::in_doubt, "the engine restarted after it had begun this request, before it answered"});
   doubt.reliable = true;
-  const auto number = add(question ? as_stored_answer(doubt, question) : std::move(doubt), cause, now);
-  open_requests_[{request.source, request.id}] = {number, question};
+  const auto number = add(call_id ? as_stored_answer(doubt, call_id) : std::move(doubt), cause, now);
+  open_requests_[{request.source, request.id}] = {number, call_id};
 }
 
 bool turn_outbox::expects_answer(const identity& caller, message_id request) const {
   return open_requests_.contains({caller, request});
 }
 
-bool turn_outbox::has_durable_call(const identity& asked, const question_id& question) const {
-  return parts_.contains({asked, question, role::question});
+bool turn_outbox::has_durable_call(const identity& asked, const question_id& call_id) const {
+  return parts_.contains({asked, call_id, role::call});
 }
 
 bool turn_outbox::is_failing(const identity& destination) const {
@@ -379,13 +380,13 @@ std::optional<std::string> turn_outbox::next_sender(std::string_view from) const
   return found == senders_.end() ? std::nullopt : std::optional{found->first};
 }
 
-bool turn_outbox::has_answer(const identity& asker, const question_id& question) const {
-  return parts_.contains({asker, question, role::answer});
+bool turn_outbox::has_answer(const identity& asker, const question_id& call_id) const {
+  return parts_.contains({asker, call_id, role::answer});
 }
 
-expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& question) {
-  const auto found = parts_.find({asked, question, role::question});
-  if (found == parts_.end() || unsent_.at(found->second).at == stage::given_up) return true;
+expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& call_id) {
+  const auto found = parts_.find({asked, call_id, role::call});
+  if (found == parts_.end() || unsent_.at(found->second).at == stage::dead_letter) return true;
   const auto number = found->second;
   auto& u = unsent_.at(number);
   outbox_effects reading;
@@ -399,7 +400,7 @@ expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& q
   }
   give_back(u);
   u.piece_bytes = 0;
-  auto placeholder = notice_about(asked, question, durable_call_notice::placeholder);
+  auto placeholder = notice_about(asked, call_id, durable_call_notice::placeholder);
   placeholder.message.id = number;
   placeholder.message.source = u.message.message.source;
   placeholder.message.sent_ms = u.message.message.sent_ms;
@@ -442,7 +443,7 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     const bool ends = u.is_needless || l.is_retired || (now >= e.sent_ms + outbox_age_max_ms && !is_order(e)) ||
                       (is_failing && is_overdue(e, now));
     const auto& window = limits_.lane_window_bytes;
-    if (!ends && (l.retry_ms || l.given_up != 0)) return;
+    if (!ends && (l.retry_ms || l.dead_letters != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
     if (u.is_on_disk && out.read_bytes >= window.size()) return wait(number, now + outbox_retry_min_ms);
     if (!ends && !has_quota_for_pieces(u)) return wait(number, now + outbox_retry_min_ms);
@@ -456,8 +457,8 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
 
 /// A message that travels in pieces is in memory until its last piece has arrived.
 bool turn_outbox::has_quota_for_pieces(const unsent& u) const {
-  const auto& room = limits_.sent_piece_bytes;
-  return u.body_size <= body_size_max || room.used() == 0 || room.has_room_in_book(u.holder, u.body_size);
+  const auto& quota = limits_.sent_piece_bytes;
+  return u.body_size <= body_size_max || quota.used() == 0 || quota.has_room_in_book(u.holder, u.body_size);
 }
 
 /// Precondition: the message is under way.
@@ -478,7 +479,7 @@ void turn_outbox::transmit(std::uint64_t number, time_ms now, outbox_effects& ou
   limits_.sent_piece_bytes.charge(u.holder.node, u.piece_bytes);
   p.token = number;
   p.message.transport.patient = true;
-  // The next life sends it. But a topic without a log would publish an event again, so a stop waits for its receipt.
+  // The next incarnation sends it. But a topic without a log would repeat an event, so a stop waits for its receipt.
   p.delays_stop = p.message.kind == message_kind::ask && p.message.protocol.name == actors_protocol().name;
   if (!u.is_numbered) return;
   const auto self = l.calls.find(number);
@@ -496,16 +497,16 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
     if (answers_durable_call) return u.is_dropped || !account_of_(e.destination).established;
     return is_answer_kind(e) || is_notice(e);
   };
-  const bool is_given_up = !is_delivered && !is_unwanted();
-  const auto question = u.part && u.part->is == role::question ? u.part->question : question_id{};
-  const auto answered = u.part && u.part->is == role::answer ? u.part->question : question_id{};
-  if (!question) erase_rows(e);
+  const bool is_dead_letter = !is_delivered && !is_unwanted();
+  const auto call_id = u.part && u.part->is == role::call ? u.part->call_id : question_id{};
+  const auto answered = u.part && u.part->is == role::answer ? u.part->call_id : question_id{};
+  if (!call_id) erase_rows(e);
   if (u.has_cause_row) rows_.next[cause_key(number)] = {};
   out.ended.push_back(
-      {std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause, answered});
-  if (!is_given_up) return erase(number);
-  u.at = stage::given_up;
-  ++queues_.at(u.message.message.destination).given_up;
+      {std::move(message), std::move(outcome), is_dead_letter, call_id, u.is_dropped, u.paid.cause, answered});
+  if (!is_dead_letter) return erase(number);
+  u.at = stage::dead_letter;
+  ++queues_.at(u.message.message.destination).dead_letters;
 }
 
 void turn_outbox::erase_rows(const envelope& message) {
@@ -517,8 +518,8 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
   auto& u = unsent_.at(number);
   const auto destination = u.message.message.destination;
   auto& l = queues_.at(destination);
-  if (u.at == stage::given_up) {
-    --l.given_up;
+  if (u.at == stage::dead_letter) {
+    --l.dead_letters;
     erase(number);
   } else if (is_answer_kind(u.message.message)) { // its caller waits, so it overtakes the queue
     transmit(number, now, out);
@@ -552,10 +553,10 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);
     auto& u = found->second;
-    const bool is_withdrawn = u.part && u.part->is == role::question && e.kind != message_kind::ask;
+    const bool is_withdrawn = u.part && u.part->is == role::call && e.kind != message_kind::ask;
     if (is_withdrawn && u.may_be_handled) forget_part(u);
     if (is_withdrawn && !u.may_be_handled) {
-      if (const auto recall = parts_.find({destination, u.part->question, role::recall}); recall != parts_.end())
+      if (const auto recall = parts_.find({destination, u.part->call_id, role::recall}); recall != parts_.end())
         unsent_.at(recall->second).is_needless = true;
       end(number, failed(0, withdrawal()), false, out);
     } else if (is_overdue(e, now)) {
@@ -627,27 +628,28 @@ void turn_outbox::audit() {
     if (u.is_numbered) ++l.calls;
     if (u.at == stage::waiting) ++l.waiting;
     if (u.at == stage::under_way) l.window_bytes += u.window_bytes;
-    if (u.at == stage::given_up) ++l.given_up;
+    if (u.at == stage::dead_letter) ++l.dead_letters;
     charged += u.paid.size;
   }
   for (const auto& [part, number] : parts_) {
     const auto found = unsent_.find(number);
-    assert_that(found != unsent_.end() && found->second.part == part, "an outbox finds its questions");
+    assert_that(found != unsent_.end() && found->second.part == part, "an outbox finds its durable calls");
   }
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
   for (auto& [destination, l] : queues_) {
     const auto c = std::exchange(l.audited, {});
     assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
-                "a lane has the messages to its destination");
-    assert_that(l.waiting.size() == c.waiting && l.given_up == c.given_up, "a lane knows the stages of its messages");
-    assert_that(l.window_bytes == c.window_bytes, "a lane's window holds what is under way");
-    assert_that(l.waiting.empty() || l.retry_ms || l.window_bytes != 0 || l.given_up != 0,
-                "a lane that waits has a retry, an outcome or a commit to wait for");
+                "a queue has the messages to its destination");
+    assert_that(l.waiting.size() == c.waiting && l.dead_letters == c.dead_letters,
+                "a queue knows the stages of its messages");
+    assert_that(l.window_bytes == c.window_bytes, "a queue's window holds what is under way");
+    assert_that(l.waiting.empty() || l.retry_ms || l.window_bytes != 0 || l.dead_letters != 0,
+                "a queue that waits has a retry, an outcome or a commit to wait for");
     if (!l.retry_ms) continue;
     ++retries;
-    assert_that(retries_.contains({*l.retry_ms, destination}), "a lane that pauses has a timer");
+    assert_that(retries_.contains({*l.retry_ms, destination}), "a queue that pauses has a timer");
   }
-  assert_that(retries == retries_.size(), "each retry has a lane");
+  assert_that(retries == retries_.size(), "each retry has a queue");
 }
 
 } // namespace hanse::internal

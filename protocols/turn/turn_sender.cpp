@@ -7,7 +7,7 @@
 namespace hanse::internal {
 namespace {
 
-/// Makes an answer say that it has no room.
+/// Makes an answer say that it exceeds the quota.
 void replace_by_doubt(post& answer, const error& why) {
   auto& e = answer.message;
   const auto stored =
@@ -51,7 +51,7 @@ turn_cause turn_sender::cause_of(const open_turn& turn) const {
 
 /// Each engine of this node has a share of its own.
 account turn_sender::account_of_asker(const identity& asker) const {
-  const auto from = m_.marks.node_of(asker);
+  const auto from = m_.watermarks.node_of(asker);
   if (!from || from == m_.config.node) return {asker, true};
   return {from, m_.config.limits.unsent_bytes.is_established(from)};
 }
@@ -72,7 +72,7 @@ expected<unit> turn_sender::prepare(post& p) const {
   return check(head_of(e));
 }
 
-expected<unit> turn_sender::check_room(open_turn& turn) {
+expected<unit> turn_sender::check_quota(open_turn& turn) {
   std::vector<const post*> stored;
   for (const auto& output : turn.outputs)
     if (const auto* p = std::get_if<post>(&output);
@@ -87,17 +87,17 @@ expected<unit> turn_sender::check_room(open_turn& turn) {
     doubt.message.destination = turn.input->in.message.source;
     stored.push_back(&doubt);
   }
-  auto room = stored.empty() ? ok() : outbox_->check_room(stored, caused_by);
-  if (!room && turn.input && turn.input->in.was_kept) {
-    // A postponed request never waits for room for its own answer. That would block the object's later messages.
+  auto quota = stored.empty() ? ok() : outbox_->check_quota(stored, caused_by);
+  if (!quota && turn.input && turn.input->in.was_kept) {
+    // A postponed request never waits for quota for its own answer. That would block the object's later messages.
     const auto others = std::erase_if(stored, [&](const post* p) { return p != &doubt && !turn.is_answered_by(*p); });
     if (others == 0 && stored.size() == 1 && stored.front()->message.body.size() <= unsent_overhead_bytes)
-      room = ok(); // a refusal would take as much
+      quota = ok(); // a refusal would take as much
     else
-      turn.is_asker_full = !outbox_->check_room(stored, caused_by);
+      turn.is_asker_full = !outbox_->check_quota(stored, caused_by);
   }
-  if (room) fit_promised_answers(turn, std::move(stored));
-  return room;
+  if (quota) fit_promised_answers(turn, std::move(stored));
+  return quota;
 }
 
 void turn_sender::fit_promised_answers(open_turn& turn, std::vector<const post*> others) {
@@ -106,10 +106,10 @@ void turn_sender::fit_promised_answers(open_turn& turn, std::vector<const post*>
     if (!p || !p->reliable || p->message.body.size() <= unsent_overhead_bytes || !is_promised_answer(*p, turn))
       continue;
     others.push_back(p);
-    const auto room = outbox_->check_room(others, cause_of(turn));
-    if (room) continue;
+    const auto quota = outbox_->check_quota(others, cause_of(turn));
+    if (quota) continue;
     others.pop_back();
-    replace_by_doubt(*p, room.error());
+    replace_by_doubt(*p, quota.error());
   }
 }
 
@@ -126,7 +126,7 @@ void turn_sender::send_outputs(open_turn& ended, bool is_kept, const turn_cause&
 /// Makes sure that the request of a turn gets an answer, whatever happens after the turn.
 void turn_sender::end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
   const auto& in = ended.input->in;
-  const auto& question = ended.input->question;
+  const auto& call_id = ended.input->call_id;
   const bool is_carried = m_.moves.is_sibling(in.message.destination);
   const auto is_its_answer = [&ended](const turn_effect& output) {
     const auto* p = std::get_if<post>(&output);
@@ -147,12 +147,12 @@ void turn_sender::end_request(open_turn& ended, bool is_kept, const turn_cause& 
     auto& p = std::get<post>(output);
     is_answered = true;
     if (is_carried) p.message.source = in.message.destination;
-    if (question) p = as_stored_answer(p, question);
+    if (call_id) p = as_stored_answer(p, call_id);
   }
-  if (is_kept && !question && !is_carried) callers_.add(in, now());
+  if (is_kept && !call_id && !is_carried) callers_.add(in, now());
   if (!is_kept && !is_answered && ended.has_reliable_request())
-    outbox_->expect_answer(in.message, question, caused_by, m_.now_us);
-  if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(m_.config.engine, in.message));
+    outbox_->expect_answer(in.message, call_id, caused_by, m_.now_us);
+  if (call_id && in.delivery) ended.outputs.emplace_back(acceptance_of(m_.config.engine, in.message));
 }
 
 void turn_sender::discard(std::vector<turn_effect> outputs) {
@@ -212,8 +212,8 @@ void turn_sender::send(post&& p, const turn_cause& caused_by) {
 }
 
 void turn_sender::send_without_turn(post p) {
-  if (const auto room = p.reliable && is_answer_kind(p.message) ? outbox_->check_room({&p}, {}) : ok(); !room)
-    replace_by_doubt(p, room.error()); // it takes the place of the doubt that is stored for the request
+  if (const auto quota = p.reliable && is_answer_kind(p.message) ? outbox_->check_quota({&p}, {}) : ok(); !quota)
+    replace_by_doubt(p, quota.error()); // it takes the place of the doubt that is stored for the request
   send(std::move(p));
 }
 
@@ -287,27 +287,27 @@ void turn_sender::follow(outbox_effects&& effects) {
     m_.ready.effects.emplace_back(std::move(p));
   }
   if (causes_.watches_any()) report_late_causes();
-  bool has_given_up = false;
+  bool has_dead_letters = false;
   for (auto& ended : effects.ended) {
     m_.commits.suggest(now());
-    if (ended.is_given_up && ended.cause && !ended.is_dropped) dead_.blame(ended.cause, ended.message.message);
-    if (ended.question) {
+    if (ended.is_dead_letter && ended.cause && !ended.is_dropped) dead_.blame(ended.cause, ended.message.message);
+    if (ended.call_id) {
       end_durable_call(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, question, is_dropped, cause, answered] = ended;
+    auto& [p, outcome, is_dead_letter, call_id, is_dropped, cause, answered] = ended;
     const bool is_remembered = !outcome.fault && answered && account_of_asker(p.message.destination).established;
     if (const auto done = is_remembered ? given_.remember(p.message, answered, now()) : ok(); !done)
       return m_.halt(done.error());
-    if (is_given_up) {
+    if (is_dead_letter) {
       give_up_sent(p.message, *outcome.fault, is_dropped);
       after_commit(p.message.id);
-      has_given_up = true;
+      has_dead_letters = true;
     }
     outcome.token = p.token;
     if (p.reply_to) m_.ready.effects.emplace_back(turn_outcome{std::move(p.reply_to), std::move(outcome)});
   }
-  if (has_given_up) m_.flush();
+  if (has_dead_letters) m_.flush();
 }
 
 /// Gives a durable call's workflow the outcome, unless a stored answer follows. A call that was not delivered
@@ -317,20 +317,20 @@ void turn_sender::end_durable_call(ended_message&& ended) {
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
   if (!fault) m_.waits.note_reply(ended.message.message.destination, reply.view());
   if (!outcome) return outbox_->erase_rows(ended.message.message);
-  m_.add_maintenance([this, id = ended.question, question = std::move(ended.message.message),
-                      outcome = *std::move(outcome), is_given_up = ended.is_given_up,
+  m_.add_maintenance([this, id = ended.call_id, request = std::move(ended.message.message),
+                      outcome = *std::move(outcome), is_dead_letter = ended.is_dead_letter,
                       is_dropped = ended.is_dropped]() -> expected<unit> {
-    HANSE_TRY(const auto is_heard, m_.waits.take_outcome(id, question.destination, outcome));
-    outbox_->erase_rows(question);
-    if (!is_given_up) return ok();
-    if (!is_heard) give_up_sent(question, *outcome.fault, is_dropped);
+    HANSE_TRY(const auto is_heard, m_.waits.take_outcome(id, request.destination, outcome));
+    outbox_->erase_rows(request);
+    if (!is_dead_letter) return ok();
+    if (!is_heard) give_up_sent(request, *outcome.fault, is_dropped);
     m_.commits.require(m_.now_us);
-    after_commit(question.id);
+    after_commit(request.id);
     return ok();
   });
 }
 
-/// An operator drops messages to make room, so these must not fill the engine's quota instead.
+/// An operator drops messages to free quota, so these must not fill the engine's quota instead.
 void turn_sender::give_up_sent(const envelope& message, const fault_body& why, bool is_dropped) {
   if (!is_dropped || m_.state.stays_half_free(message.body.size())) return give_up(message, why);
   m_.commits.require(m_.now_us);

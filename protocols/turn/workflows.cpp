@@ -34,15 +34,15 @@ expected<std::vector<post>> workflows::begin(std::uint64_t number, conversation_
   row.asked.reserve(count);
   std::vector<post> posts;
   posts.reserve(count);
-  for (auto& question : plan.questions) {
+  for (auto& durable_call : plan.questions) {
     const question_id id{number, static_cast<std::uint32_t>(posts.size())};
-    auto body = hanse::encode(call_header{.sender = actor_address{}, .handler = question.handler, .question = id});
-    append(body, question.arguments);
-    auto& p = posts.emplace_back(note_to({}, question.to, question.protocol, shared_bytes{std::move(body)}));
+    auto body = hanse::encode(call_header{.sender = actor_address{}, .handler = durable_call.handler, .question = id});
+    append(body, durable_call.arguments);
+    auto& p = posts.emplace_back(note_to({}, durable_call.to, durable_call.protocol, shared_bytes{std::move(body)}));
     p.message.kind = message_kind::ask;
     p.reliable = p.is_patient = true;
-    if (!question.to) return error{errc::bad_value, "a durable call needs the identity of an engine"};
-    row.asked.push_back(question.to);
+    if (!durable_call.to) return error{errc::bad_value, "a durable call needs the identity of an engine"};
+    row.asked.push_back(durable_call.to);
   }
   const auto timer = object_timer(row.key, object_part::conversation, sortable(number));
   rows_.turn.try_emplace(row_key(row_kind::timer, timer)); // the number is new, so the disk has no timer to replace
@@ -68,12 +68,12 @@ void workflows::put_outcome(open_workflow& c, std::size_t index, const question_
   state_.replace(outcome_key(c.number, index), 0, encode(outcome));
 }
 
-expected<bool> workflows::take_outcome(const question_id& question, const identity& from,
+expected<bool> workflows::take_outcome(const question_id& call_id, const identity& from,
                                        const question_outcome& outcome) {
-  auto loaded = load(question.conversation);
+  auto loaded = load(call_id.conversation);
   if (loaded.code() == errc::not_found) return false;
   HANSE_TRY(auto c, std::move(loaded));
-  const auto i = question.index;
+  const auto i = call_id.index;
   if (i >= c.row.asked.size() || c.row.asked[i] != from || c.row.outcomes[i] != heard::nothing) return false;
   put_outcome(c, i, outcome);
   if (c.row.at == stage::waits && c.row.is_complete()) {
@@ -88,12 +88,12 @@ expected<bool> workflows::take_outcome(const question_id& question, const identi
   return true;
 }
 
-expected<bool> workflows::waits_for(const question_id& question) const {
-  auto loaded = load(question.conversation);
+expected<bool> workflows::waits_for(const question_id& call_id) const {
+  auto loaded = load(call_id.conversation);
   if (loaded.code() == errc::not_found) return false;
   HANSE_TRY(const auto c, std::move(loaded));
-  return c.row.at == stage::waits && question.index < c.row.asked.size() &&
-         c.row.outcomes[question.index] == heard::nothing;
+  return c.row.at == stage::waits && call_id.index < c.row.asked.size() &&
+         c.row.outcomes[call_id.index] == heard::nothing;
 }
 
 // --- the end of a wait ---

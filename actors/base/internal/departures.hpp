@@ -2,7 +2,7 @@
 // remote_options::reports_failures.
 //
 // A message may wait in a window, a stream, the pool or a link, and may fail in each. Its body goes with it, and is
-// freed when the node is done with the message. So the end of the body's memory is the news.
+// freed when the node is done with the message. So the end of the body's memory signals its departure.
 #pragma once
 
 #include "hanse/crypto/error.hpp"

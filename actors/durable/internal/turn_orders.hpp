@@ -7,7 +7,7 @@
 namespace hanse::internal {
 
 /// Makes an order to a topic or a domain part of the turn's commit. The result continues in the actor `self` when the
-/// order is done or given up. Without an actor, the node logs a failure.
+/// order is done or abandoned. Without an actor, the node logs a failure.
 pending<unit> order_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
                             const identity& to, const protocol_id& protocol, shared_bytes body);
 

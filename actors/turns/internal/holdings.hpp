@@ -1,5 +1,5 @@
-// Who holds how much of a node's tables, queues and disks, and how an operator frees that room. These functions wait,
-// so an actor must not call them.
+// Who holds how much of a node's tables, queues and disks, and how an operator frees that capacity. These functions
+// wait, so an actor must not call them.
 #pragma once
 
 #include "hanse/actors/node.hpp"

@@ -64,7 +64,7 @@ std::optional<std::size_t> place_in_log(const replica_log& log, const replica_lo
   return first;
 }
 
-/// The reports of each life of each node. First lives come first.
+/// The reports of each incarnation of each node. First incarnations come first.
 using log_parts = std::map<std::pair<std::uint32_t, std::string>, replica_log>;
 
 expected<log_parts> parts_of_logs(const std::vector<engine_report>& reports, const std::vector<std::string>& entry) {
@@ -81,8 +81,8 @@ found_report join_parts(log_parts& parts) {
   replica_log log;
   for (auto count = parts.size() + 1; std::exchange(count, parts.size()) > parts.size();)
     for (auto next = parts.begin(); next != parts.end();) {
-      const auto& [life, part] = *next;
-      const auto offset = life.first == 0 ? std::optional<std::size_t>{0} : place_in_log(log, part);
+      const auto& [incarnation, part] = *next;
+      const auto offset = incarnation.first == 0 ? std::optional<std::size_t>{0} : place_in_log(log, part);
       if (!offset) {
         ++next;
         continue;
@@ -121,7 +121,7 @@ std::size_t count_unplaced(const std::vector<engine_report>& reports, const std:
   auto parts = parts_of_logs(reports, entry);
   if (!parts || join_parts(*parts)) return 0;
   std::size_t count = 0;
-  for (const auto& [life, part] : *parts) count += part.size();
+  for (const auto& [incarnation, part] : *parts) count += part.size();
   return count;
 }
 

@@ -31,7 +31,7 @@ expected<unit> verdict_of(const sim::checker& judge);
 struct checked_testimony {
   sim::checker judge;
   std::uint64_t delivered = 0, planned_deliveries = 0;
-  sim::counts hits = {};         ///< of misdeeds
+  sim::counts hits = {};         ///< of Byzantine actions
   sim::counts round_fields = {}; ///< see faulty_replicas::round_fields
   sim::counts attack_hits = {};  ///< see faulty_replicas::attack_counts
 };

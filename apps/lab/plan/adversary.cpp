@@ -76,17 +76,17 @@ public:
   void hear(time_ms now, std::uint32_t node, const std::string& event, const event_fields& fields) override {
     auto facts = event_memory::facts_of(event, fields);
     const auto is_secret = [this](const std::string& fact) { return secret_.contains(fact); };
-    if (node != means_.keeper && std::ranges::any_of(facts, is_secret)) {
-      means_.keeper = any_node;
+    if (node != means_.secret_holder && std::ranges::any_of(facts, is_secret)) {
+      means_.secret_holder = any_node;
       *secret_end_ = std::min(*secret_end_, now + 1);
     }
-    auto news = events_.new_facts_of(node, event, std::move(facts));
-    if (!advance_to(now) || news.empty() || means_.keeper != any_node || !means_.talks(node)) return;
+    auto new_facts = events_.new_facts_of(node, event, std::move(facts));
+    if (!advance_to(now) || new_facts.empty() || means_.secret_holder != any_node || !means_.talks(node)) return;
     const auto [share, is_first] = hidden_shares_.try_emplace(event);
     if (is_first) share->second = means_.chance(hides_) ? means_.one_of({50, 100, 100}) : 0;
     if (!means_.chance(share->second)) return;
-    means_.keeper = node;
-    secret_ = std::move(news);
+    means_.secret_holder = node;
+    secret_ = std::move(new_facts);
     secret_end_ = std::make_shared<time_ms>(std::min(means_.end, now + means_.duration_ms / means_.one_of({2, 3, 4})));
     for (const auto& t : tactics_) t->begin_secret(now);
   }
@@ -107,7 +107,7 @@ public:
       if (is_new_step) t->watch(m);
       if (!is_taken && fate.is_normal()) fate = t->fate_of(m);
     }
-    if (!is_taken && fate.is_normal() && m.from == means_.keeper && means_.talks(m.to))
+    if (!is_taken && fate.is_normal() && m.from == means_.secret_holder && means_.talks(m.to))
       fate =
           m.is_reliable || means_.is_lossless ? message_fate{.held_until = secret_end_} : message_fate{.is_lost = true};
     log_.emplace_back(decided_message{m.at - origin_, m.from, m.to, m.handler, fate.is_lost}, fate);
@@ -130,7 +130,7 @@ private:
   bool advance_to(time_ms now) {
     if (now < begin_ || now >= means_.end) return false;
     if (std::exchange(now_, now) != now) this_moment_ = log_.size();
-    if (now >= *secret_end_) means_.keeper = any_node;
+    if (now >= *secret_end_) means_.secret_holder = any_node;
     return true;
   }
 
@@ -151,7 +151,7 @@ private:
   std::vector<action> crashes_;
 
   event_memory events_;
-  std::uint64_t hides_ = 0;                            ///< the chance that the news of an event may become secrets
+  std::uint64_t hides_ = 0;                            ///< the chance that the new facts of an event may become secrets
   std::map<std::string, std::uint64_t> hidden_shares_; ///< how many of them do, by event
   std::set<std::string> secret_;                       ///< the facts of the last one
   std::shared_ptr<time_ms> secret_end_ = std::make_shared<time_ms>(0);

@@ -38,12 +38,13 @@ public:
   void begin_secret(time_ms) override {
     if (!means_.chance(crashes_)) return;
     const auto share = means_.one_of({50, 100});
-    means_.crash(means_.talkers([&](std::uint32_t node) { return node != means_.keeper && means_.chance(share); }), 0);
+    means_.crash(
+        means_.talkers([&](std::uint32_t node) { return node != means_.secret_holder && means_.chance(share); }), 0);
   }
 
   message_fate fate_of(const engine_message& m) override {
     const auto& t = treatment_of(m.handler);
-    if (t.loses + t.delays == 0 || !means_.talks(m.to) || (rests_ && means_.keeper != any_node)) return {};
+    if (t.loses + t.delays == 0 || !means_.talks(m.to) || (rests_ && means_.secret_holder != any_node)) return {};
     const auto from = t.shared_by == reach::receiver ? any_node : m.from;
     const auto to = t.shared_by == reach::sender ? any_node : m.to;
     auto& s = spells_[{m.handler, from, to, positions_[{m.from, m.handler}]}];

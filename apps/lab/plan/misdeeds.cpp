@@ -6,7 +6,7 @@ namespace hanse::sim {
 namespace {
 
 constexpr std::uint64_t actions_per_way_max = 3;   ///< more: a faulty replica is hardly ever listened to
-constexpr std::uint64_t length_halvings_max = 5;   ///< of the period, for the shortest misdeeds
+constexpr std::uint64_t length_halvings_max = 5;   ///< of the period, for the shortest actions
 constexpr std::uint64_t delay_halvings_max = 10;   ///< the same for delays, which must also fit into one round
 constexpr std::uint64_t actions_in_a_row_max = 64; ///< more: shrinking takes longer
 
@@ -30,13 +30,13 @@ public:
     for (const auto way : some_ways()) {
       if (way == misdeed_kind::twins) add_splits();
       for (const auto node : way == misdeed_kind::twins ? std::vector<std::uint32_t>{} : faulty_)
-        for (auto n = 1 + random_.below(actions_per_way_max); n > 0; --n) out_.push_back(misdeed(way, node));
+        for (auto n = 1 + random_.below(actions_per_way_max); n > 0; --n) out_.push_back(draw_action(way, node));
     }
     if (rule_.stays) add_lasting_actions();
     return std::move(out_);
   }
 
-  action misdeed(misdeed_kind way, std::uint32_t node) {
+  action draw_action(misdeed_kind way, std::uint32_t node) {
     auto a = way != misdeed_kind::forget && goes_by_rounds() ? for_rounds(random_.below(rule_.rounds), some_rounds())
                                                              : for_a_time();
     a.a = node;
@@ -111,13 +111,13 @@ private:
     return a;
   }
 
-  /// Each faulty node gets a misdeed that never ends. Half of them are silence, if the rule allows that.
+  /// Each faulty node gets a Byzantine action that never ends. Half of them are silence, if the rule allows that.
   void add_lasting_actions() {
     auto ways = allowed_ways(rule_);
     std::erase_if(ways, [](auto way) { return way == misdeed_kind::twins || way == misdeed_kind::forget; });
     for (const auto node : ways.empty() ? std::vector<std::uint32_t>{} : faulty_) {
       const bool is_silent = std::ranges::count(ways, misdeed_kind::omit) > 0 && coin();
-      auto a = misdeed(is_silent ? misdeed_kind::omit : ways[random_.below(ways.size())], node);
+      auto a = draw_action(is_silent ? misdeed_kind::omit : ways[random_.below(ways.size())], node);
       if (is_silent) a.flag = false;
       a.y = to_;
       a.aim = {.nodes = is_silent && rule_.to == "*" ? std::vector<std::uint32_t>{} : a.aim.nodes,
@@ -198,7 +198,7 @@ const fault_rule* faulty_rule_of(const scenario& s, std::uint32_t node) {
 }
 
 /// Returns the rule of a node as far as it applies to the messages for `handler` between two times, or nothing if it
-/// allows no misdeed there.
+/// allows no Byzantine action there.
 std::optional<fault_rule> narrowed_rule(const scenario& s, std::uint32_t node, const std::string& handler, time_ms from,
                                         time_ms to) {
   const auto* whole = faulty_rule_of(s, node);
@@ -235,7 +235,7 @@ std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& 
   if (!rule || rule->when.from_ms > at || std::ranges::count(faulty_nodes(schedule), node) == 0) return std::nullopt;
   rule->round.clear();
   const auto way = rule->ways[random.below(rule->ways.size())];
-  auto a = byzantine_action_generator{s, *rule, at, rule->when.to_ms, random}.misdeed(way, node);
+  auto a = byzantine_action_generator{s, *rule, at, rule->when.to_ms, random}.draw_action(way, node);
   a.at = at;
   return a;
 }

@@ -70,13 +70,14 @@ public:
   }
 
   void watch(const engine_message& m) override {
-    if (ends_phase(m)) begin_phase(m, means_.keeper == any_node ? end_of_phase_.victim : victim_kind::same);
+    if (ends_phase(m)) begin_phase(m, means_.secret_holder == any_node ? end_of_phase_.victim : victim_kind::same);
   }
 
-  /// The keeper changes places with the minority, and still hears the answers to its last step.
+  /// The holder of the secret changes places with the minority, and still hears the answers to its last step.
   void begin_secret(time_ms now) override {
-    if (roles_.cut.contains(means_.keeper)) return;
-    begin_phase({.at = now, .from = means_.keeper, .to = means_.keeper, .handler = {}}, victim_kind::silenced_sender);
+    if (roles_.cut.contains(means_.secret_holder)) return;
+    begin_phase({.at = now, .from = means_.secret_holder, .to = means_.secret_holder, .handler = {}},
+                victim_kind::silenced_sender);
     roles_.cut_hear_during = true;
   }
 

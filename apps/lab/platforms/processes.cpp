@@ -374,12 +374,12 @@ expected<unit> local_processes::tell_commit_time(const std::string& name) {
   auto& n = nodes_.at(name);
   std::unique_lock lock{n.mutex};
   if (!n.commit_ms || !n.wanted || n.paused) return ok();
-  const auto life = n.starts;
+  const auto incarnation = n.starts;
   const json request{{"command", "inject"}, {"kind", "disk"}, {"commit_ms", *n.commit_ms}};
   lock.unlock();
   const auto told = ask_node(socket_of(name), request, fault_answer_max);
   lock.lock();
-  const bool was_interrupted = !n.wanted || n.paused || n.starts != life || n.disk != disk_state::good;
+  const bool was_interrupted = !n.wanted || n.paused || n.starts != incarnation || n.disk != disk_state::good;
   if (told || was_interrupted) return ok();
   return error{told.code(), name + " has not slowed its commits: " + told.error().detail};
 }
@@ -394,12 +394,12 @@ void local_processes::set_clock(const std::string& name, std::int64_t ahead_ms) 
 /// effect.
 expected<bool> local_processes::fail_commit(const std::string& name, steady_time until, step_scope& scope) {
   auto& n = nodes_.at(name);
-  const auto life = state_of(name).starts;
+  const auto incarnation = state_of(name).starts;
   bool has_failed = false, is_mine = false, is_withdrawn = false;
   while (true) {
     {
       std::lock_guard lock{n.mutex};
-      if (!n.wanted || n.starts != life) return is_mine; // something else has ended the node
+      if (!n.wanted || n.starts != incarnation) return is_mine; // something else has ended the node
       const bool has_ended = n.disk != disk_state::good && n.process->ended();
       if ((has_failed || has_ended) && std::exchange(n.disk, disk_state::failed) != disk_state::failed) is_mine = true;
       if (n.disk != disk_state::failed) n.disk = is_withdrawn ? disk_state::good : disk_state::failing;

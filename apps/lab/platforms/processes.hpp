@@ -66,7 +66,7 @@ private:
     std::optional<child_process> process;
     std::map<std::string, child_process> programs; ///< by the name of their engine
     bool wanted = false;                           ///< it should be running
-    bool is_ready = false;                         ///< in this life
+    bool is_ready = false;                         ///< in this incarnation
     bool paused = false;
     std::optional<error> untold;        ///< why it has not learned of its links after a pause
     disk_state disk = disk_state::good; ///< otherwise the node may end by itself

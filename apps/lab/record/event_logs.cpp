@@ -51,8 +51,8 @@ std::vector<reported_event> event_logs::read_on() {
     for (std::string line; std::getline(in, line) && !in.eof(); log.bytes_read += line.size() + 1) {
       if (line.find("event=engine_event ") == line.npos) continue;
       // The node's line may follow one that a program has left unfinished. Programs may also log events themselves.
-      const auto mark = line.find(" level=info event=engine_event ");
-      const auto begin = mark == line.npos ? mark : line.rfind("time=", mark);
+      const auto found = line.find(" level=info event=engine_event ");
+      const auto begin = found == line.npos ? found : line.rfind("time=", found);
       const auto own = line.substr(begin == line.npos ? 0 : begin);
       auto event = logged_event(own);
       if (!event) continue;

@@ -6,8 +6,8 @@
 
 namespace hanse::app {
 
-/// Returns the key by which a moment "evidence" marks an event. The node has reported `earlier` events of this name at
-/// the same time. The keys "call" and "answer" mark all of those at that time.
+/// Returns the key by which a moment "evidence" highlights an event. The node has reported `earlier` events of this
+/// name at the same time. The keys "call" and "answer" highlight all of those at that time.
 std::string event_key(const std::string& name, std::size_t earlier);
 
 /// Returns the key of the call with this number among the journal's lines of calls, and of its answer.

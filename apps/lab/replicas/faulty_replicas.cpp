@@ -19,7 +19,7 @@ namespace hanse::test {
 
 using sim::misdeed_kind;
 
-/// A node or a twin, over all its lives.
+/// A node or a twin, over all its incarnations.
 struct replica_state {
   std::weak_ptr<node_core> core;
   std::string original; ///< of a twin: the name of its node
@@ -32,7 +32,7 @@ struct replica_state {
   std::vector<inbound> unheard;       ///< of a twin: its engines get these when its router next runs
 };
 
-/// A misdeed, or an attack of the network.
+/// A Byzantine action of a replica, or an attack of the network.
 struct faulty_replicas::misdeed {
   sim::action what;
   std::optional<time_ms> until_ms = {}; ///< empty until it begins
@@ -252,7 +252,7 @@ void faulty_replicas::intercept(const std::string& name, const router& at, std::
   for (auto& burst : std::exchange(posts, std::exchange(state.due, {}))) {
     const auto* engine = at.engines().find(burst.message.source);
     const auto& to = burst.message.destination;
-    // Misdeeds and twins confirm messages that no engine gets, and those must not be awaited as causes.
+    // Byzantine actions and twins confirm messages that no engine gets, and those must not be awaited as causes.
     if (state.is_faulty || !misdeeds_.empty()) burst.causes.clear();
     if (!engine || at.engines().contains(to) || to == core->services->self)
       posts.push_back(std::move(burst));

@@ -74,19 +74,19 @@ public:
   }
 
 private:
-  /// The greatest value of one field that a node has seen, and the life in which it last saw that value.
+  /// The greatest value of one field that a node has seen, and the incarnation in which it last saw that value.
   struct peak {
     std::uint64_t value = 0;
-    std::uint32_t life = 0;
+    std::uint32_t incarnation = 0;
   };
   struct node_memory {
     std::uint64_t group = 0, last_step = 0;
-    std::uint32_t life = 0;
+    std::uint32_t incarnation = 0;
     std::map<std::uint64_t, peak> peaks = {}; ///< by field
   };
 
-  std::uint32_t number_of(std::string_view lane) const {
-    const auto found = numbers_.find(lane.substr(0, lane.find('\''))); // the lane of a twin is NAME'
+  std::uint32_t number_of(std::string_view name) const {
+    const auto found = numbers_.find(name.substr(0, name.find('\''))); // a twin is called NAME'
     return found == numbers_.end() ? any_node : found->second;
   }
 
@@ -117,7 +117,7 @@ private:
   void end_fault(const app::trace_moment& end) {
     std::erase_if(faults_, [&](const auto* fault) { return fault->key == end.key && fault->node == end.node; });
     if (const auto number = number_of(end.node); number != any_node && end.key != "pause") {
-      ++nodes_[number].life;
+      ++nodes_[number].incarnation;
       nodes_[number].last_step = 0;
     }
   }
@@ -148,10 +148,10 @@ private:
         const auto field = feature_hash({step, numbers});
         auto& own = node.peaks[field];
         auto& greatest = peaks_[field];
-        const bool is_from_earlier_incarnation = value <= own.value && own.life != node.life;
+        const bool is_from_earlier_incarnation = value <= own.value && own.incarnation != node.incarnation;
         shape =
             feature_hash({shape, value < own.value, value == own.value, value < greatest, is_from_earlier_incarnation});
-        if (value >= own.value) own = {value, node.life};
+        if (value >= own.value) own = {value, node.incarnation};
         greatest = std::max(greatest, value);
         const auto first = first_values_.try_emplace(position, value).first->second;
         if (numbers > 1) shape = feature_hash({shape, value<first, value> first, value > first + 1});

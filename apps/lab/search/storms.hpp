@@ -41,7 +41,7 @@ public:
   void add(std::vector<action>& schedule, time_ms begin, time_ms end);
 
   /// Lets a faulty replica of the schedule, if it has one, lie in each message of one kind instead of its other
-  /// misdeeds. The other kinds stay true, so that the protocol gets far enough for the lie to matter.
+  /// Byzantine actions. The other kinds stay true, so that the protocol gets far enough for the lie to matter.
   void add_lies(std::vector<action>& schedule, time_ms end);
 
   /// Adds one or two of the faults that storms and adversaries lack: drifting and jumping clocks, very late messages,

@@ -59,13 +59,13 @@ coverage_point variation::bystander_of(const coverage_point& where) {
   return {.at = where.at, .node = other_than(where.node), .peer = where.node};
 }
 
-/// Aims a misdeed at the step, or else mixes in faults that the scenario's rules draw with another seed. Returns false
-/// if that has changed nothing.
+/// Aims a Byzantine action at the step, or else mixes in faults that the scenario's rules draw with another seed.
+/// Returns false if that has changed nothing.
 bool variation::vary_listed_faults(const coverage_point& where) {
   const auto before = schedule_;
-  if (auto misdeed = aim_misdeed(scenario_, schedule_, where.at, where.node, where.handler, random_);
-      misdeed && chance(70)) {
-    schedule_.push_back(*std::move(misdeed));
+  if (auto aimed = aim_misdeed(scenario_, schedule_, where.at, where.node, where.handler, random_);
+      aimed && chance(70)) {
+    schedule_.push_back(*std::move(aimed));
     return true;
   }
   std::erase_if(schedule_, [&](const action& a) { return is_disturbance(a) && end_of(a) > where.at && chance(20); });

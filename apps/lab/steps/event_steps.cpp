@@ -41,14 +41,14 @@ step_action wait_for_event(step_reader& r) {
 
 /// Quotes the texts that look like other values, so that "1" differs from 1. Python lists them in the field as_text.
 /// A text that already begins with a quote is quoted again, so that it differs from these.
-void mark_texts(std::map<std::string, std::string>& fields) {
+void tag_texts(std::map<std::string, std::string>& fields) {
   const auto listed = fields.find("as_text");
   const auto names = listed == fields.end() ? "" : ',' + listed->second + ',';
   for (auto& [name, value] : fields)
     if (names.find(',' + name + ',') != names.npos || value.starts_with('\'')) value = '\'' + value + '\'';
 }
 
-/// Returns the faults that have ended a life of a node.
+/// Returns the faults that have ended an incarnation of a node.
 std::vector<fault_span> ends_of_incarnations(step_work& w) {
   auto ends = w.nodes.journal.faults();
   std::erase_if(ends, [](const fault_span& f) {
@@ -66,21 +66,21 @@ std::vector<sim::engine_report> correct_reports(const std::string& name, step_wo
   for (auto& event : w.nodes.journal.events_after(0)) {
     ++number;
     if (event.name != name || is_faulty(event.node, w)) continue;
-    mark_texts(event.fields);
+    tag_texts(event.fields);
     if (const auto own = event.fields.find("engine_"); own != event.fields.end()) event.fields["engine"] = own->second;
     for (auto& [key, value] : event.fields) value = to_line(value);
     event.fields.emplace("node", to_line(event.node));
-    const auto life =
+    const auto incarnation =
         std::ranges::count_if(ends, [&](auto& f) { return f.place == event.node && f.from_us < event.at_us; });
     reports.push_back({static_cast<time_ms>(std::max<std::int64_t>(0, event.at_us)) / 1000, event.node, name,
-                       std::move(event.fields), static_cast<std::uint32_t>(life), number});
+                       std::move(event.fields), static_cast<std::uint32_t>(incarnation), number});
   }
   return reports;
 }
 
-/// Marks the reports that `found` names for the picture, and returns the time of the last. They are among `reports`.
-std::int64_t mark_reports(const sim::contradicting_report& found, const std::vector<sim::engine_report>& reports,
-                          step_work& w) {
+/// Highlights the reports that `found` names among `reports`, and returns the time of the last.
+std::int64_t highlight_reports(const sim::contradicting_report& found, const std::vector<sim::engine_report>& reports,
+                               step_work& w) {
   std::int64_t last_us = 0;
   for (const auto& report : found.reports) {
     const auto at_us = static_cast<std::int64_t>(1000 * report.at_ms);
@@ -126,7 +126,7 @@ judged<std::vector<sim::engine_report>> agreeing_reports(const std::string& name
   const auto& found = *checked;
   if (!found) return reports;
   const auto text = printable(found->text, contradiction_size_max);
-  const auto last_us = mark_reports(*found, reports, w);
+  const auto last_us = highlight_reports(*found, reports, w);
   w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
   return error{errc::bad_value, text};
 }
@@ -316,7 +316,7 @@ calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::
       const auto text = printable((*found)->text, contradiction_size_max) + ' ' + then + " within " +
                         std::to_string(rule.within_ms) + " ms after that and the last fault";
       if (rule.at == sim::follow_rule::place::each) note_nodes_without_engines(rule.nodes, w);
-      mark_reports(**found, causes, w);
+      highlight_reports(**found, causes, w);
       w.nodes.journal.add(trace_moment{deadline_us, "violation", "", text});
       return error{errc::bad_value, text};
     }

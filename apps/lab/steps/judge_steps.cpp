@@ -10,10 +10,11 @@
 namespace hanse::app {
 namespace {
 
-/// Marks the events and calls that the judge had in its hands when it failed. Returns the time of the last one.
-std::optional<std::int64_t> mark_judged(const nlohmann::json& verdict, const run_history& seen, run_journal& journal) {
+/// Highlights the events and calls that the judge had in its hands when it failed. Returns the time of the last one.
+std::optional<std::int64_t> highlight_judged(const nlohmann::json& verdict, const run_history& seen,
+                                             run_journal& journal) {
   std::optional<std::int64_t> last_us;
-  const auto mark = [&](std::int64_t at_us, const std::string& node, const std::string& key) {
+  const auto highlight = [&](std::int64_t at_us, const std::string& node, const std::string& key) {
     journal.add(trace_moment{.at_us = at_us, .what = "evidence", .node = node, .key = key});
     last_us = std::max(last_us.value_or(at_us), at_us);
   };
@@ -22,14 +23,14 @@ std::optional<std::int64_t> mark_judged(const nlohmann::json& verdict, const run
     const auto earlier = std::ranges::count_if(std::span{seen.events}.first(index), [&](const reported_event& e) {
       return e.at_us == event.at_us && e.node == event.node && e.name == event.name;
     });
-    mark(event.at_us, event.node, event_key(event.name, static_cast<std::size_t>(earlier)));
+    highlight(event.at_us, event.node, event_key(event.name, static_cast<std::size_t>(earlier)));
   }
   for (const auto index : verdict.at("calls").get<std::vector<std::size_t>>()) {
     const auto call = nlohmann::json::parse(seen.call_lines.at(index));
     const auto node = endpoint::parse(call.at("from")).node;
     const auto at_us = call.at("at_us").get<std::int64_t>();
-    mark(at_us, node, call_key(index));
-    mark(at_us + call.at("took_us").get<std::int64_t>(), node, call_key(index));
+    highlight(at_us, node, call_key(index));
+    highlight(at_us + call.at("took_us").get<std::int64_t>(), node, call_key(index));
   }
   return last_us;
 }
@@ -56,7 +57,7 @@ step_action check_python(step_reader& r) {
     if (verdict.contains("skipped")) return no_evidence(verdict.value("skipped", ""));
     if (verdict.contains("failed")) {
       const auto text = verdict.value("failed", ""), traceback = verdict.value("traceback", "");
-      const auto at_us = mark_judged(verdict, seen, journal).value_or(journal.now_us());
+      const auto at_us = highlight_judged(verdict, seen, journal).value_or(journal.now_us());
       journal.add(
           trace_moment{.at_us = at_us, .what = "violation", .node = "", .text = text, .explanation = traceback});
       const auto code = verdict.value("is_assertion", false) ? errc::bad_value : errc::internal;

@@ -6,7 +6,7 @@ namespace hanse::app {
 namespace {
 
 constexpr milliseconds links_return{
-    2000};                             // after the last fault; shorter: a last message may go to a life that is over
+    2000};                             // after the last fault; shorter: a last message may go to an earlier incarnation
 constexpr time_ms ample_ttl_ms = 1000; // a message with less may expire on a busy machine
 
 expected<nlohmann::json> register_request(const char* command, std::uint64_t key, step_work& w) {
@@ -64,7 +64,7 @@ step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& 
   const auto name = node_name(w.nodes.plan().scenario, node);
   HANSE_TRY(auto request, register_request("domain_put", key, w));
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-    const auto life = w.nodes.state_of(name).starts;
+    const auto incarnation = w.nodes.state_of(name).starts;
     HANSE_TRY(const auto seen, write_shown_at(name, key, w));
     std::unique_lock lock{mutex_};
     if (seen >= members_.next())
@@ -76,7 +76,8 @@ step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& 
     if (!done && done.code() != errc::in_doubt) return done.error();
     if (!done) return to_string(done.error()); // others have not confirmed its newest block yet
     lock.lock();
-    if (w.nodes.state_of(name).starts == life) members_.durable(number); // else it may have lost what it had seen
+    // A node that has restarted may have lost what it had seen.
+    if (w.nodes.state_of(name).starts == incarnation) members_.durable(number);
     ++writes_;
     return std::string{};
   }));

@@ -158,7 +158,7 @@ private:
     const auto place = link_in_words(a, names_);
     const auto end = steady_now() + milliseconds{length_of(a)};
     const auto latest = end + milliseconds{a.z} + rule_poll; // payloads that wait then are those of other rules
-    std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> hits; // by node and life
+    std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> hits; // by node and incarnation
     w.nodes.journal.fault_begins(kind, place, place);
     for (bool goes_on = true; goes_on && !w.scope.abort.is_set();) {
       const auto now = steady_now();
@@ -176,7 +176,7 @@ private:
       if (goes_on) w.scope.abort.wait_until(std::min(now < end ? end : latest, steady_now() + rule_poll));
     }
     w.nodes.journal.fault_ends(kind, place);
-    for (const auto& [life, count] : hits) w.nodes.journal.count_hits(kind, count);
+    for (const auto& [incarnation, count] : hits) w.nodes.journal.count_hits(kind, count);
     return ok();
   }
 

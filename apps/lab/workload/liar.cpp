@@ -13,15 +13,15 @@ namespace hanse::sim {
 
 namespace {
 
-constexpr time_ms attack_every_ms = 50;        // interval between misdeeds
+constexpr time_ms attack_every_ms = 50;        // interval between attacks
 constexpr time_ms mislead_from_ms = 8000;      // by then, most publishers are known
 constexpr std::size_t remembered_max = 256;    // payloads kept for repetition
-constexpr std::uint32_t flood_messages = 20;   // per misdeed
-constexpr std::uint32_t flood_adverts = 4;     // per misdeed
-constexpr std::uint32_t starve_messages = 64;  // per misdeed, to engines that do not exist
-constexpr std::uint32_t silent_streams = 8;    // per misdeed; each stays open until the victim closes it
-constexpr std::size_t advert_copies = 100;     // per misdeed
-constexpr std::uint64_t relapse_permille = 20; // share of misdeeds: one every 2.5 seconds
+constexpr std::uint32_t flood_messages = 20;   // per attack
+constexpr std::uint32_t flood_adverts = 4;     // per attack
+constexpr std::uint32_t starve_messages = 64;  // per attack, to engines that do not exist
+constexpr std::uint32_t silent_streams = 8;    // per attack; each stays open until the victim closes it
+constexpr std::size_t advert_copies = 100;     // per attack
+constexpr std::uint64_t relapse_permille = 20; // share of attacks: one every 2.5 seconds
 
 } // namespace
 
@@ -60,8 +60,8 @@ void liar::remember(const bytes& payload) {
   if (remembered_.size() > remembered_max) remembered_.pop_front();
 }
 
-/// A node that equivocates begins the chains of its topics with the same epoch in each life. When it relapses, it
-/// continues from an old copy of its disk, and so writes new blocks in place of those that others have seen.
+/// A node that equivocates begins the chains of its topics with the same epoch in each incarnation. When it relapses,
+/// it continues from an old copy of its disk, and so writes new blocks in place of those that others have seen.
 void liar::before_start() {
   if (behaviour != byzantine_behaviour::equivocate || !has_domain()) return;
   const bytes far_ahead{std::byte{0x0f}, {}, {}, {}, {}, {}, {}}; // the year 2103, without a time of start
@@ -247,21 +247,22 @@ void liar::starve(std::uint32_t victim) {
 /// Also sends them an event that depends on such events, and on plausible ones that do not exist either.
 void liar::mislead() {
   if (!has_domain() || elapsed_ms() < mislead_from_ms) return;
-  for (auto& [info, marks] : own_topics()) {
+  for (auto& [info, watermarks] : own_topics()) {
     const auto& topic = info.advert.value.topic;
-    std::erase_if(marks, [this](const auto& m) { return m.chain.publisher == key_.identity(); });
-    if (marks.empty()) continue;
-    for (auto& m : marks) m.seq = wire_number_max;
+    std::erase_if(watermarks, [this](const auto& m) { return m.chain.publisher == key_.identity(); });
+    if (watermarks.empty()) continue;
+    for (auto& m : watermarks) m.seq = wire_number_max;
     // The event is always the same. Another one in its place would prove a fork.
     if (invented_.empty())
-      for (const auto& m : std::span{marks}.first(std::min(marks.size(), event_deps_max)))
+      for (const auto& m : std::span{watermarks}.first(std::min(watermarks.size(), event_deps_max)))
         invented_.push_back({m.chain, invented_.size() % 2 == 0 ? m.seq : 1'000'000, {}});
     const auto wire = encode(topic_event{topic, {key_.identity(), 1}, 1, event_mode::causal, 0, {}, invented_, {}, {}});
     const byte_view view{wire};
     const auto id = event_id(wire);
     key_event_signer signer{key_, random_};
     const auto parcel = seal_parcel(signer, {&view, 1}, {&id, 1});
-    for (const auto& lie : {encode(multicast_welcome{true, marks, {}}), encode(multicast_events{{parcel.wire}, {}})})
+    for (const auto& lie :
+         {encode(multicast_welcome{true, watermarks, {}}), encode(multicast_events{{parcel.wire}, {}})})
       for (const auto& to : info.nodes) {
         using namespace hanse::internal;
         auto body = encode_array(topics_kind::inner, topics_version, topic, topics_channel::multicast, byte_view{lie});

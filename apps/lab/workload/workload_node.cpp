@@ -1,4 +1,4 @@
-// See internal/workload_node.hpp. This file has the lives of a node, and what the judges learn from its router.
+// See internal/workload_node.hpp. This file starts and stops a node, and has what the judges learn from its router.
 #include "hanse/lab/workload/internal/workload_node.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
@@ -16,7 +16,7 @@ constexpr std::size_t large_body_min = 4096;        ///< bytes; copies of smalle
 constexpr std::uint64_t first_node_stream = 0x1000; ///< each node has a random stream of its own
 
 /// Counts a large message that a link gets. A copy is free if a better link has replaced that of the last one, and
-/// so is one for each message that a receiver had no room to hold.
+/// so is one for each message that a receiver had no capacity to hold.
 void count_copy(run_state& run, const envelope& m, link_id link) {
   const auto number = message_number(m);
   if (number == 0) return;
@@ -39,7 +39,7 @@ workload_node::workload_node(run_state& run, std::uint32_t index)
 
 workload_node::~workload_node() = default;
 
-// --- life ---
+// --- starting and stopping ---
 
 node_options workload_node::options() {
   node_options o;
@@ -63,7 +63,7 @@ node_options workload_node::options() {
 
 void workload_node::equip(node_options& o, node_tuning& tuning) {
   run_.count("starts");
-  run_.record(trace_kind::start, index_, ++lives_);
+  run_.record(trace_kind::start, index_, ++incarnations_);
   if (liar_) liar_->before_start();
   lasts_ = std::make_shared<bool>();
   router_ = nullptr;
@@ -258,9 +258,9 @@ void workload_node::learned(const identity& subject, std::uint64_t version) {
 
 bool workload_node::testify(const testimony& t) {
   using kind = testimony::kind;
-  const auto lacks_room = [](errc code) { return outcome_for(code) == outcome::refused || code == errc::in_doubt; };
+  const auto lacks_capacity = [](errc code) { return outcome_for(code) == outcome::refused || code == errc::in_doubt; };
   if (t.what == kind::ended && t.flag && run_.what.limits == limit_sizes::tiny &&
-      lacks_room(static_cast<errc>(t.value)))
+      lacks_capacity(static_cast<errc>(t.value)))
     return probe_again(t);
   const bool is_known = tell(run_.judge, index_, t);
   if (t.what == kind::sent) {
@@ -290,7 +290,7 @@ bool workload_node::testify(const testimony& t) {
   return is_known;
 }
 
-/// Tiny tables may still be full when the faults have ended. They have to make room before the run ends.
+/// Tiny tables may still be full when the faults have ended. They have to free capacity before the run ends.
 bool workload_node::probe_again(testimony refused) {
   later(probe_again_ms, [this, m = run_.messages[refused.number]] { post(run_.number(m), 8); });
   refused.flag = false;

@@ -7,7 +7,7 @@
 namespace hanse::test {
 
 /// Makes about half of the limits tiny, because a limit that is always reached first would hide the others. Tables that
-/// have an entry for each node leave room for a network of `nodes`.
+/// have an entry for each node are large enough for a network of `nodes`.
 hanse::internal::capacity draw_tiny_limits(random_source& random, std::size_t nodes);
 
 } // namespace hanse::test

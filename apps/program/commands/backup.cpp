@@ -63,7 +63,7 @@ using backup_writer = std::function<expected<database>(const fs::path& folder)>;
 expected<unit> fill_backup(const fs::path& folder, const backup_writer& write) {
   {
     HANSE_TRY(auto db, write(folder));
-    HANSE_CHECK(db.write({copy_mark()})); // a node that starts with the mark knows that it may have missed something
+    HANSE_CHECK(db.write({copy_mark()})); // a node that starts with this flag knows that it may have missed something
   }
   if (std::error_code ignored; fs::exists(folder / "node.db-wal", ignored)) // closing could not empty it
     return io_failure(folder / "node.db", ENOSPC);
@@ -140,15 +140,16 @@ private:
 
   void check_database(bool is_backup) {
     const auto file = folder_ / "node.db";
-    const auto mark = copy_mark();
-    bool is_marked = false;
+    const auto copy_flag = copy_mark();
+    bool has_copy_flag = false;
     const auto damaged = database::inspect(file, [&](const std::vector<record>& batch) {
       result_.records += batch.size();
-      for (const auto& r : batch) is_marked = is_marked || (r.table == mark.table && r.key == mark.key);
+      for (const auto& r : batch)
+        has_copy_flag = has_copy_flag || (r.table == copy_flag.table && r.key == copy_flag.key);
       return ok();
     });
     if (!passes(damaged)) return;
-    if (is_backup && !is_marked) report(file, " is not that of a complete backup");
+    if (is_backup && !has_copy_flag) report(file, " is not that of a complete backup");
     std::map<std::string, std::size_t> by_owner;
     for (const auto& r : *damaged) ++by_owner[database::owner_of(r)];
     for (const auto& [owner, count] : by_owner)

@@ -121,10 +121,10 @@ void add_host_options(CLI::App& command, cluster_arguments& a) {
 
 expected<fs::path> make_run_directory(bool is_short_lived) {
   constexpr const char* memory = "/dev/shm";
-  constexpr std::uintmax_t room_min = 1 << 30; // less: scenarios with content would fail for lack of space
+  constexpr std::uintmax_t free_bytes_min = 1 << 30; // less: scenarios with content would fail for lack of space
   std::error_code ec;
   const auto is_in_memory = is_short_lived && !std::getenv("TMPDIR") && ::access(memory, W_OK) == 0 &&
-                            fs::space(memory, ec).available >= room_min && !ec;
+                            fs::space(memory, ec).available >= free_bytes_min && !ec;
   auto base = is_in_memory ? memory : fs::temp_directory_path(ec);
   auto text = (fs::absolute(ec ? fs::path{"/tmp"} : base) / "hanse-cluster-XXXXXX").string();
   if (!::mkdtemp(text.data())) return io_failure(text, errno);

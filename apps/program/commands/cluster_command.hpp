@@ -38,7 +38,7 @@ expected<scenario_variables> variables_of(const cluster_arguments& a);
 /// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
 
-/// Makes a private directory among the temporary files. One that `is_short_lived` is in memory if there is room and
+/// Makes a private directory among the temporary files. One that `is_short_lived` is in memory if there is space and
 /// TMPDIR is not set, because a simulated run would otherwise spend most of its time in fsync.
 expected<std::filesystem::path> make_run_directory(bool is_short_lived = true);
 

@@ -49,7 +49,7 @@ control_result engines_of_running(command_context& c, const std::string& engine)
   for (const auto& e : known.at("engines")) {
     if (e.at("identity") != route.at("destination") || e.at("protocols").empty()) continue;
 
-    // The engine's own protocol would not do, because a program might run a handler for the question.
+    // The engine's own protocol would not do, because a program might run a handler for the request.
     const auto ask_in = [&](const char* protocol) {
       return ask({{"command", "send"},
                   {"destination", e.at("identity")},

@@ -102,7 +102,7 @@ class Connection:
                 self._flush()
                 if self._output:
                     with contextlib.suppress(RuntimeError):  # the event loop has ended
-                        self._loop.call_soon_threadsafe(self._await_room)
+                        self._loop.call_soon_threadsafe(self._await_capacity)
 
     def close(self, why: Error) -> None:
         """Ends all requests with `why`."""
@@ -125,7 +125,7 @@ class Connection:
         self._drop_output()
         self._socket.close()
 
-    def _await_room(self) -> None:
+    def _await_capacity(self) -> None:
         if not self.failure:
             self._loop.add_writer(self._socket, self._continue_writing)
 
@@ -226,11 +226,11 @@ def _connect(path: Path) -> socket.socket:
 
 
 class Link:
-    """Keeps one connection to a node, in one event loop. After losing it, tries for `patience` seconds to connect again."""
+    """Keeps one connection to a node, in one event loop. After losing it, tries for `timeout` seconds to connect again."""
 
-    def __init__(self, path: Path, patience: float):
+    def __init__(self, path: Path, timeout: float):
         self.loop = asyncio.get_running_loop()
-        self.patience = patience
+        self.timeout = timeout
         self.current: Connection | None = None
         self._path = path
         self._requests = asyncio.Semaphore(REQUESTS_MAX)
@@ -244,7 +244,7 @@ class Link:
     async def connection(self) -> Connection:
         """Returns an open connection. Fails at once if there has never been one."""
         self.check_loop()
-        deadline = self.loop.time() + self.patience
+        deadline = self.loop.time() + self.timeout
         while not self.current or self.current.failure:
             if self._is_closed:
                 raise Error("cancelled", "the program has left the node's `async with` block")
@@ -254,7 +254,7 @@ class Link:
                 if not self.current:
                     raise
                 if self.loop.time() >= deadline:
-                    raise Error("link_closed", f"the node has not come back within {self.patience:g} s: {e.detail}") from None
+                    raise Error("link_closed", f"the node has not come back within {self.timeout:g} s: {e.detail}") from None
                 await asyncio.sleep(RETRY_SECONDS)
         return self.current
 
@@ -266,7 +266,7 @@ class Link:
 
     async def look(self, command: str, /, **arguments: Any) -> Line:
         """Like `ask`, for a request that can be repeated when the node is back."""
-        deadline = self.loop.time() + self.patience
+        deadline = self.loop.time() + self.timeout
         while True:
             try:
                 return await self.ask(command, **arguments)

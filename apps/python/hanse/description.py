@@ -12,7 +12,7 @@ from .structs import Described
 
 
 def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature]) -> str:
-    """Returns the answer to the question "?". `of_objects` has the methods that declare an object, if an operator asks."""
+    """Returns the answer to the request "?". `of_objects` has the methods that declare an object, if an operator asks."""
     continuations = [_describe(name, signature) for name, signature in of_objects.items() if name.startswith("_")]
     states = [{"name": name, "type": key.state.shape(())} for name, signature in of_objects.items()
               if isinstance(key := signature.arguments[0], ObjectKey)]

@@ -146,10 +146,11 @@ class Engine:
                 log.error("the engine %s does not run: %s", self._label, e)
 
     async def _open(self, request: Line, is_successor: bool) -> Session:
-        # The node may still have the engine's earlier life, or be crowded by other programs that return.
+        # The node may still have the engine's earlier incarnation, or be crowded by other programs that return.
         is_back = is_successor or bool(self._announcement)
         passing = ("link_closed", "already_exists", "table_full") if is_back else ("link_closed",)
-        deadline = self._link.loop.time() + (CLOSE_SECONDS if is_successor and not self._announcement else self._link.patience)
+        timeout = CLOSE_SECONDS if is_successor and not self._announcement else self._link.timeout
+        deadline = self._link.loop.time() + timeout
         while True:
             session = self._session = Session(await self._link.connection(), request, self._called)
             either: list[asyncio.Future[Any]] = [session.announced, session.channel.ended]
@@ -170,7 +171,7 @@ class Engine:
             await asyncio.sleep(RETRY_SECONDS)
 
     def _take_rules(self, announcement: Line) -> None:
-        """Checks the rules that the node has kept from the engine's earlier lives, because a method may have another name now."""
+        """Checks the rules that the node has kept from earlier incarnations, because a method may have another name now."""
         if kept := {name: None for name in announcement.get("handler_rules", ()) if name not in self._rules}:
             self._handlers.check_rules(self._rules | kept)
             self._rules |= kept

@@ -63,12 +63,12 @@ class Handlers:
         return [name for name, handler in self._by_name.items() if handler.awaits]
 
     def answer(self, message: Line, with_rules: Collection[str]) -> Any:
-        """Like `run`, but answers the question for the engine's description itself. That leaves out the handlers `with_rules`,
+        """Like `run`, but answers the request for the engine's description itself. That leaves out the handlers `with_rules`,
         because only the node knows whether they are open to the caller."""
         if message.get("protocol", "").partition("/")[0] != _DESCRIPTION_NAME:
             return self.run(message)
-        if message.get("by_operator") and len(question := unpack(bytes.fromhex(message["msgpack"]))) == 3:
-            self.check_state(*question[1:])
+        if message.get("by_operator") and len(request := unpack(bytes.fromhex(message["msgpack"]))) == 3:
+            self.check_state(*request[1:])
             return None
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
                         self.of_objects() if message.get("by_operator") else {})

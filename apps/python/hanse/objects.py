@@ -57,15 +57,15 @@ class Conversation:
 
     def __init__(self, asker: Object[Any], questions: list[Line], options: Line):
         self._asker = asker
-        self._questions = questions
+        self._calls = questions
         self._options = options
 
     def then(self, handler: Callable[..., Any], *arguments: Any, timeout: float | None = None) -> None:
         """Names the method that runs exactly once when the wait is over. It takes the object, these arguments, and for each
         durable call its result or a `Failure`. A call that is still open after `timeout` seconds, or after seven days, is
         withdrawn. Its failure is "cancelled" if no handler has taken it, and "in_doubt" if one has, or if its engine is silent."""
-        step: Line = {"do": "ask", "questions": self._questions, **self._options,
-                **self._asker._own_call(handler, arguments, len(self._questions))}
+        step: Line = {"do": "ask", "questions": self._calls, **self._options,
+                **self._asker._own_call(handler, arguments, len(self._calls))}
         self._asker._add(step if timeout is None else {**step, "timeout_ms": milliseconds(timeout)})
 
 
@@ -117,18 +117,18 @@ class Object(Generic[State]):
 
     def ask_each(self, engines: Engines, protocol: str, *message: Any, handler: str | None = None) -> Conversation:
         """Prepares the same durable call to each of these engines, which may be `context.peers`."""
-        question = {"protocol": text_of(protocol, "a protocol"), "msgpack": pack(message, handler).hex()}
-        return Conversation(self, [{"to": str(engine), **question} for engine in _identities(engines)], {})
+        call = {"protocol": text_of(protocol, "a protocol"), "msgpack": pack(message, handler).hex()}
+        return Conversation(self, [{"to": str(engine), **call} for engine in _identities(engines)], {})
 
     def all(self, *questions: Conversation) -> Conversation:
         """Waits until each durable call has an answer or a failure."""
         if any(part._options for part in questions):
             raise BadValue("bad_value", "enough() applies to all durable calls of a wait, not to some of them")
-        return Conversation(self, [question for part in questions for question in part._questions], {})
+        return Conversation(self, [call for part in questions for call in part._calls], {})
 
     def enough(self, count: int, *questions: Conversation) -> Conversation:
         """Waits until `count` durable calls have answers, or until too many have failed for that."""
-        return Conversation(self, self.all(*questions)._questions, {"enough": operator.index(count)})
+        return Conversation(self, self.all(*questions)._calls, {"enough": operator.index(count)})
 
     def _own_call(self, handler: Callable[..., Any], arguments: tuple[Any, ...], outcomes: int) -> Line:
         name = self._handlers.name_of(handler, len(arguments) + outcomes)
@@ -233,7 +233,7 @@ class ObjectHandlers(Handlers):
         except Error as e:
             if e.code not in ("table_full", "rate_limited"):
                 raise
-            raise Unhandled(e.code, e.detail) from None  # the message has no room to wait
+            raise Unhandled(e.code, e.detail) from None  # the message has no quota to wait
         if stored is None:
             return None
         state = StoredState(key, declared, stored)

@@ -22,14 +22,14 @@ from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Id
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
-TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
+TIMEOUT_SECONDS_MAX = 3600.0  # a message's longest time to live
 IDEMPOTENCY_KEY_MAX = 2**63 - 1
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
 
-# Only C++ engines accept this protocol, so the question never runs a program's `__call__`.
-_QUESTION = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
+# Only C++ engines accept this protocol, so the request never runs a program's `__call__`.
+_DESCRIPTION_REQUEST = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
 _GONE = Interface([])  # stands for the handlers of an engine that has ended or is out of reach
 
 
@@ -217,7 +217,7 @@ class Routes:
             is_gone = not engines
             for engine in engines:
                 try:
-                    [text] = unpack(bytes.fromhex((await route.session.call({**_QUESTION, "to": engine}))["msgpack"]))
+                    [text] = unpack(bytes.fromhex((await route.session.call({**_DESCRIPTION_REQUEST, "to": engine}))["msgpack"]))
                     return Interface(json.loads(text)["handlers"])
                 except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
                     if isinstance(e, Error) and e.code in (*MAY_BE_GONE, *MAY_BE_BUSY, "link_closed"):

@@ -29,8 +29,8 @@ class Session:
         self._output_since = 0.0
         self._calls: dict[int, tuple[asyncio.Future[Line | Error], asyncio.Semaphore]] = {}
         self._ids = itertools.count(1)
-        self._room = asyncio.Semaphore(CALLS_MAX)
-        self._room_at: weakref.WeakValueDictionary[str, asyncio.Semaphore] = weakref.WeakValueDictionary()  # by receiver
+        self._slots = asyncio.Semaphore(CALLS_MAX)
+        self._slots_at: weakref.WeakValueDictionary[str, asyncio.Semaphore] = weakref.WeakValueDictionary()  # by receiver
         self._is_closed = False
         self._is_called = bool(request["protocols"])
         self._begun = 0  # calls without an id
@@ -52,13 +52,13 @@ class Session:
         return why
 
     async def call(self, call: Line) -> Line:
-        """Returns the answer. A cancelled call keeps its room until the node has answered it."""
-        room_at = self._room_at.get(call["to"]) or self._room_at.setdefault(call["to"], asyncio.Semaphore(CALLS_MAX))
-        await room_at.acquire()
+        """Returns the answer. A cancelled call keeps its slot until the node has answered it."""
+        slots_at = self._slots_at.get(call["to"]) or self._slots_at.setdefault(call["to"], asyncio.Semaphore(CALLS_MAX))
+        await slots_at.acquire()
         try:
-            await self._room.acquire()
+            await self._slots.acquire()
         except asyncio.CancelledError:
-            room_at.release()
+            slots_at.release()
             raise
         try:
             if self.channel.ended.done():
@@ -66,11 +66,11 @@ class Session:
             number = next(self._ids)
             self.add("calls", {**call, "id": number})
         except Error as e:
-            self._room.release()
-            room_at.release()
+            self._slots.release()
+            slots_at.release()
             raise with_outcome(copy.copy(e), "unhandled") from None
         answer = self._loop.create_future()
-        self._calls[number] = answer, room_at
+        self._calls[number] = answer, slots_at
         outcome: Line | Error = await answer
         if isinstance(outcome, Error):
             if call.get("reliable") and self.channel.ended.done() and outcome is self.failure:
@@ -121,7 +121,7 @@ class Session:
 
     def _take(self, line: Line) -> None:
         if "identity" in line:
-            self._room = asyncio.Semaphore(line.get("calls_max", CALLS_MAX))
+            self._slots = asyncio.Semaphore(line.get("calls_max", CALLS_MAX))
             self.announced.set_result(line)
             if self._is_called and line.get("takes_begun"):  # at once, because the first handler may never return
                 self._reported = -1
@@ -142,9 +142,9 @@ class Session:
     def _settle(self, number: int, outcome: Line | Error) -> None:
         if number not in self._calls:
             return
-        answer, room_at = self._calls.pop(number)
-        self._room.release()
-        room_at.release()
+        answer, slots_at = self._calls.pop(number)
+        self._slots.release()
+        slots_at.release()
         if not answer.done():
             answer.set_result(outcome)
 

@@ -53,21 +53,21 @@ class Cursor:
     def __init__(self, text: str):
         self._topic, self._since_ms, *parts = text.split(";")
         self._first_epochs: dict[str, str] = {}
-        self._marks: dict[str, dict[int, int]] = {}  # by publisher and epoch
+        self._watermarks: dict[str, dict[int, int]] = {}  # by publisher and epoch
         for part in filter(None, parts):
-            publisher, first_epoch, marks = part.split(":")
+            publisher, first_epoch, watermarks = part.split(":")
             self._first_epochs[publisher] = first_epoch
-            pairs = (mark.split(".") for mark in marks.split(",") if mark)
-            self._marks[publisher] = {int(epoch): int(seq) for epoch, seq in pairs}
+            pairs = (pair.split(".") for pair in watermarks.split(",") if pair)
+            self._watermarks[publisher] = {int(epoch): int(seq) for epoch, seq in pairs}
 
     def advance(self, publisher: str, epoch: int, seq: int) -> None:
         """Moves the cursor past an event."""
-        marks = self._marks.setdefault(publisher, {})
-        marks[epoch] = max(seq, marks.get(epoch, 0))
+        watermarks = self._watermarks.setdefault(publisher, {})
+        watermarks[epoch] = max(seq, watermarks.get(epoch, 0))
 
     def __str__(self) -> str:
-        parts = (f"{publisher}:{self._first_epochs.get(publisher, 0)}:" + ",".join(f"{e}.{seq}" for e, seq in marks.items())
-                 for publisher, marks in self._marks.items())
+        parts = (f"{publisher}:{self._first_epochs.get(publisher, 0)}:" + ",".join(f"{e}.{seq}" for e, seq in watermarks.items())
+                 for publisher, watermarks in self._watermarks.items())
         return ";".join((self._topic, self._since_ms, *parts))
 
 

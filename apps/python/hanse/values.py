@@ -30,7 +30,7 @@ MESSAGE_BYTES_MAX = 960 << 10
 EVENT_BYTES_MAX = 4 << 20
 DESCRIPTION_PROTOCOL = "hanse.description/1.0"  # a call with it asks an engine of a program for its handlers
 
-_HANDLER_MARK = b"h:"  # begins the name of a handler in a body
+_HANDLER_PREFIX = b"h:"  # begins the name of a handler in a body
 _IDENTITY_PREFIXES = {1: "hk", 2: "hg"}  # by the first of an identity's 33 bytes
 _BECH32_DIGITS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _IDENTITY_HEAD = b"\xc4\x21"  # msgpack: 33 bytes follow
@@ -115,7 +115,7 @@ def pack(values: Sequence[Any], handler: str | None = None, size_max: int = MESS
     """Returns the body with these arguments. `handler` names the handler that it is for."""
     if handler is None and _looks_named(values):
         handler = ""  # so that the receiver does not unwrap the arguments
-    return pack_results(values if handler is None else (_HANDLER_MARK + utf8(handler), values), size_max)
+    return pack_results(values if handler is None else (_HANDLER_PREFIX + utf8(handler), values), size_max)
 
 
 def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> bytes:
@@ -149,7 +149,7 @@ def _no_text(e: UnicodeEncodeError) -> Error:
 
 def _looks_named(values: Sequence[Any]) -> bool:
     return (len(values) == 2 and isinstance(values[0], (bytes, bytearray, memoryview))
-            and bytes(values[0]).startswith(_HANDLER_MARK) and isinstance(values[1], (list, tuple)))
+            and bytes(values[0]).startswith(_HANDLER_PREFIX) and isinstance(values[1], (list, tuple)))
 
 
 def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
@@ -231,7 +231,7 @@ def unpack(body: bytes) -> Any:
 
 
 def _check_complete(body: bytes) -> None:
-    """The library makes room for each list before it reads the items. So it may only see lists that have all of them."""
+    """The library allocates each list before it reads the items. So it may only see lists that have all of them."""
     reader = msgpack.Unpacker(max_buffer_size=len(body))
     reader.feed(body)
     try:

@@ -78,8 +78,8 @@ public:
 
   /// Takes such items from a member, and returns how many events were new, and how many it has left out.
   /// Errors: `queue_full` (try again), those of open_entry and verify_signature.
-  expected<std::pair<std::uint64_t, std::uint64_t>> take_news(const identity& author, std::span<const bytes> items,
-                                                              time_ms now);
+  expected<std::pair<std::uint64_t, std::uint64_t>> take_from_file(const identity& author, std::span<const bytes> items,
+                                                                   time_ms now);
 
   /// Takes the word of a file's writer for a receipt. Its log ends at `tops`, and has holes from `before` to `after`.
   void take_holdings(const identity& author, const topic_cursor& tops, const topic_cursor& before,
@@ -112,7 +112,7 @@ public:
   bool is_repairing() const noexcept { return context_.is_repairing; }
   std::vector<log_label> labels() const;
   const error& failure() const noexcept { return failure_; }
-  std::vector<identity> awaited_keepers() const;
+  std::vector<identity> awaited_replicas() const;
 
 private:
   struct early_entry {
@@ -134,7 +134,7 @@ private:
   bool survives(const expected<unit>& done);
   bool is_paused() const noexcept { return import_ == import_stage::local; }
   bool is_full() const;
-  bool has_room() const;
+  bool has_capacity() const;
   bool place(const early_entry& e, time_ms now);
   void place_early(time_ms now);
   void follow_role();
@@ -151,7 +151,7 @@ private:
   void offer_unconfirmed();
   void ask_longest_replicas(time_ms now);
   std::vector<chain_key> wanted_receipts(const identity& from) const;
-  void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
+  void note_ahead(const identity& node, const chain_mark& watermark, time_ms now);
   void take_receipts(const identity& from, const log_answer& answer);
   void give_receipts(const identity& to, const log_ask& ask, log_answer& answer, time_ms now);
   void skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now);
@@ -159,7 +159,7 @@ private:
   void take(const identity& from, log_ask ask, time_ms now);
   void take(const identity& from, const log_start_ask& ask, time_ms now);
   void take(const identity& from, log_start_answer answer, time_ms) { readers_.take(from, std::move(answer)); }
-  void take(const identity& from, const log_notice& news, time_ms now);
+  void take(const identity& from, const log_notice& notice, time_ms now);
   void answer(const identity& to, const log_ask& ask, time_ms now);
   served* allowance_of(const identity& node, time_ms now);
 
@@ -182,11 +182,11 @@ private:
 
   time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0, warning_ms_ = 0;
   bool may_skip_ = true;
-  std::uint64_t offer_ticket_ = 0;                      ///< the last one before `offer_to_replicas`
-  std::map<chain_key, std::uint64_t> offered_;          ///< the offered tops that it still owes
-  std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
-  time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
-  std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom
+  std::uint64_t offer_ticket_ = 0;                    ///< the last one before `offer_to_replicas`
+  std::map<chain_key, std::uint64_t> offered_;        ///< the offered tops that it still owes
+  std::map<identity, std::vector<chain_mark>> ahead_; ///< what other logs have said that they have
+  time_ms ahead_ms_ = UINT64_MAX;                     ///< when they are asked, unless the multicast has brought it
+  std::optional<std::pair<identity, chain_mark>> last_fetched_; ///< the last event that was fetched, and from whom
   time_ms notice_ms_ = 0;
   std::map<identity, log_ask> deferred_; ///< are answered after the next commit
   std::map<identity, served> served_;    ///< in this second

@@ -16,7 +16,7 @@ public:
 
   time_ms timeout_ms() const noexcept { return timeout_ms_; }
 
-  /// Plans a question to a node, unless one is under way.
+  /// Plans a request to a node, unless one is under way.
   void add(const identity& node, time_ms at_ms);
 
   /// Like `add`, for a node that has just become reachable.
@@ -24,10 +24,10 @@ public:
   void forget(const identity& node);
   void clear();
 
-  /// Returns the node to ask now, if any, and the ticket for the question.
+  /// Returns the node to ask now, if any, and the ticket for the request.
   std::optional<std::pair<identity, log_request_tag>> next(time_ms now);
 
-  /// Returns the question for the entries after `from`.
+  /// Returns the request for the entries after `from`.
   log_ask ask(const log_request_tag& ticket, const topic_cursor& from) const;
 
   /// See topic_log.hpp. A subscriber frees entries only while each replica holds back what another one lacks.
@@ -56,7 +56,7 @@ private:
   struct source {
     time_ms ask_ms = 0;
     std::uint64_t rank = 0;   ///< the lowest is asked first
-    std::uint64_t number = 0; ///< of the question under way; 0: none
+    std::uint64_t number = 0; ///< of the request under way; 0: none
     std::uint32_t tries = 0;
     time_ms asked_ms = 0;
     std::optional<std::vector<log_obstacle>> obstacles = {}; ///< set if it has said that it has no more entries
@@ -87,7 +87,7 @@ private:
   std::optional<std::pair<identity, time_ms>> busy_; ///< no other node is asked until this one answers, or until then
   std::optional<time_ms> stuck_ms_;                  ///< since when an obstacle is known
   time_ms verdict_ms_ = UINT64_MAX;                  ///< when `gaps` may decide without a further answer
-  std::map<chain_key, std::uint64_t> halted_at_;     ///< the marks at which a subscriber has last met an obstacle
+  std::map<chain_key, std::uint64_t> halted_at_;     ///< the watermarks at which a subscriber has last met an obstacle
   time_ms halted_ms_ = 0;                            ///< since when
   time_ms free_until_ms_ = no_date_ms;
   std::map<chain_key, chain_range> doubted_; ///< gaps that some replica has not named, and is asked about again

@@ -42,7 +42,7 @@ struct log_answer {
   std::vector<chain_mark> receipts = {};
 };
 
-/// As the `history` of a log_start_ask, this asks a keeper which events had arrived by `began_ms`. The answer's cursor
+/// As the `history` of a log_start_ask, this asks a replica which events had arrived by `began_ms`. The answer's cursor
 /// names all chains, and its date says for which time that holds. An earlier release answers with the date 0.
 inline constexpr std::uint64_t log_arrivals_wanted = UINT32_MAX;
 
@@ -61,7 +61,7 @@ struct log_start_answer {
 
 /// Says that the sender has got this event from another log, so the dissemination has not brought it.
 struct log_notice {
-  chain_mark mark;
+  chain_mark watermark;
 };
 
 using log_message = std::variant<log_ask, log_answer, log_start_ask, log_start_answer, log_notice>;

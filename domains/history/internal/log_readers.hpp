@@ -11,7 +11,7 @@ namespace hanse::internal {
 struct log_batch {
   std::optional<topic_cursor> start = {}; ///< where a new subscription begins
   std::vector<entry_ptr> entries = {};    ///< may begin with events that the reader has had
-  /// Answers `ask_arrivals`. Its date is 0 if no keeper can tell.
+  /// Answers `ask_arrivals`. Its date is 0 if no replica can tell.
   std::optional<topic_cursor> arrivals = {};
 };
 
@@ -40,14 +40,14 @@ public:
   /// Returns where a subscription begins, if this log can tell.
   expected<std::optional<topic_cursor>> start_of(std::uint64_t history, time_ms at_ms, time_ms now) const;
 
-  /// Asks the keepers which events they had before `since_ms`, unless that is under way. A later batch has the answer.
+  /// Asks the replicas which events they had before `since_ms`, unless that is under way. A later batch has the answer.
   void ask_arrivals(std::uint64_t token, time_ms since_ms);
 
-  /// Returns which events this keeper had before `since_ms`, which is `at_ms` on this node's clock. If the log can tell
-  /// that only for a later time, the cursor's date is that much later. Returns nothing if it cannot tell yet.
+  /// Returns which events this replica had before `since_ms`, which is `at_ms` on this node's clock. If the log can
+  /// tell that only for a later time, the cursor's date is that much later. Returns nothing if it cannot tell yet.
   expected<std::optional<topic_cursor>> arrivals_before(time_ms since_ms, time_ms at_ms) const;
 
-  /// The log has become a keeper's, so it is about to copy old events.
+  /// The log has become a replica's, so it is about to copy old events.
   void begin_copying() noexcept;
   void note_caught_up(time_ms now) noexcept { caught_up_ms_ = std::min(caught_up_ms_, now); }
 
@@ -74,11 +74,11 @@ private:
     std::optional<topic_cursor> offered = {}; ///< by one of them
   };
 
-  /// A question to all keepers, because any one of them may have got old events late.
+  /// A request to all replicas, because any one of them may have got old events late.
   struct inquiry {
     log_request_tag ticket;
     time_ms since_ms = 0;
-    time_ms round_ms = 0, pause_ms = 0; ///< when the silent keepers are asked again
+    time_ms round_ms = 0, pause_ms = 0; ///< when the silent replicas are asked again
     time_ms end_ms = UINT64_MAX;        ///< when it stops waiting for them
     std::set<identity> answered = {};   ///< this node is the empty identity
     topic_cursor arrivals = {};
@@ -92,7 +92,7 @@ private:
     std::optional<topic_cursor> untold_arrivals = {};
     std::deque<entry_ptr> ready = {};
     std::optional<std::uint64_t> recent = {}; ///< it has all entries before this one of `recent_`
-    bool has_news = false;
+    bool has_changed = false;
     time_ms rests_until = 0; ///< it is ahead of the log
   };
 
@@ -109,7 +109,7 @@ private:
   log_context& context_;
   topic_log* log_ = nullptr;
   bool is_current_ = false;
-  bool is_new_keeper_ = false;        ///< the log was a tail earlier in this run
+  bool is_new_replica_ = false;       ///< the log was a tail earlier in this run
   time_ms caught_up_ms_ = UINT64_MAX; ///< when it has first had all that it could get, in this run and role
   std::map<std::uint64_t, reader> readers_;
   std::map<std::uint64_t, inquiry> inquiries_; ///< by reader

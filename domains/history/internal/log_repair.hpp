@@ -9,7 +9,7 @@ namespace hanse::internal {
 /// Not thread-safe.
 class log_repair {
 public:
-  /// The reader in its questions. Subscribers have higher tokens.
+  /// The reader in its requests. Subscribers have higher tokens.
   static constexpr std::uint64_t reader = 1;
 
   explicit log_repair(log_context& context) : context_(context) {}

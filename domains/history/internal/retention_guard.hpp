@@ -19,7 +19,7 @@ public:
   bool is_longest(const topic_retention& retention) const;
 
   /// Returns whether the receipt settles more than the earlier ones.
-  bool note_receipt(const topic_retention& of_giver, const chain_mark& mark);
+  bool note_receipt(const topic_retention& of_giver, const chain_mark& watermark);
   void forget_receipts();
   void forget_receipts(const chain_key& chain);
 

@@ -139,7 +139,7 @@ public:
   void suspend_expiry(bool is_suspended);
 
   const retention_guard& drop_guard() const noexcept { return drop_guard_; }
-  void note_receipt(const topic_retention& of_giver, chain_mark mark);
+  void note_receipt(const topic_retention& of_giver, chain_mark watermark);
   void forget_receipts() { drop_guard_.forget_receipts(); }
 
   /// Returns the chains with events that a replica with this retention has yet to confirm.

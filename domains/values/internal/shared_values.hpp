@@ -18,7 +18,7 @@ namespace hanse::internal {
 /// others.
 inline constexpr std::size_t value_share_bytes = 64UL << 20;
 
-/// A share grows by so much each day, because the marks of erased keys stay for good.
+/// A share grows by so much each day, because the tombstones of erased keys stay for good.
 inline constexpr std::size_t value_share_growth_bytes = 1UL << 20;
 
 inline constexpr std::size_t value_update_bytes_max = std::size_t{64} * 1024;  ///< members pull more than this
@@ -53,7 +53,7 @@ public:
   /// introducer those of all members that may write here.
   bool carries_for(const identity& author) const;
 
-  /// Signs the values and marks of a predecessor, with their dates. `is_late`: just those that it `carries_for`.
+  /// Signs the values and tombstones of a predecessor, with their dates. `is_late`: just those that it `carries_for`.
   void take_over(const shared_values& predecessor, bool is_late, time_ms now);
 
   /// Signs a write that was made in a predecessor of the old form, unless the key has a later one.
@@ -145,8 +145,8 @@ private:
   void caught_up(time_ms peer_since_ms);
   void compare_later(const identity& peer);
   void compare_with_waiting();
-  void add_news(const value_ptr& entry, const identity& from);
-  void send_news(time_ms now);
+  void add_update(const value_ptr& entry, const identity& from);
+  void send_updates(time_ms now);
 
   identity domain_;
   key_pair own_;
@@ -177,7 +177,7 @@ private:
   std::set<identity> awaited_; ///< see `await`
   time_ms awaited_until_ = 0;
   std::set<identity> newcomers_; ///< members that have said that they have no values, while this node is in doubt
-  std::vector<pending_update> news_;
+  std::vector<pending_update> updates_;
   std::size_t update_bytes_ = 0;
   round_pace rounds_;
   std::map<identity, std::size_t> served_; ///< bytes in this second

@@ -1,4 +1,4 @@
-// One member's newest word on one key: a value, or the mark that it has erased the key. Layout:
+// One member's newest word on one key: a value, or a tombstone if it has erased the key. Layout:
 // docs/reference/blocklace.md.
 #pragma once
 

@@ -1,4 +1,4 @@
-// How dead letters are stored, which are the messages that a durable engine has given up. A row is [time, fault,
+// How dead letters are stored, the messages that a durable engine could not handle or deliver. A row is [time, fault,
 // envelope], and has the sender's node as well if the engine had confirmed the message. An event has its topic in that
 // place.
 #pragma once
@@ -59,10 +59,10 @@ public:
   bool take_notice_due() noexcept { return std::exchange(is_notice_due_, false); }
   void set_notice_due() noexcept { is_notice_due_ = true; }
 
-  /// A call that a message of `node` has caused was given up.
+  /// A call that a message of `node` has caused has become a dead letter.
   void blame(const identity& node, const envelope& call);
 
-  /// Error: `table_full` if there is no room for further calls that `node` causes, should they be given up.
+  /// Error: `table_full` if there is no quota for further calls that `node` causes, should they become dead letters.
   expected<unit> check_quota_for_calls(const account& node) const;
 
 private:

@@ -17,13 +17,13 @@ public:
 
   expected<unit> load(time_ms now);
 
-  /// Takes the stored answer to `question`, which was delivered.
-  expected<unit> remember(const envelope& answer, const question_id& question, time_ms now);
+  /// Takes the stored answer to `call_id`, which was delivered.
+  expected<unit> remember(const envelope& answer, const question_id& call_id, time_ms now);
 
   /// Returns the answer that was given to a durable call, or `in_doubt` if there is no record of it. Returns none if
   /// the call may date from Hanse 0.5, because such a call can still be open without `find_kept_call`
   /// knowing.
-  expected<std::optional<question_outcome>> recollect(const identity& asker, const question_id& question) const;
+  expected<std::optional<question_outcome>> recollect(const identity& asker, const question_id& call_id) const;
 
   /// Erases the answers that are too many, or older than `durable_memory_ms`.
   expected<unit> trim(time_ms now);

@@ -18,7 +18,7 @@ struct kept_message {
 };
 
 /// Stores a message in the open turn, even beyond the quota, and charges its node. A message that was stored before
-/// needs no room in the node's share. Errors: `table_full`, those of the disk.
+/// takes nothing from the node's share. Errors: `table_full`, those of the disk.
 expected<unit> keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in);
 
 /// Returns the first message with this prefix whose number is above `after`. Errors: those of the disk.
@@ -30,10 +30,10 @@ expected<kept_message> read_kept_message(const turn_rows& rows, std::string row,
 
 /// Errors: those of the disk.
 expected<std::optional<kept_message>> find_kept_call(const turn_rows& rows, const identity& asker,
-                                                     const question_id& question);
+                                                     const question_id& call_id);
 
 /// Errors of these two: those of the disk.
-expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question);
+expected<unit> set_unawaited(engine_state& state, const kept_message& call);
 expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept);
 
 /// Errors: those of the disk.

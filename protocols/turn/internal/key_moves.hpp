@@ -59,8 +59,8 @@ public:
   /// Returns what `change` would store. Errors: those of `next_resharding`, `permission_denied` if the engine
   /// subscribes to a topic, `bad_value` if it has objects but is not among the engines that have the keys, and `stale`
   /// if a restore has brought back objects that another change has moved.
-  expected<resharding_state> plan(const key_change& wish) const;
-  expected<unit> change(const key_change& wish);
+  expected<resharding_state> plan(const key_change& requested) const;
+  expected<unit> change(const key_change& requested);
 
   const std::optional<resharding_state>& resharding() const noexcept { return resharding_; }
   const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
@@ -103,7 +103,7 @@ public:
   expected<std::optional<inbound>> take(const envelope& message);
 
   /// Sends the turn's notice after its durable call, if that has gone to another engine. Returns whether it has gone.
-  expected<bool> follow_call(const question_id& question);
+  expected<bool> follow_call(const question_id& call_id);
 
   /// Returns the messages that bring an answer to the sibling that is its source.
   std::vector<post> relay(const post& answer);

@@ -25,20 +25,20 @@ struct open_turn {
   std::vector<turn_effect> outputs;
   errc result = errc::none;
   error spoiled;
-  std::optional<fault_body> given_up;  ///< why its input becomes a dead letter
-  std::optional<std::string> key = {}; ///< of the object whose wait it has ended
-  std::uint64_t resumed_span = 0;      ///< of the traced handler whose workflow it continues
-  bool has_outcome = false;            ///< the host has set that of its input
-  bool is_start = false;               ///< it constructs the engine
-  bool holds_key = false;              ///< its idempotency key lets its request run
-  bool lacks_room = false;             ///< in the outbox
-  bool is_asker_full = false;          ///< the answer to its stored request alone has no room
+  std::optional<fault_body> dead_letter_fault; ///< why its input becomes a dead letter
+  std::optional<std::string> key = {};         ///< of the object whose wait it has ended
+  std::uint64_t resumed_span = 0;              ///< of the traced handler whose workflow it continues
+  bool has_outcome = false;                    ///< the host has set that of its input
+  bool is_start = false;                       ///< it constructs the engine
+  bool holds_key = false;                      ///< its idempotency key lets its request run
+  bool lacks_quota = false;                    ///< in the outbox
+  bool is_asker_full = false;                  ///< the answer to its stored request alone exceeds the quota
   bool is_skipped = false;
   bool is_handled = false;     ///< the host has committed it
   bool is_maintenance = false; ///< it has no input, and runs a task of an operator or of the machine
 
   /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
-  /// of room is no such error, and neither is a stored state that does not fit its type.
+  /// of quota is no such error, and neither is a stored state that does not fit its type.
   bool is_declined_with(const error& why) const {
     const auto of_the_store = input->outcome == request_outcome::failed ? errc::schema_mismatch : errc::rate_limited;
     return has_outcome && why.code != errc::table_full && why.code != of_the_store;

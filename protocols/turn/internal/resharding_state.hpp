@@ -40,7 +40,7 @@ struct resharding_state {
 /// Returns what an engine has after it has been told of a change. Errors: `bad_value`, and `stale` if the change cannot
 /// follow the one that the engine has.
 expected<resharding_state> next_resharding(const std::optional<resharding_state>& present, const identity& self,
-                                           const key_change& wish);
+                                           const key_change& requested);
 
 struct key_transfer {
   /// The numbers are stored.
@@ -66,14 +66,14 @@ expected<unit> write_resharding(engine_state& state, const resharding_state& res
 
 expected<std::optional<key_transfer>> read_key_transfer(const turn_rows& rows, std::string_view key);
 expected<std::vector<key_transfer>> scan_key_transfers(const turn_rows& rows, std::string_view from, std::size_t limit);
-expected<unit> write_key_transfer(engine_state& state, const key_transfer& mark);
+expected<unit> write_key_transfer(engine_state& state, const key_transfer& entry);
 expected<unit> erase_key_transfer(engine_state& state, std::string_view key);
 
 expected<std::optional<std::string>> key_of_forwarded_call(const turn_rows& rows, const identity& asker,
-                                                           const question_id& question);
+                                                           const question_id& call_id);
 expected<std::size_t> count_forwarded_calls(const turn_rows& rows, std::size_t limit);
-expected<unit> note_forwarded_call(engine_state& state, const identity& asker, const question_id& question,
+expected<unit> note_forwarded_call(engine_state& state, const identity& asker, const question_id& call_id,
                                    std::string_view key);
-expected<unit> forget_forwarded_call(engine_state& state, const identity& asker, const question_id& question);
+expected<unit> forget_forwarded_call(engine_state& state, const identity& asker, const question_id& call_id);
 
 } // namespace hanse::internal

@@ -67,11 +67,11 @@ public:
 
   // --- durable calls; these write to the open turn ---
 
-  expected<doubt> about(const identity& asker, const question_id& question) const;
+  expected<doubt> about(const identity& asker, const question_id& call_id) const;
 
   /// Returns the durable call if it has waited for this word.
-  expected<std::optional<kept_message>> settle(const identity& asker, const question_id& question, bool is_wanted);
-  void forget(const identity& asker, const question_id& question);
+  expected<std::optional<kept_message>> settle(const identity& asker, const question_id& call_id, bool is_wanted);
+  void forget(const identity& asker, const question_id& call_id);
 
   // --- keys; these write to the open turn, too ---
 

@@ -50,11 +50,11 @@ private:
     identity node; ///< whose share it uses
   };
 
-  bool make_room(const account& node, time_ms now);
+  bool free_quota(const account& node, time_ms now);
   std::uint64_t forgotten_number(const identity& node) const;
 
   turn_rows& rows_;
-  std::map<identity, sender_watermark> marks_;
+  std::map<identity, sender_watermark> watermarks_;
   std::set<identity> changed_;
   quota<> watermark_shares_;
   std::pair<identity, identity> screened_; ///< the last sender with its node, whose watermark may not exist yet

@@ -25,7 +25,7 @@ enum class durable_call_notice : std::uint8_t {
 };
 
 /// An inquiry and `unwanted` are not reliable, because they are repeated.
-post notice_about(const identity& asked, const question_id& question, durable_call_notice what);
+post notice_about(const identity& asked, const question_id& call_id, durable_call_notice what);
 durable_call_notice notice_in(const envelope& message, const call_header& header);
 bool is_notice(const envelope& message);
 
@@ -39,19 +39,19 @@ question_id arrived_call_of(const envelope& message, const call_header& header);
 std::optional<question_outcome> outcome_of_reply(byte_view body);
 question_outcome outcome_of_fault(byte_view body);
 
-post acceptance_of(const identity& engine, const envelope& question);
+post acceptance_of(const identity& engine, const envelope& request);
 
 /// Whether the reply to a durable call is the acceptance of an engine that understands notices.
 bool promises_notices(byte_view reply);
 
-post stored_answer(const identity& engine, const identity& asker, const question_id& question,
+post stored_answer(const identity& engine, const identity& asker, const question_id& call_id,
                    const question_outcome& outcome);
 
 /// Turns the reply or the fault for a durable call into a stored answer.
-post as_stored_answer(const post& reply, const question_id& question);
+post as_stored_answer(const post& reply, const question_id& call_id);
 
 /// Asks whether the asker still waits. It is a stored answer without an outcome, which release 0.6 ignores.
-post doubt_about(const identity& engine, const identity& asker, const question_id& question);
+post doubt_about(const identity& engine, const identity& asker, const question_id& call_id);
 
 bool is_stored_answer(const envelope& message);
 

@@ -14,7 +14,7 @@
 //
 // A plain engine has neither watermarks nor an outbox, so a message to it, or about it, cannot name a lasting cause.
 // The order then rests on the dependencies of the stream, which cover only the cause's first try. The engine watches
-// such *unnamed* causes, and reports the order as given up if one of them needs more than that.
+// such *unnamed* causes, and reports the order as abandoned if one of them needs more than that.
 #pragma once
 
 #include "hanse/protocols/turn/internal/sender_watermarks.hpp"
@@ -23,18 +23,18 @@
 
 namespace hanse::internal {
 
-/// More than a message can carry, so that the router reports an order that is given up.
+/// More than a message can carry, so that the router reports an order that is abandoned.
 inline constexpr std::size_t kept_causes_max = 2 * causal_deps_max;
 
 /// Returns what a deleted engine would answer if this message asks it how far causes are settled: all of them are.
-std::optional<envelope> answer_of_deleted_engine(const envelope& question);
+std::optional<envelope> answer_of_deleted_engine(const envelope& request);
 
 /// Not thread-safe. It writes to `rows.next`. All arguments of the constructor must outlive it.
 class turn_causes {
 public:
-  turn_causes(const identity& engine, turn_rows& rows, const engine_header& header, const sender_watermarks& marks,
+  turn_causes(const identity& engine, turn_rows& rows, const engine_header& header, const sender_watermarks& watermarks,
               const turn_outbox& outbox)
-      : engine_(engine), rows_(rows), header_(header), marks_(marks), outbox_(outbox) {}
+      : engine_(engine), rows_(rows), header_(header), watermarks_(watermarks), outbox_(outbox) {}
 
   expected<unit> load(time_ms now);
 
@@ -81,7 +81,7 @@ private:
   const identity& engine_;
   turn_rows& rows_;
   const engine_header& header_;
-  const sender_watermarks& marks_;
+  const sender_watermarks& watermarks_;
   const turn_outbox& outbox_;
   std::map<std::uint64_t, causes> pasts_; ///< by the engine's last number before them; none is empty
   causes waived_;                         ///< by an operator

@@ -10,7 +10,7 @@ enum class input_kind : std::uint8_t {
   unreliable,        ///< it never comes again
   reliable,          ///< a caller waits for its outcome
   numbered,          ///< a durable sender keeps it
-  question,          ///< the same, and its asker can deal with an error
+  durable_call,      ///< the same, and its asker can deal with an error
   event,             ///< its topic has it
   postponed_request, ///< also one that a sibling has passed on
   postponed_event,
@@ -55,7 +55,7 @@ constexpr fates fates_of(input_kind kind) {
   case input_kind::unreliable:        return {reject,      reject,    reject,      reject,      reject};
   case input_kind::reliable:          return {reject,      try_again, reject,      reject,      reject};
   case input_kind::numbered:          return {reject,      try_again, reject,      wait,        wait};
-  case input_kind::question:          return {reject,      try_again, reject,      wait,        reject};
+  case input_kind::durable_call:      return {reject,      try_again, reject,      wait,        reject};
   case input_kind::event:             return {reject,      try_again, dead_letter, wait,        wait};
   case input_kind::postponed_request: return {reject,      try_again, reject,      wait,        reject};
   case input_kind::postponed_event:   return {reject,      try_again, dead_letter, wait,        dead_letter};

@@ -48,13 +48,13 @@ struct turn_input {
   std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
   std::size_t event_bytes = 0;     ///< that it counts for queued_event_bytes_max
-  time_ms put_off_ms = 0;          ///< when this event has first lacked room
+  time_ms put_off_ms = 0;          ///< when this event has first lacked quota
   bool is_counted = false;         ///< its next turn is among its stored tries
   bool is_scanned = false;         ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;       ///< a large message of a durable engine, whose pieces were lost in a restart
   bool is_answer = false;          ///< to the durable call of an object; it reaches no handler
-  question_id question = {};       ///< set if its answer has to be stored, or if it is a notice
-  durable_call_notice notice = {}; ///< about `question`; it reaches no handler either
+  question_id call_id = {};        ///< set if its answer has to be stored, or if it is a notice
+  durable_call_notice notice = {}; ///< about `call_id`; it reaches no handler either
   std::optional<request_outcome> outcome =
       request_outcome::unhandled; ///< if it is refused; see turn_machine::set_outcome
   time_ms heard_ms = 0; ///< when its caller has last heard that the engine is working; 0: it waits for no such notice
@@ -114,7 +114,7 @@ public:
   void timer_was_set(time_ms due_ms) { next_due_ms_ = std::min(next_due_ms_, due_ms); }
   time_ms next_due_ms() const noexcept { return queued_timers_ == 0 ? next_due_ms_ : UINT64_MAX; }
 
-  /// Adds a notice if messages were given up of which the engine has not been told. `last_number` is above them all.
+  /// Adds a notice if there are dead letters of which the engine has not been told. `last_number` is above them all.
   expected<unit> add_notice(inbound pattern, const shared_bytes& body, std::uint64_t last_number);
 
   /// As those of durable_engine.
@@ -138,7 +138,7 @@ public:
 
   /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier watermark.
   expected<unit> set_place(const topic_position& place);
-  expected<std::uint64_t> pass(const identity& topic, const chain_mark& mark);
+  expected<std::uint64_t> pass(const identity& topic, const chain_mark& watermark);
 
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }
   turn_input pop();
@@ -146,7 +146,7 @@ public:
   std::deque<turn_input>& all() noexcept { return queue_; }
   std::uint64_t next_arrival() noexcept { return ++arrivals_; }
 
-  /// Whether the input may have ended the last life of this process, so that its try must be durable before its turn.
+  /// Whether the input may have ended the last incarnation, so that its try must be durable before its turn.
   bool is_suspect(const turn_input& input) const;
 
   std::uint32_t tries(const turn_input& input) const;

@@ -41,7 +41,7 @@ public:
   /// committed. It calls `done` when it closes for any reason.
   void finish(turn_action done);
 
-  /// Takes back `finish` for the engine's next life. Returns false if the machine is not finishing.
+  /// Takes back `finish` for the engine's next incarnation. Returns false if the machine is not finishing.
   bool revive(std::uint64_t quota_bytes);
 
   // --- inputs and outputs ---
@@ -81,7 +81,7 @@ public:
   expected<unit> unsubscribe(const identity& topic);
   expected<turn_inputs*> inputs(); ///< for the engine's places in topics
 
-  /// Undoes the turn of a reliable event before its handler has run. The event waits as if it had lacked room.
+  /// Undoes the turn of a reliable event before its handler has run. The event waits as if it had lacked quota.
   void put_off_event();
 
   expected<unit> put_child(const identity& child, const child_row& row);
@@ -96,8 +96,8 @@ public:
   /// unless the message could get lost anyway. It comes again after each turn that skips nothing.
   /// Errors: `table_full`.
   expected<bool> skip();
-  expected<unit> on_given_up(byte_view body);
-  expected<unit> take_given_up(std::uint64_t number, bool sends_again);
+  expected<unit> on_dead_letter(byte_view body);
+  expected<unit> take_dead_letter(std::uint64_t number, bool sends_again);
   void send(post message);
   void defer(turn_action action);
   void set_result(const stream_ref& message, errc result);
@@ -106,7 +106,7 @@ public:
   void spoil(error why);
 
   /// Sets the outcome of the turn's request in case the turn is undone. None: the engine's program has not said.
-  /// Otherwise it is `unhandled` if the turn has lacked room, and `failed` for any other error.
+  /// Otherwise it is `unhandled` if the turn has lacked quota, and `failed` for any other error.
   void set_outcome(std::optional<request_outcome> outcome);
 
   /// Lets go of the messages, answers, idempotency keys and watermarks that take the shares of `holder`. It is a
@@ -125,7 +125,7 @@ public:
   // --- between turns, or beside the open one ---
 
   void send_between_turns(post message);
-  expected<unit> take_given_up_between_turns(std::uint64_t number, bool sends_again);
+  expected<unit> take_dead_letter_between_turns(std::uint64_t number, bool sends_again);
 
   /// Runs a maintenance task in a turn of its own as soon as none is open. If it fails, it is undone and logged.
   expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> task);
@@ -140,7 +140,7 @@ public:
   bool is_ending() const noexcept { return phase_ == run_phase::ending || has_delivered_; }
   bool has_delivered() const noexcept { return has_delivered_; } ///< it has closed itself after `finish`
   bool is_hopeless() const noexcept { return failures_ >= turn_tries_max; }
-  bool has_lacked_room() const noexcept { return has_lacked_room_; }
+  bool has_lacked_quota() const noexcept { return has_lacked_quota_; }
   const error& failure() const noexcept { return failure_; } ///< why it was halted
 
 private:
@@ -166,7 +166,7 @@ private:
   void take_notice();
   bool takes_word_at_once(const inbound& in);
   bool is_doubted();
-  expected<unit> try_again(const kept_message& question);
+  expected<unit> try_again(const kept_message& call);
   expected<unit> answer_notice(const turn_input& notice);
   bool is_refused_as_sibling(const turn_input& input);
   bool open_with_carried(turn_input&& input);
@@ -204,11 +204,11 @@ private:
   engine_header header_;
   engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
   turn_inputs inputs_{rows_, now(), config_.limits.queued_event_bytes};
-  sender_watermarks marks_{rows_, config_.limits.durable_senders};
+  sender_watermarks watermarks_{rows_, config_.limits.durable_senders};
   idempotency_rows keys_{rows_, config_.engine, config_.quota_bytes};
   commit_queue commits_{config_.limits.uncommitted_bytes};
   turn_ready ready_;
-  turn_sender sender_{{config_, now_us_, rows_, header_, state_, marks_, keys_, moves_, waits_, commits_, ready_,
+  turn_sender sender_{{config_, now_us_, rows_, header_, state_, watermarks_, keys_, moves_, waits_, commits_, ready_,
                        [this](const error& why) { halt(why); }, [this] { flush(); },
                        [this](auto task) { maintenance_.emplace_back([task](turn_machine&) { return task(); }); }}};
   turn_timers timers_{state_, inputs_, now_us_};
@@ -245,8 +245,8 @@ private:
   bool is_actor_ = true; ///< it reads call headers, and is constructed again after an undone turn
   bool is_started_ = false, has_delivered_ = false, is_disk_behind_ = false, is_node_unheard_ = false;
   std::optional<open_turn> turn_;
-  bool has_lacked_room_ = false; ///< the last undone turn did
-  std::uint32_t failures_ = 0;   ///< of turns without an input, since the last input that was handled
+  bool has_lacked_quota_ = false; ///< the last undone turn did
+  std::uint32_t failures_ = 0;    ///< of turns without an input, since the last input that was handled
 
   inbound own_message_;                ///< from the engine to itself, for timers, events and notices
   std::optional<shared_bytes> notice_; ///< the body that tells the engine of dead letters

@@ -48,7 +48,7 @@ public:
   expected<std::uint64_t> promise(); ///< returns a number for `answer`, which is 0 if no caller waits
 
   /// Returns the number that `promise` will return in this turn, so that a program need not wait for it.
-  /// Errors: `permission_denied`, and `table_full` if the promise would find no room now.
+  /// Errors: `permission_denied`, and `table_full` if the promise would exceed the quota now.
   expected<std::uint64_t> reserve_promise();
 
   /// Keeps the turn's message until the object's state changes. Of those that are `in_line`, only the first is tried.
@@ -175,7 +175,7 @@ private:
   expected<bool> must_wait(const open_object& object) const;
   expected<open_object*> living();
   object_message message_of(const open_object& object, std::string handler, bytes arguments) const;
-  expected<unit> make_room(open_object& object, const inbound& in);
+  expected<unit> claim_quota(open_object& object, const inbound& in);
   expected<unit> erase_expired(open_object& object);
   expected<std::uint64_t> keep_postponed(open_object& object, object_part part);
   expected<kept_message> add_postponed(open_object& object, object_part part, inbound in);

@@ -52,11 +52,11 @@ struct turn_cause {
 struct ended_message {
   post message; ///< as it was added; its id is its number
   answer outcome;
-  bool is_given_up = false;  ///< if so, call `release` when the next commit is durable
-  question_id question = {}; ///< a durable call stays stored until `erase_rows`, which commits with its outcome
-  bool is_dropped = false;   ///< by an operator
-  identity cause = {};       ///< the other node that has caused it
-  question_id answered = {}; ///< set if it is a stored answer
+  bool is_dead_letter = false; ///< if so, call `release` when the next commit is durable
+  question_id call_id = {};    ///< a durable call stays stored until `erase_rows`, which commits with its outcome
+  bool is_dropped = false;     ///< by an operator
+  identity cause = {};         ///< the other node that has caused it
+  question_id answered = {};   ///< set if it is a stored answer
 };
 
 struct outbox_effects {
@@ -85,18 +85,18 @@ public:
   expected<unit> load();
 
   /// Error: `table_full`.
-  expected<unit> check_room(const std::vector<const post*>& messages, const turn_cause& cause);
+  expected<unit> check_quota(const std::vector<const post*>& messages, const turn_cause& cause);
 
   /// Stores a message, and returns its number for `release`.
   std::uint64_t add(post&& message, const turn_cause& cause, time_us now);
 
   /// Stores the answer that a request gets if its engine never gives one. `add` replaces it.
-  void expect_answer(const envelope& request, const question_id& question, const turn_cause& cause, time_us now);
+  void expect_answer(const envelope& request, const question_id& call_id, const turn_cause& cause, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
 
-  bool has_durable_call(const identity& asked, const question_id& question) const;
+  bool has_durable_call(const identity& asked, const question_id& call_id) const;
   bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
-  bool has_answer(const identity& asker, const question_id& question) const;
+  bool has_answer(const identity& asker, const question_id& call_id) const;
   std::size_t count_to(const identity& destination) const;
   std::vector<identity> destinations() const;
 
@@ -122,9 +122,9 @@ public:
   /// Returns the first key, starting at `from`, whose object has sent an undelivered call since the start.
   std::optional<std::string> next_sender(std::string_view from) const;
 
-  /// Sends a durable call no more, and frees its room. Returns whether it may have arrived. If it turns out later that
+  /// Sends a durable call no more, and frees its quota. Returns whether it may have arrived. If it turns out later that
   /// it has not, it ends with `withdrawal`. Errors: those of the disk.
-  expected<bool> withdraw(const identity& asked, const question_id& question);
+  expected<bool> withdraw(const identity& asked, const question_id& call_id);
 
   /// Erases the rows of a message that has ended.
   void erase_rows(const envelope& message);
@@ -155,12 +155,12 @@ public:
   void audit(); ///< see crypto/internal/assertions.hpp
 
 private:
-  enum class stage : std::uint8_t { held, waiting, under_way, given_up };
-  enum class role : std::uint8_t { question, answer, recall };
+  enum class stage : std::uint8_t { held, waiting, under_way, dead_letter };
+  enum class role : std::uint8_t { call, answer, recall };
   struct durable_call_part {
     identity peer;
-    question_id question;
-    role is = role::question;
+    question_id call_id;
+    role is = role::call;
     friend auto operator<=>(const durable_call_part&, const durable_call_part&) = default;
   };
   struct charge {
@@ -195,10 +195,10 @@ private:
   };
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
-    question_id question = {};
+    question_id call_id = {};
   };
   struct queue_totals {
-    std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
+    std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, dead_letters = 0;
   };
   /// The messages to one destination.
   struct destination_queue {
@@ -206,7 +206,7 @@ private:
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
     std::size_t places = queue_places_at_first; ///< for small messages in the window; each success adds one
-    std::size_t given_up = 0;                   ///< until that has committed, later messages must not overtake these
+    std::size_t dead_letters = 0;               ///< until that has committed, later messages must not overtake these
     time_ms pause_ms = 0;                       ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
     queue_totals audited = {}; ///< zero except during an audit
@@ -215,9 +215,9 @@ private:
 
   account holder_of(const identity& destination, bool is_call) const;
   charge find_quota(const post& p, const account& holder, bool is_call, const turn_cause& cause, bool may_use_reserve);
-  void take(const charge& room);
+  void take(const charge& cost);
   bool exceeds_share(const account& node, std::size_t size) const;
-  void give_back(const charge& room);
+  void give_back(const charge& cost);
   void give_back(const unsent& gone);
   bool has_quota_for_pieces(const unsent& u) const;
   void leave_window(unsent& u);

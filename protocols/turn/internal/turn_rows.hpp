@@ -38,7 +38,7 @@ enum class row_kind : char {
   outcome = 'r',      ///< likewise
   subscription = 's', ///< topic -> the date of its cursor, and topic_position::began_ms if there is one
   timer = 't',        ///< name -> time, body
-  forgotten = 'u',    ///< node -> the highest number in the watermarks of its senders that were erased to make room
+  forgotten = 'u',    ///< node -> the highest number in the watermarks of its senders that were erased to free quota
   value = 'v',
   waiting_caller = 'w',   ///< request, caller -> node, envelope
   set_aside = 'x',        ///< slot -> set_aside_message

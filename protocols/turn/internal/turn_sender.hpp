@@ -23,7 +23,7 @@ public:
     turn_rows& rows;
     engine_header& header;
     engine_state& state;
-    const sender_watermarks& marks;
+    const sender_watermarks& watermarks;
     idempotency_rows& keys;
     key_moves& moves;
     workflows& waits;
@@ -55,11 +55,11 @@ public:
   turn_cause cause_of(const open_turn& turn) const;
   expected<unit> prepare(post& p) const; ///< checks that a reliable message can be stored
 
-  /// Error: `table_full` if the outbox has no room for the turn's messages.
-  expected<unit> check_room(open_turn& turn);
+  /// Error: `table_full` if the outbox has no quota for the turn's messages.
+  expected<unit> check_quota(open_turn& turn);
 
-  /// The turn of one caller must not fail because another one takes no answers. The asker had room when it got its
-  /// promise, so a small answer is stored in any case. A large one without room beside `others` gives way to a doubt.
+  /// The turn of one caller must not fail because another one takes no answers. The asker had quota when it got its
+  /// promise, so a small answer is stored in any case. A large one without quota beside `others` gives way to a doubt.
   void fit_promised_answers(open_turn& turn, std::vector<const post*> others);
 
   /// Sends the outputs of a turn that has ended. `is_kept`: a later turn or another engine answers its request.
@@ -71,7 +71,7 @@ public:
   post refusal_for(const envelope& request, const error& why,
                    std::optional<request_outcome> outcome = request_outcome::unhandled) const;
   void send(post&& p, const turn_cause& caused_by = {});
-  void send_without_turn(post p); ///< an answer without room gives way to a doubt
+  void send_without_turn(post p); ///< an answer without quota gives way to a doubt
   void after_commit(commit_queue::item&& later);
   void release(commit_queue::item&& item);
 
@@ -102,7 +102,7 @@ private:
   parts m_;
   audited_outbox outbox_{m_.rows, m_.header, now(), m_.config.limits,
                          [this](const identity& asker) { return account_of_asker(asker); }};
-  turn_causes causes_{m_.config.engine, m_.rows, m_.header, m_.marks, *outbox_};
+  turn_causes causes_{m_.config.engine, m_.rows, m_.header, m_.watermarks, *outbox_};
   waiting_callers callers_{m_.rows, m_.config.limits.waiting_callers};
   delivered_answers given_{m_.rows, m_.config.quota_bytes};
   dead_letters dead_{m_.rows, m_.header, m_.state};

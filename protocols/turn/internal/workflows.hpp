@@ -1,6 +1,6 @@
 // The workflows of an engine's objects, which the interface calls conversations. Each one that waits has a timer whose
 // message is its continuation. The timer is due at the timeout, and is brought forward when enough outcomes are there.
-// So a continuation runs exactly once, and is tried again or given up, for the same reasons as any timer.
+// So a continuation runs exactly once, and is tried again or becomes a dead letter, for the same reasons as any timer.
 //
 // However a wait ends, a notice follows each open durable call (stored_answers.hpp). It is ahead of all that the object
 // sends later, so none of that overtakes a durable call that is postponed. After a timeout it is a recall: the durable
@@ -36,9 +36,9 @@ public:
   expected<std::vector<post>> begin(std::uint64_t number, conversation_plan plan, const object_message& continuation);
 
   /// Returns false unless a workflow waits for this outcome from this party.
-  expected<bool> take_outcome(const question_id& question, const identity& from, const question_outcome& outcome);
+  expected<bool> take_outcome(const question_id& call_id, const identity& from, const question_outcome& outcome);
 
-  expected<bool> waits_for(const question_id& question) const;
+  expected<bool> waits_for(const question_id& call_id) const;
 
   /// Ends the wait like a timeout. Errors: `not_found`.
   expected<unit> cut_short(std::uint64_t number);

@@ -224,7 +224,7 @@ void bring(rig& a, rig& from, input_kind kind) {
   if (kind == reliable || kind == postponed_request) a.receive(reliable_request(from, a), from.id);
   if (kind == numbered || kind == skipped) a.receive(one_message(from, a), from.id);
   if (is_event) a.machine->push({from.id, from.id, shared_bytes{bytes(1)}, true, 1, 1, a.now_ms});
-  if (kind == question) {
+  if (kind == durable_call) {
     REQUIRE(from.machine->begin());
     from.use_object([&a](turn_objects& objects) { ask(objects, a.id, 1); });
     REQUIRE(from.end_turn());
@@ -579,7 +579,7 @@ TEST_CASE("turns: failed events take their topic's share as dead letters, and a 
   }
   const auto kept = *scan_dead_letters(a.rows(), 0, 10);
   REQUIRE(kept.size() == 1);
-  REQUIRE(a.machine->take_given_up_between_turns(kept[0].number, true));
+  REQUIRE(a.machine->take_dead_letter_between_turns(kept[0].number, true));
   a.pass(outbox_retry_max_ms);
   for (const std::size_t size : {30'001, 30'002}) {
     const auto event = a.next();

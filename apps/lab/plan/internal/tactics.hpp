@@ -19,7 +19,7 @@ struct adversary_context {
   std::set<std::size_t> talking_groups = {};                ///< the other groups are clients, which only get replies
   std::set<std::string> kinds = {};                         ///< the handlers of messages so far
   std::set<std::string> usual = {};                         ///< those that need no fault
-  std::uint32_t keeper = any_node;                          ///< has a secret, so no other replica hears it
+  std::uint32_t secret_holder = any_node;                   ///< has a secret, so no other replica hears it
   std::function<void(const node_set&, time_ms)> crash = {}; ///< restarts nodes after a delay
   std::unique_ptr<seeded_random> random = {};
 
@@ -51,7 +51,7 @@ public:
   /// Takes the first message of a node's step. A step is all that it sends to one handler in one millisecond.
   virtual void watch(const engine_message& m) = 0;
 
-  /// Is told that a node has just become the keeper of a secret.
+  /// Is told that a node has just become the holder of a secret.
   virtual void begin_secret(time_ms now) = 0;
 
   virtual message_fate fate_of(const engine_message& m) = 0;
@@ -59,7 +59,7 @@ public:
 
 /// Keeps a minority cut off, and lets a bare quorum work. At a seeded step of the protocol, it cuts off the node that
 /// takes this step, and lets the earlier minority back in. That hides a proposal, a lock or a decision, and forces a
-/// new round among nodes that disagree. The keeper of a secret stays cut off. `means` must outlive the result.
+/// new round among nodes that disagree. The holder of a secret stays cut off. `means` must outlive the result.
 std::unique_ptr<tactic> make_moving_quorum(adversary_context& means);
 
 /// Gives each kind of message its own rates of loss and delay, for single messages or for all that a node sends or gets

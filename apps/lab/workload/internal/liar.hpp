@@ -24,7 +24,7 @@ public:
 protected:
   struct topic_snapshot {
     topic_info info;
-    std::vector<chain_mark> marks;
+    std::vector<chain_mark> watermarks;
   };
   static std::vector<topic_snapshot> topics_in(const topics& machine);
 

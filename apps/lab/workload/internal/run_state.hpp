@@ -60,7 +60,7 @@ struct run_state : run_stage {
   trace_hash hash;
   trace_log* log = nullptr;                                     ///< may be set before the nodes start
   std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0
-  counts dropped;                                               ///< by reason, in lives that have ended
+  counts dropped;                                               ///< by reason, in incarnations that have ended
   std::unordered_map<identity, std::uint32_t> owners;
   std::unordered_map<std::string_view, any_signed_advert> adverts; ///< by their encoded bytes
   std::vector<identity> strangers;                                 ///< nodes of another operator

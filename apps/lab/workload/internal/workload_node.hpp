@@ -1,5 +1,5 @@
-// A hanse::node in a run of a scenario, over all its lives. This class is the node's program and its operator: it makes
-// no decision of the node, but gives it work and tells the judges what it does.
+// A hanse::node in a run of a scenario, over all its incarnations. This class is the node's program and its operator:
+// it makes no decision of the node, but gives it work and tells the judges what it does.
 #pragma once
 
 #include "hanse/actors/base/node_observer.hpp"
@@ -21,7 +21,7 @@ public:
   bool alive() const { return router_ != nullptr && node_ != nullptr; }
   bool honest() const { return !liar_; }
 
-  // --- life ---
+  // --- starting and stopping ---
   void start(); ///< makes a node of its own
 
   /// A guest does not call `start`. Its owner calls these before and after it starts a node in the world.
@@ -104,12 +104,12 @@ private:
   const std::int64_t skew_us_;
   const std::shared_ptr<block_table> content_ = std::make_shared<memory_block_table>();
   std::unique_ptr<liar> liar_;
-  std::uint64_t lives_ = 0;
+  std::uint64_t incarnations_ = 0;
   time_ms paused_until_ = 0;
   std::uint64_t domain_calls_ = 0, domain_failures_ = 0;
   bool enters_ = false; ///< the operator wants the node to be a member
 
-  // These belong to one life.
+  // These belong to one incarnation.
   std::unique_ptr<node> own_node_; ///< null in a guest
   node* node_ = nullptr;
   std::uint64_t messages_open_ = 0; ///< reliable ones of its engine that have no outcome yet

@@ -161,7 +161,7 @@ private:
     take_first_failing({with_schedule(std::move(all))});
   }
 
-  /// Lets each attack and misdeed name the handler, the position and the value of what it has hit.
+  /// Lets each attack and Byzantine action name the handler, the position and the value of what it has hit.
   void name_positions() {
     if (best_.outcome.restated.empty()) return;
     auto all = schedule();

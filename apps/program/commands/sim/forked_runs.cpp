@@ -185,9 +185,9 @@ std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>
                                       (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000};
   std::error_code ignored; // it is a temporary directory
   std::filesystem::remove_all(ended->directory, ignored);
-  const auto mark = std::min(ended->text.find(crash_site_separator), ended->text.size());
-  const auto site = ended->text.substr(std::min(mark + 1, ended->text.size()));
-  ended->text.resize(mark);
+  const auto separator = std::min(ended->text.find(crash_site_separator), ended->text.size());
+  const auto site = ended->text.substr(std::min(separator + 1, ended->text.size()));
+  ended->text.resize(separator);
   std::pair<std::uint64_t, result> out{ended->number, errc::internal};
   if (!in_time)
     out.second = in_time.error();

@@ -218,7 +218,7 @@ bool is_shard_result(const fs::path& file) {
   return ::fnmatch("shard-[0-9]*-of-*[0-9].json", file.filename().c_str(), 0) == 0;
 }
 
-// A shard has a file of runs only until it has ended, so that file is the mark.
+// A shard has a file of runs only until it has ended, so that file shows that it is stale.
 void suspend_results(const fs::path& out, const std::optional<std::string>& shard) {
   std::error_code missing; // then there are no results
   for (fs::directory_iterator i{out, missing}, end; !missing && i != end; i.increment(missing))

@@ -12,7 +12,7 @@ namespace {
 constexpr time_ms flush_every_ms = 20;        // longer: added and held frames go out later
 constexpr time_ms topic_sizes_every_ms = 500; // shorter: looking at all topics slows the node
 
-/// This file has the time at which the schedule began, for later lives.
+/// This file has the time at which the schedule began, for later incarnations.
 std::filesystem::path beginning_file(const node_config& config) {
   return node_directory(config) / "agent.began";
 }
@@ -121,7 +121,7 @@ bool lab_agent::lies(std::uint32_t node) const {
                              [node](const auto& a) { return a.what == sim::action_kind::byzantine && a.a == node; });
 }
 
-/// A later life leaves out the messages whose time is past, because an earlier one may have sent them.
+/// A later incarnation leaves out the messages whose time is past, because an earlier one may have sent them.
 void lab_agent::plan_actions(bool is_first_start) {
   const auto now = elapsed_ms();
   const auto until = [now](time_ms at) { return at - std::min(at, now); };

@@ -18,7 +18,7 @@ namespace hanse::app {
 /// Performs one kind of misbehaviour for an agent.
 class misbehaviour : public node_observer {
 public:
-  /// The agent calls these two with its mutex. If the action was due in an earlier life, `past_ms` says how long ago.
+  /// The agent calls these two with its mutex. If the action was due before a restart, `past_ms` says how long ago.
   virtual void begin(const sim::action& a, std::optional<time_ms> past_ms) = 0;
   virtual void heal() = 0;
 
@@ -101,7 +101,7 @@ private:
 
   std::optional<time_ms> began_ms_;
   std::set<std::uint32_t> linked_;
-  std::set<std::uint64_t> open_; ///< the messages of this life that are still to be sent, or have no outcome yet
+  std::set<std::uint64_t> open_; ///< the messages of this incarnation that are still to be sent, or have no outcome yet
   bool wants_restart_ = false, is_stopped_ = false;
   sim::agenda agenda_;
   std::condition_variable_any agenda_changed_;

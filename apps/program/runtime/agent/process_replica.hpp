@@ -1,5 +1,5 @@
-// Lets the node of a process take part in the misdeeds of faulty replicas. Correct nodes do so, too, because a split of
-// twins also parts them from each other.
+// Lets the node of a process take part in the Byzantine actions of faulty replicas. Correct nodes do so, too, because a
+// split of twins also parts them from each other.
 #pragma once
 
 #include "hanse/program/runtime/agent/lab_agent.hpp"

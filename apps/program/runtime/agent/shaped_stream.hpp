@@ -12,8 +12,8 @@ namespace hanse::app {
 class shaped_stream {
 public:
   /// Both sockets must outlive the stream. The streams that share a rate share `free_at`, the time at which it has
-  /// room. If `charges_only`, bytes use up the rate but do not wait for it, because the receiver's stream lets them
-  /// wait.
+  /// capacity again. If `charges_only`, bytes use up the rate but do not wait for it, because the receiver's stream
+  /// lets them wait.
   shaped_stream(int from, int to, steady_time& free_at, bool charges_only)
       : from_(from), to_(to), free_at_(free_at), charges_only_(charges_only) {}
 

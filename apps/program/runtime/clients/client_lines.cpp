@@ -34,7 +34,7 @@ bool is_node_protocol(const protocol_id& p) {
   return p.name.starts_with("hanse.") && p.name != "hanse.description"; // with this one, programs describe themselves
 }
 
-std::optional<byte_view> question_to_sign(const envelope& call) {
+std::optional<byte_view> request_to_sign(const envelope& call) {
   return call.kind == message_kind::ask ? internal::question_in(call.body.view()) : std::nullopt;
 }
 
@@ -64,7 +64,7 @@ expected<post> post_of_program(const identity& source, const json& call) {
 }
 
 byte_view arguments_for_program(const envelope& call) {
-  return arguments_of(question_to_sign(call).value_or(call.body.view()));
+  return arguments_of(request_to_sign(call).value_or(call.body.view()));
 }
 
 expected<unit> add_checked_body(json& item, byte_view body, bool as_msgpack) {
@@ -118,9 +118,9 @@ expected<unit> join_trace(post& p, const json& call, node_services& services) {
 }
 
 expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {
-  const auto question = question_to_sign(call);
-  if (!question) return results;
-  HANSE_TRY(auto body, internal::sign_answer(engine, call.protocol, *question, results));
+  const auto request = request_to_sign(call);
+  if (!request) return results;
+  HANSE_TRY(auto body, internal::sign_answer(engine, call.protocol, *request, results));
   HANSE_CHECK(check_body(body, body_size_max));
   return body;
 }

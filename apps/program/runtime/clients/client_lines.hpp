@@ -53,8 +53,8 @@ expected<unit> check_keys(const nlohmann::json& object, std::initializer_list<st
 /// Whether only nodes may speak `p`.
 bool is_node_protocol(const protocol_id& p);
 
-/// Returns the question of a call that asks for a signed answer.
-std::optional<byte_view> question_to_sign(const envelope& call);
+/// Returns the request within a call that asks for a signed answer.
+std::optional<byte_view> request_to_sign(const envelope& call);
 
 /// Makes a one-way message of the program's call. Errors: `permission_denied`, `bad_value`, and those of body_in.
 expected<post> post_of_program(const identity& source, const nlohmann::json& call);

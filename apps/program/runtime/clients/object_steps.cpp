@@ -57,7 +57,7 @@ struct object_step {
 
   expected<unit> promise() const {
     HANSE_CHECK(check_keys(step, {"do"}));
-    if (message && question_to_sign(*message))
+    if (message && request_to_sign(*message))
       return error{errc::permission_denied, "an answer that the caller wants signed cannot be given later"};
     HANSE_TRY(const auto made, objects.promise());
     values.push_back({{"number", made}});
@@ -99,11 +99,11 @@ struct object_step {
     if (step.contains("timeout_ms")) {
       HANSE_TRY(plan.timeout_ms, number("timeout_ms"));
     }
-    for (const auto& question : step.at("questions")) {
-      HANSE_CHECK(check_keys(question, {"to", "protocol", "msgpack"}));
-      if (const auto to = question.at("to").get<std::string>(); !identity::parse(to))
+    for (const auto& durable_call : step.at("questions")) {
+      HANSE_CHECK(check_keys(durable_call, {"to", "protocol", "msgpack"}));
+      if (const auto to = durable_call.at("to").get<std::string>(); !identity::parse(to))
         return error{errc::bad_value, "a durable call goes to the identity of an engine, and \"" + to + "\" is none"};
-      HANSE_TRY(const auto asked, post_of_program({}, question));
+      HANSE_TRY(const auto asked, post_of_program({}, durable_call));
       const auto& m = asked.message;
       HANSE_CHECK(check_body(m.body.view(), body_size_max));
       plan.questions.push_back({m.destination, m.protocol, to_bytes(m.body.view())});
@@ -182,7 +182,7 @@ std::optional<std::uint64_t> reserve_promise(durable_engine& engine) {
   std::optional<std::uint64_t> number;
   static_cast<void>(internal::with_machine(engine, [&number](internal::turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
-    if (const auto* message = machine.message(); !message || question_to_sign(*message)) return ok();
+    if (const auto* message = machine.message(); !message || request_to_sign(*message)) return ok();
     HANSE_TRY(number, objects->reserve_promise());
     return ok();
   }));

@@ -67,7 +67,7 @@ void program_calls::add_call(step& s, inbound in) {
   }
   program_call call{{in.message, {std::move(in.credit)}, in.delivery, in.peer, in.message.body.size(), in.deadline_ms},
                     in.needs_outcome};
-  if (!question_to_sign(call.message)) call.message.body = {};
+  if (!request_to_sign(call.message)) call.message.body = {};
   if (has_ended_) return fail(s, std::move(call), fault_of({errc::engine_down, "the engine's program has ended"}));
   call.is_charged = !call.delivery; // streams limit the reliable messages
   if (call.is_charged && !open_shares_.take(call.node, 1, services_->capacity().nodes->is_established(call.node))) {
@@ -75,9 +75,9 @@ void program_calls::add_call(step& s, inbound in) {
     return fail(s, std::move(call),
                 fault_of({errc::queue_full, "the engine has too many calls of this node to answer"}));
   }
-  const auto mark = open_.open(++last_id_, std::move(call), services_->now_ms());
-  if (mark != 0) marks_.emplace_back(last_id_, mark);
-  waiting_.push_back({std::move(in), last_id_, mark != 0});
+  const auto checkpoint = open_.open(++last_id_, std::move(call), services_->now_ms());
+  if (checkpoint != 0) checkpoints_.emplace_back(last_id_, checkpoint);
+  waiting_.push_back({std::move(in), last_id_, checkpoint != 0});
 }
 
 json program_calls::next_line() {
@@ -127,8 +127,8 @@ void program_calls::take_begun(std::uint64_t count) {
 }
 
 void program_calls::take_started(step& s, std::uint64_t id) {
-  for (; !marks_.empty() && marks_.front().first <= id; marks_.pop_front())
-    std::ranges::move(open_.reach(marks_.front().second), std::back_inserter(s.results));
+  for (; !checkpoints_.empty() && checkpoints_.front().first <= id; checkpoints_.pop_front())
+    std::ranges::move(open_.reach(checkpoints_.front().second), std::back_inserter(s.results));
 }
 
 expected<unit> program_calls::take_answer(step& s, const json& item) {
@@ -137,7 +137,7 @@ expected<unit> program_calls::take_answer(step& s, const json& item) {
   const auto why = item.find("error");
   auto fault = why == item.end() ? std::nullopt : std::optional{fault_of_program(*why)};
   auto call = close(id);
-  take_started(s, id); // for a program that does not report marks
+  take_started(s, id); // for a program that does not report checkpoints (a call's "mark")
   if (!call) return ok();
   if (fault && fault->code == errc::expired && fault->outcome != request_outcome::failed && call->credits.front())
     call->credits.front()->add_cost(1); // it came late; see backlog_table::charge
@@ -160,7 +160,7 @@ expected<unit> program_calls::take_answer(step& s, const json& item) {
 
 // --- the end of a call ---
 
-/// Returns none if the call was given up, or never made.
+/// Returns none if the call has expired, or was never made.
 std::optional<program_calls::program_call> program_calls::close(std::uint64_t id) {
   auto call = open_.take(id);
   if (call && call->is_charged) open_shares_.give_back(call->node);
@@ -179,9 +179,9 @@ void program_calls::tick() {
   const auto now = services_->now_ms();
   if (now < next_tick_ms_) return;
   next_tick_ms_ = now + static_cast<time_ms>(std::chrono::milliseconds{client_poll_interval}.count()) / 2;
-  auto [notices, given_up] = open_.tick(id_, true, now);
+  auto [notices, expired] = open_.tick(id_, true, now);
   s.posts = std::move(notices);
-  for (auto& call : given_up) fail(s, std::move(call), open_.too_late());
+  for (auto& call : expired) fail(s, std::move(call), open_.too_late());
 }
 
 void program_calls::end() {

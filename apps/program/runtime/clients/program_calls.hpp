@@ -70,9 +70,9 @@ private:
   std::mutex mutex_; ///< guards the members below
   std::deque<waiting_call> waiting_;
   internal::open_calls<program_call> open_;
-  quota<> open_shares_{2 * client_calls_max};                 ///< of the unreliable calls in `open_`
-  std::deque<std::pair<std::uint64_t, std::uint64_t>> marks_; ///< the id of a marked call, and the number for `reach`
-  std::deque<credit_ptr> unbegun_;                            ///< of the last calls without an id that were written
+  quota<> open_shares_{2 * client_calls_max};                       ///< of the unreliable calls in `open_`
+  std::deque<std::pair<std::uint64_t, std::uint64_t>> checkpoints_; ///< a call's id, and its number for `reach`
+  std::deque<credit_ptr> unbegun_; ///< of the last calls without an id that were written
   std::uint64_t last_id_ = 0, one_way_calls_ = 0;
   bool reports_begun_ = false;
   internal::sender_numbers numbers_;

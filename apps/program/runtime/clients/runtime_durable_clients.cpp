@@ -72,7 +72,7 @@ public:
           [this, self](stop_atom, const caf::error&) {
             const std::lock_guard lock{mutex_};
             has_ended_ = true;
-            self->quit(internal::closed_reason()); // the router has released it, and may have its next life already
+            self->quit(internal::closed_reason()); // the router has released it, and may have its successor already
           },
       };
     });
@@ -261,7 +261,7 @@ private:
   std::optional<expected<json>> read(const std::string& kind, const json& step) {
     if (kind == "get") return get(step);
     if (kind == "scan") return scan(step);
-    if (kind == "given_up") return given_up(step);
+    if (kind == "given_up") return dead_letters(step);
     if (is_object_read(kind)) return take_object_step(*engine_, kind, step);
     if (kind == "now") return expected<json>{json::array({{{"ms", host_.services().now_ms()}}})};
     if (kind != "random") return std::nullopt;
@@ -292,7 +292,7 @@ private:
     return values;
   }
 
-  expected<json> given_up(const json& step) {
+  expected<json> dead_letters(const json& step) {
     HANSE_CHECK(check_keys(step, {"do", "after"}));
     HANSE_TRY(const auto page, engine_->given_up(step.value("after", std::uint64_t{0}), program_scan_values));
     auto values = json::array();

@@ -30,21 +30,21 @@ std::string shown_name_of(const topic_report& topic) {
   return advert.name.empty() ? to_short_string(advert.topic) : advert.name;
 }
 
-std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& keeper, const identity& self,
+std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& replica, const identity& self,
                                        const std::set<identity>& online) {
   const bool is_whole_here = topic.archive && !topic.is_copying && topic.archive->lost == 0;
   log_risk risk;
   for (const auto& other : topic.keepers) {
-    const bool keeps_as_much = other.retention.age_ms >= keeper.retention.age_ms &&
-                               other.retention.size_bytes >= keeper.retention.size_bytes &&
-                               (other.has_disk || !keeper.has_disk);
-    if (other.by == keeper.by || !keeps_as_much || (other.by == self && !is_whole_here)) continue;
-    if (other.by == self && online.contains(keeper.by)) return std::nullopt;
+    const bool keeps_as_much = other.retention.age_ms >= replica.retention.age_ms &&
+                               other.retention.size_bytes >= replica.retention.size_bytes &&
+                               (other.has_disk || !replica.has_disk);
+    if (other.by == replica.by || !keeps_as_much || (other.by == self && !is_whole_here)) continue;
+    if (other.by == self && online.contains(replica.by)) return std::nullopt;
     risk.others.push_back(other.by);
   }
   if (risk.others.empty()) return risk;
-  if (!online.contains(keeper.by))
-    risk.offline = {keeper.by};
+  if (!online.contains(replica.by))
+    risk.offline = {replica.by};
   else if (std::ranges::none_of(risk.others, [&online](const identity& other) { return online.contains(other); }))
     risk.offline = risk.others;
   return risk;
@@ -73,9 +73,9 @@ expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const ide
   for (const auto& topic : topics) {
     const auto& advert = topic.info.advert.value;
     if (advert.domain != domain && std::ranges::count(of_domain.predecessors, advert.domain) == 0) continue;
-    const auto keeper = std::ranges::find(topic.keepers, member, &topic_keeping::by);
-    if (keeper == topic.keepers.end()) continue;
-    if (const auto risk = risk_of_losing(topic, *keeper, n.node->id(), online))
+    const auto replica = std::ranges::find(topic.keepers, member, &topic_keeping::by);
+    if (replica == topic.keepers.end()) continue;
+    if (const auto risk = risk_of_losing(topic, *replica, n.node->id(), online))
       list.push_back({{"topic", to_string(advert.topic)},
                       {"name", shown_name_of(topic)},
                       {"says", describe(n, *risk, "the topic " + shown_name_of(topic))}});

@@ -18,12 +18,12 @@ struct log_risk {
   std::vector<identity> offline;
 };
 
-/// Returns nothing if another replica is known to have all events of `keeper`. This node knows the progress only of its
-/// own log, and only as long as `keeper` is online.
-std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& keeper, const identity& self,
+/// Returns nothing if another replica is known to have all events of `replica`. This node knows the progress only of
+/// its own log, and only as long as `replica` is online.
+std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& replica, const identity& self,
                                        const std::set<identity>& online);
 
-/// Says in words which log `keeper` has or may have, for example "has the only full log of news".
+/// Says in words which log `replica` has or may have, for example "has the only full log of news".
 std::string describe(const node_parts& n, const log_risk& risk, const std::string& topic);
 
 /// Returns the members of a domain, or of its heir, that this node can reach. This node is among them.

@@ -1,4 +1,4 @@
-// The command `holders`: who holds how much of the node's room, and how the operator frees it.
+// The command `holders`: who holds how much of the node's capacity, and how the operator frees it.
 #include "hanse/actors/turns/internal/holdings.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"

@@ -1,4 +1,4 @@
-// Whether the node is starting, ready or ending. It keeps the node from stopping under a command.
+// The node's lifecycle: whether it is starting, ready or ending. It keeps the node from stopping under a command.
 #pragma once
 
 #include "hanse/common/tasks/tasks.hpp"

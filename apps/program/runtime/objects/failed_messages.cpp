@@ -121,10 +121,10 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
       answer["messages"].push_back(with_failed_body(std::move(item), m.body));
     }
   }
-  HANSE_TRY(const auto given_up, given_up_messages(n, engine, after, dead_letters_per_page));
+  HANSE_TRY(const auto dead_letters, given_up_messages(n, engine, after, dead_letters_per_page));
   HANSE_TRY(const auto holding, failed_objects(n, engine, after, dead_letters_per_page));
   std::map<std::uint64_t, json> by_number;
-  for (const auto& m : given_up) {
+  for (const auto& m : dead_letters) {
     by_number[m.number] = with_failed_body(describe_dead_letter(m), m.body);
     by_number[m.number]["source"] = engine;
   }

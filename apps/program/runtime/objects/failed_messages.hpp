@@ -1,4 +1,4 @@
-// The messages that a durable engine has set aside or given up, as the control socket and the client socket show them.
+// A durable engine's dead letters and other failed messages, as the control socket and the client socket show them.
 #pragma once
 
 #include "hanse/actors/given_up.hpp"
@@ -14,7 +14,7 @@ namespace hanse::app {
 nlohmann::json describe_dead_letter(const given_up_message& m);
 nlohmann::json describe_failed(const failed_object& turn);
 
-/// Returns a page of an engine's failed messages: those that were set aside, then those that were given up or hold
+/// Returns a page of an engine's failed messages: those that were set aside, then those that are dead letters or hold
 /// an object. `after` is 0 at first, and then the "continue_after" of the last page.
 control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after);
 

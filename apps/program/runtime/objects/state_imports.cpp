@@ -25,18 +25,18 @@ const past_export* export_of(const std::string& key_digest, const std::vector<pa
   return found == exports.end() ? nullptr : &*found;
 }
 
-/// Asks the engine whether a state fits its types. A program that does not know this question answers with its
+/// Asks the engine whether a state fits its types. A program that does not know this request answers with its
 /// description.
 expected<unit> check_type(node& n, const engine_entry& engine, const object_state& object) {
   const protocol_id description{"hanse.description", 1, 0};
   if (std::ranges::count(engine.protocols, description) == 0)
     return internal::check_state_types(n, engine.id, {object});
-  auto question =
+  auto request =
       note_to(n.id(), engine.id, description, shared_bytes{internal::encode_array("?", object.key, object.state)});
-  question.message.kind = message_kind::ask;
-  question.message.ttl_ms = state_check_timeout_ms;
-  if (question.message.body.size() > body_size_max) return errc::too_long;
-  if (const auto fault = n.send(std::move(question)).get().fault) return error{fault->code, fault->detail};
+  request.message.kind = message_kind::ask;
+  request.message.ttl_ms = state_check_timeout_ms;
+  if (request.message.body.size() > body_size_max) return errc::too_long;
+  if (const auto fault = n.send(std::move(request)).get().fault) return error{fault->code, fault->detail};
   return ok();
 }
 

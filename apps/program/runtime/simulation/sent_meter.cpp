@@ -48,11 +48,11 @@ void sent_meter::performs(const router&, const router_effects& effects) {
 /// The adverts of one step for one link share a frame.
 void sent_meter::count_adverts(const std::vector<advert_news>& adverts) {
   std::set<const void*> links;
-  for (const auto& news : adverts) {
+  for (const auto& update : adverts) {
     std::uint64_t size = 0;
-    for (const auto& wire : news.wires) size += encode_adverts({&wire, 1}).size() - advert_list_header_size;
-    advert_bytes_ += size * news.links.size();
-    for (const auto& link : news.links) links.insert(link.id());
+    for (const auto& wire : update.wires) size += encode_adverts({&wire, 1}).size() - advert_list_header_size;
+    advert_bytes_ += size * update.links.size();
+    for (const auto& link : update.links) links.insert(link.id());
   }
   advert_bytes_ += links.size() * (advert_list_header_size + frame_header_size + tls_meter::record_overhead);
 }

@@ -183,9 +183,9 @@ void simulated_program::answer(const channel_id& id, channel& c, const std::stri
     return c.cancelled == errc::none;
   };
   const auto input = [&](steady_time deadline) -> expected<nlohmann::json> {
-    const bool has_news = time_.wait([&] { return !c.input.empty() || c.cancelled != errc::none; }, deadline);
+    const bool is_ready = time_.wait([&] { return !c.input.empty() || c.cancelled != errc::none; }, deadline);
     world.work_for(place_.node);
-    if (c.input.empty()) return has_news ? c.cancelled : error{errc::timed_out};
+    if (c.input.empty()) return is_ready ? c.cancelled : error{errc::timed_out};
     auto line = std::move(c.input.front());
     c.input.pop_front();
     return line;

@@ -53,13 +53,13 @@ def _watch(program: int, connection: int) -> NoReturn:
     status = os.waitstatus_to_exitcode(os.waitpid(program, 0)[1])
     if -status in SIGNALS_OF_MACHINE:
         text = f"was ended by the machine: {signal.strsignal(-status)}; check its limits of memory and time, and repeat the command"
-        news = {"failed": text, "could_not_run": True}
+        report = {"failed": text, "could_not_run": True}
     else:
         text = f"has died of the signal {-status} ({signal.strsignal(-status)})" if status < 0 else f"has died with the status {status}"
-        news = {"failed": text, "place": "its death", "has_ended": True}
+        report = {"failed": text, "place": "its death", "has_ended": True}
     if status != 0:
         with contextlib.suppress(OSError):  # the run may be over
-            os.write(connection, b"0 %b\n" % json.dumps(news).encode())
+            os.write(connection, b"0 %b\n" % json.dumps(report).encode())
     os._exit(0)
 
 

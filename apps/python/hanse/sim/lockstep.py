@@ -84,8 +84,8 @@ class Simulator:
             self.tell(crashes_after=what)
             self._step(math.inf)  # the simulator closes the socket
 
-    def tell(self, **news: Any) -> None:
-        self.write(0, json.dumps(news).encode() + b"\n")
+    def tell(self, **report: Any) -> None:
+        self.write(0, json.dumps(report).encode() + b"\n")
 
     def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False, could_not_run: bool = False,
              has_ended: bool = False) -> NoReturn:
