@@ -22,7 +22,7 @@ struct party {
 /// The parties that have named one address. It is empty if the program has chosen the address, or if an actor has named
 /// itself.
 struct lineage {
-  std::vector<party> namers = {}; ///< ascending
+  std::vector<party> namers = {}; ///< the delegation chain, in ascending order
   std::uint16_t hops = 0;         ///< how many messages have followed each other since the address was first named
 
   explicit operator bool() const noexcept { return !namers.empty(); }

@@ -60,6 +60,7 @@ private:
     std::vector<outbound> messages;
     std::uint64_t after = 0; ///< for bulk: how many quick batches must go first, as they may contain the same pair
   };
+  /// The send queue of one traffic class, quick or bulk.
   struct lane {
     std::deque<batch> batches; ///< in order of arrival, none empty
     std::size_t gone = 0;      ///< messages of the first batch that were sent
