@@ -64,7 +64,7 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
     : self_(self), services_(std::move(services)), id_(wire.id), peers_(std::move(peers)),
       link_(role, sessions(role, config), config, services_->random()),
       gauge_(std::make_shared<internal::socket_gauge>(wire.fd < 0 ? internal::tcp_ends{} : internal::ends_of(wire.fd))),
-      node_key_(std::move(node_key)), recent_max_(config.recent_max) {
+      node_key_(std::move(node_key)), recent_max_(config.recent_max), drain_ms_(config.drain_ms) {
   compat::ignore_stray_errors(self_);
   note_marks(config.ours);
   if (wire.fd < 0) return;
@@ -160,28 +160,63 @@ link_actor::behavior_type link_shell::make_behavior() {
         read_from_wire(true);
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
       },
-      [this](close_link_atom, const error& why, bool graceful) {
-        if (why == errc::duplicate_link && why.detail == internal::handover_detail) {
-          is_retiring_ = true;
-          outbox_.stop_pacing();
-          if (!ended_) send_waiting();
-          return;
-        }
-        if (graceful && link_.state() == link_state::up) {
-          outbox_.stop_pacing();
-          send_waiting(true); // the last messages
-          run([&](auto& fx) { link_.finish(why, services_->now_ms(), fx); });
-        } else {
-          run([&](auto& fx) { link_.close(why, fx); });
-        }
-        if (!ended_) give_back_unsent();
-      },
+      [this](close_link_atom, const error& why, bool graceful) { close(why, graceful); },
       [this](flush_atom) {
         flush_sent_ = false;
         if (!ended_) send_waiting();
       },
       [this](drained_atom) { leave(); },
   };
+}
+
+void link_shell::close(const error& why, bool graceful) {
+  if (why == errc::duplicate_link && why.detail == internal::handover_detail) {
+    is_retiring_ = true;
+    outbox_.stop_pacing();
+    if (!ended_) send_waiting();
+    return;
+  }
+  const auto now = services_->now_ms();
+  if (stop_) { // the node's time is over, but that counts only while nothing flows
+    if (now >= backlog_.state().progress_ms + drain_ms_) run([this](auto& fx) { abandon_backlog(fx); });
+    return;
+  }
+  if (graceful && link_.state() == link_state::up) {
+    outbox_.stop_pacing();
+    if (why == errc::cancelled) stop_ = pending_stop{why, now};
+    send_waiting(true); // the last messages
+    if (why == errc::cancelled) return;
+    run([&](auto& fx) { link_.finish(why, now, fx); });
+  } else {
+    run([&](auto& fx) { link_.close(why, fx); });
+  }
+  if (!ended_) give_back_unsent();
+}
+
+/// When a link whose node stops gives up its backlog, unless that moves before.
+time_ms link_shell::stop_deadline() const {
+  const bool is_all_written = outbox_.empty() && link_.pending() == 0;
+  const auto silence_ms = internal::stop_silence_ms + 4 * link_.metrics().rtt_us / 1000;
+  return std::max(stop_->began_ms + (is_all_written ? std::min(silence_ms, drain_ms_) : drain_ms_),
+                  backlog_.state().progress_ms + drain_ms_);
+}
+
+/// Says goodbye only when the peer has read the backlog. The system would drop what it has buffered as soon as anything
+/// arrives at the closed socket.
+void link_shell::finish_stop_if_due(link_effects& effects) {
+  if (!stop_) return;
+  ask_receipt_if_due(effects);
+  const auto now = services_->now_ms();
+  if (backlog_.state().backlog_bytes == 0)
+    link_.finish(std::exchange(stop_, std::nullopt)->why, now, effects);
+  else if (link_.state() != link_state::up || now >= stop_deadline())
+    abandon_backlog(effects);
+}
+
+void link_shell::abandon_backlog(link_effects& effects) {
+  services_->log(log_level::warning, "stopped_with_undelivered_messages",
+                 {{"peer", to_short_string(peer_)}, {"bytes", std::to_string(backlog_.state().backlog_bytes)}});
+  link_.close(std::exchange(stop_, std::nullopt)->why, effects);
 }
 
 /// Gives the machine an input, and performs the effects.
@@ -256,7 +291,23 @@ bool link_shell::is_output_full() {
 void link_shell::ask_receipt_if_due(link_effects& effects) {
   if (link_.state() != link_state::up) return;
   const auto now = services_->now_ms();
-  if (const auto receipt = backlog_.receipt_to_ask(now)) link_.ask_receipt(receipt, effects);
+  if (const auto receipt = backlog_.receipt_to_ask(now, stop_.has_value())) link_.ask_receipt(receipt, effects);
+  link_.flush(now, effects);
+}
+
+/// Counts the messages that have arrived, and tells the peer that its slow frame is arriving.
+void link_shell::follow_input(link_effects& effects, time_ms now) {
+  const auto size = link_.metrics().bytes_in - heard_bytes_;
+  if (size == 0) return;
+  heard_bytes_ += size;
+  const auto is_large = [](const shared_bytes& payload) { return payload.size() >= bulk_message_min; };
+  if (!effects.data.empty()) backlog_.heard(std::ranges::any_of(effects.data, is_large), now);
+  const bool is_incomplete = link_.reader().buffered() > 0 || link_.session().partial();
+  if (!is_incomplete || !effects.data.empty() || !effects.adverts.empty()) backlog_.frame_ended();
+  if (!is_incomplete || !backlog_.frame_grew(size, now)) return;
+  gauge_->congested_ms = now;
+  if (link_.state() != link_state::up || is_output_full()) return; // then the peer sees this side's own transfer
+  link_.ask_receipt(internal::frame_report_ping, effects);
   link_.flush(now, effects);
 }
 
@@ -265,11 +316,7 @@ void link_shell::follow_backlog(link_effects& effects) {
   const auto now = services_->now_ms();
   const auto& measured = link_.metrics();
   backlog_.set_waiting(outbox_.size_bytes(), outbox_.oldest_ms());
-  if (std::exchange(heard_bytes_, measured.bytes_in) != measured.bytes_in) {
-    const auto is_large = [](const shared_bytes& payload) { return payload.size() >= bulk_message_min; };
-    const bool has_stepped = std::exchange(heard_step_ms_, link_.frame_step_ms()) != link_.frame_step_ms();
-    backlog_.heard(has_stepped || std::ranges::any_of(effects.data, is_large), now);
-  }
+  follow_input(effects, now);
   for (const auto receipt : effects.receipts) backlog_.confirmed(receipt, now);
   if (!effects.receipts.empty()) ask_receipt_if_due(effects);
   if (measured.rtt_samples > 0) backlog_.sample_round_trip(measured.rtt_us / 1000);
@@ -278,6 +325,7 @@ void link_shell::follow_backlog(link_effects& effects) {
   auto path = backlog_.state();
   path.takes_wide_streams = takes_wide_streams_;
   gauge_->set(path);
+  if (path.progress_ms == now && path.unread_since_ms <= now - internal::backlog_age_ms) gauge_->congested_ms = now;
 }
 
 /// Sends the next payload if the socket accepts it. The mailbox is read between payloads, so that small messages and
@@ -361,6 +409,7 @@ void link_shell::perform(link_effects& effects) {
   count_unsent();
   follow_backlog(effects);
   hand_over_if_due(effects);
+  finish_stop_if_due(effects);
   if (effects.up) {
     up_ = true;
     peer_ = effects.up->peer;
@@ -642,7 +691,8 @@ void link_shell::write_to_socket(bytes& data) {
 void link_shell::schedule_tick(time_ms now) {
   if (ended_) return;
   const bool is_busy = (up_ && has_news()) || (packets_ && packets_->is_watching());
-  const auto due = is_busy ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
+  auto due = is_busy ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
+  if (stop_) due = std::min(due, stop_deadline());
   // A link ticks every few seconds. So it needs no waking when the clock jumps, but notices that for the other actors.
   timer_.set(self_, due, now, [this] {
     services_->jumps.look(services_->now_ms());

@@ -96,7 +96,12 @@ private:
   bool is_output_full();
   void send_waiting(bool at_any_rate = false);
   void ask_receipt_if_due(link_effects& effects);
+  void follow_input(link_effects& effects, time_ms now);
   void follow_backlog(link_effects& effects);
+  void close(const error& why, bool graceful);
+  time_ms stop_deadline() const;
+  void finish_stop_if_due(link_effects& effects);
+  void abandon_backlog(link_effects& effects);
   template <class F>
   void run(F input);
   void perform(link_effects& effects);
@@ -159,7 +164,6 @@ private:
   internal::link_backlog backlog_;
   const std::shared_ptr<internal::socket_gauge> gauge_;
   std::uint64_t heard_bytes_ = 0;   ///< that the backlog knows of
-  time_ms heard_step_ms_ = 0;       ///< likewise, the last step of a long frame
   bool takes_wide_streams_ = false; ///< the peer does
   std::optional<key_pair> node_key_;
   delegation_cache issued_, verified_; ///< of our engines, and of the peer's
@@ -181,6 +185,14 @@ private:
   std::uint64_t measured_messages_ = 0;
   bool reads_unsigned_ = false; ///< the peer does
   bool was_busy_ = true;        ///< before the last report; then one more shows that the link is idle
+
+  /// The node stops, and the link stays up until the peer has read its backlog.
+  struct pending_stop {
+    error why;
+    time_ms began_ms = 0;
+  };
+  std::optional<pending_stop> stop_;
+  const time_ms drain_ms_;
 
   internal::link_marks marks_; ///< `takes_over` ends with the handover
   bool is_retiring_ = false;   ///< a direct link takes over from this one

@@ -1,6 +1,8 @@
 // The receiving half of the link machine, and how a link ends. Sending is in link_sending.cpp.
 #include "hanse/transport/link/link.hpp"
 
+#include "hanse/transport/link/link_backlog.hpp"
+
 #include <algorithm>
 
 namespace hanse {
@@ -11,8 +13,6 @@ namespace {
 constexpr std::size_t read_chunk = 64 * 1024;
 // Room per read of the session: one record at most.
 constexpr std::size_t read_max = 16 * 1024;
-// How long a node that stops waits for a silent peer, beyond some round trips, once the system has all its bytes.
-constexpr time_ms stop_silence_ms = 500;
 // A longer round trip measures nothing. The machine has probably slept, and the peer's clock would seem to be wrong.
 constexpr time_ms sample_span_max_ms = clock_skew_max_ms / 2;
 
@@ -142,6 +142,7 @@ void link::on_payload(byte_view payload, std::vector<shared_bytes>& into, link_e
 void link::on_ping(byte_view payload, link_effects& fx) {
   if (payload.size() != sizeof(ping_bytes)) return refuse({errc::bad_value, "ping"}, fx);
   fx.has_last_message |= decode_ping(payload) == internal::last_message_ping;
+  if (decode_ping(payload) == internal::frame_report_ping) fx.receipts.push_back(internal::frame_report_receipt);
   // Until the first pong, the age of the link bounds the error. So even the first messages do not expire by a wrong
   // clock.
   if (tells_time_ && !metrics_.clock_ahead_ms && now_ - started_ <= sample_span_max_ms)
@@ -245,7 +246,7 @@ void link::note_partial() {
 
 /// The peer's pings wait behind its long frame, and so it gets no pongs. It has to hear from this side all the same.
 time_ms link::sign_of_life_at() const noexcept {
-  return partial_since_ ? last_output_ + config_.ping_ms : UINT64_MAX;
+  return partial_since_ && reading_ ? last_output_ + config_.ping_ms : UINT64_MAX;
 }
 
 /// Only one side should send pings on a quiet link. So the accepting side begins a fifth later, and a side that gets
@@ -289,7 +290,8 @@ void link::tick(time_ms now, link_effects& fx) {
     encrypt_pending(fx);
     plain_ = bytes{}; // an idle link frees its buffer
   } else if (state_ == link_state::up && now >= sign_of_life_at()) {
-    put(frame_kind::ping, encode_ping(0), fx); // its late answer measures nothing, and does not count as lost
+    // Its late answer measures nothing, and does not count as lost.
+    put(frame_kind::ping, encode_ping(internal::frame_report_ping), fx);
     encrypt_pending(fx);
   }
   account(before, fx);
@@ -301,7 +303,8 @@ time_ms link::next_timer() const noexcept {
     return started_ + config_.handshake_ms;
   case link_state::draining:
     if (drain_why_ != errc::cancelled || unwritten_ > 0) return drain_until_;
-    return std::min(drain_until_, std::max(last_input_, last_written_) + stop_silence_ms + 4 * metrics_.rtt_us / 1000);
+    return std::min(drain_until_,
+                    std::max(last_input_, last_written_) + internal::stop_silence_ms + 4 * metrics_.rtt_us / 1000);
   case link_state::up:
     break;
   default:

@@ -16,8 +16,9 @@ void link_backlog::sent(std::size_t size, time_ms posted_ms) {
   open_.posted_ms = std::min(open_.posted_ms, posted_ms);
 }
 
-std::uint64_t link_backlog::receipt_to_ask(time_ms now) {
-  if (open_.size < receipt_bytes_min || now < asked_ms_ + receipt_gap_ms || awaited_.size() == receipts_max) return 0;
+std::uint64_t link_backlog::receipt_to_ask(time_ms now, bool is_last) {
+  const bool is_too_soon = !is_last && now < asked_ms_ + receipt_gap_ms;
+  if (open_.size < receipt_bytes_min || is_too_soon || awaited_.size() == receipts_max) return 0;
   asked_ms_ = open_.asked_ms = now;
   awaited_bytes_ += open_.size;
   awaited_.push_back(std::exchange(open_, {}));
@@ -25,7 +26,9 @@ std::uint64_t link_backlog::receipt_to_ask(time_ms now) {
 }
 
 void link_backlog::confirmed(std::uint64_t receipt, time_ms now) {
+  if (receipt == frame_report_receipt && awaited_bytes_ + open_.size >= receipt_bytes_min) progress_ms_ = now;
   if (receipt < first_receipt_ || receipt - first_receipt_ >= awaited_.size()) return;
+  heard(false, now);
   if (carried_ms_ > rate_memory_ms) {
     carried_bytes_ /= 2;
     carried_ms_ /= 2;
@@ -47,6 +50,19 @@ void link_backlog::remove_first(std::size_t count) {
 void link_backlog::heard(bool is_bulk, time_ms now) {
   const auto since_ms = std::min(waiting_.posted_ms, awaited_.empty() ? UINT64_MAX : awaited_.front().asked_ms);
   if (is_bulk || (since_ms <= now && now - since_ms >= backlog_age_ms)) progress_ms_ = now;
+}
+
+bool link_backlog::frame_grew(std::uint64_t size, time_ms now) {
+  if (report_at_ms_ == 0) {
+    report_at_ms_ = now + slow_frame_ms;
+    unreported_bytes_ = 0;
+  }
+  unreported_bytes_ += size;
+  if (now < report_at_ms_ || unreported_bytes_ < frame_report_bytes_min) return false;
+  report_at_ms_ = now + frame_report_gap_ms;
+  unreported_bytes_ = 0;
+  progress_ms_ = now;
+  return true;
 }
 
 void link_backlog::set_waiting(std::size_t size, time_ms oldest_ms) {

@@ -27,6 +27,7 @@ public:
   const tcp_ends& ends() const noexcept { return ends_; }
 
   std::atomic<bool> sends_small_packets{false}; ///< the path drops large ones; see black_holes.hpp
+  std::atomic<time_ms> congested_ms{0};         ///< when the link last moved data that small messages had to wait for
 
 private:
   const tcp_ends ends_;

@@ -39,6 +39,22 @@ TEST_CASE("a few small messages need no receipt, and input shows progress only w
   CHECK(backlog.state().progress_ms == 5000 + backlog_age_ms);
 }
 
+TEST_CASE("the receiver of a slow frame reports it, and a report is progress only for a sender with a backlog") {
+  link_backlog receiver, sender;
+  CHECK_FALSE(receiver.frame_grew(1400, 1000));
+  CHECK(receiver.frame_grew(1400, 1000 + slow_frame_ms));
+  CHECK_FALSE(receiver.frame_grew(1, 9000)); // a trickle
+  CHECK(receiver.state().progress_ms == 1000 + slow_frame_ms);
+  receiver.frame_ended();
+  CHECK_FALSE(receiver.frame_grew(1400, 9000));
+
+  sender.confirmed(frame_report_receipt, 1000);
+  CHECK(sender.state().progress_ms == 0);
+  sender.sent(100'000, 1000);
+  sender.confirmed(frame_report_receipt, 1300);
+  CHECK(sender.state().progress_ms == 1300);
+}
+
 TEST_CASE("a peer that withholds receipts holds back timers and takes memory only within limits") {
   link_backlog backlog;
   std::size_t asked = 0;
