@@ -4,6 +4,7 @@
 #include "hanse/protocols/unicast/internal/reliable_sender.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 
 #include <algorithm>
 
@@ -92,15 +93,20 @@ std::uint32_t reliable_sender::ttl_for(const envelope& message, time_ms now) {
 }
 
 /// The expiry must be final when a message is accepted, because later messages name it in their dependencies. So it
-/// allows for a link that becomes four times slower.
+/// allows for a link that becomes much slower. No message depends on the chunk of a session, and a chunk that expires
+/// ends its session, so chunks allow for any link.
 std::uint32_t reliable_sender::ttl_for(out_stream* s, const envelope& message, time_ms now) const {
   if (!message.transport.patient || !config_.path_to) return message.ttl_ms;
   constexpr std::size_t envelope_bytes = 256;
   const auto path = s ? path_of(*s, now) : config_.path_to(message.destination);
   const auto ahead = path.backlog_bytes + (s ? s->bytes + s->live * envelope_bytes : 0);
-  const auto rate = path.bytes_per_s == 0 ? assumed_bytes_per_s : path.bytes_per_s / 4 + 1;
+  const bool is_chunk = message.protocol.name == session_protocol().name;
+  const auto shared_rate = std::max(path.bytes_per_s / shared_line_factor, assumed_bytes_per_s);
+  const auto usual_rate = path.bytes_per_s == 0 ? shared_rate : std::min(shared_rate, path.bytes_per_s / 4 + 1);
+  const auto rate = is_chunk ? std::min(usual_rate, slowest_bytes_per_s) : usual_rate;
   const auto needed_ms = message.ttl_ms / 2 + 1000 * (ahead + message.body.size()) / rate;
-  return std::max(message.ttl_ms, static_cast<std::uint32_t>(std::min<time_ms>(needed_ms, raised_ttl_max_ms)));
+  const auto raised_ms = std::min<time_ms>(needed_ms, is_chunk ? ttl_max_ms : raised_ttl_max_ms);
+  return std::max(message.ttl_ms, static_cast<std::uint32_t>(raised_ms));
 }
 
 expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_effects& out, const account& to,
@@ -118,8 +124,7 @@ expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_ef
   auto& s = it != streams_.end() ? it->second : open(key, message.id, to.node, now);
   const auto seq = s.end();
   out_message m;
-  if (const auto ttl_ms = ttl_for(&s, message, now); ttl_ms != message.ttl_ms)
-    m.patience_ms = std::exchange(message.ttl_ms, ttl_ms);
+  if (message.transport.patient) m.patience_ms = std::exchange(message.ttl_ms, ttl_for(&s, message, now));
   m.expires_ms = message.expires_ms();
   m.accepted_ms = m.sent_ms = now;
   m.size = static_cast<std::uint32_t>(message.body.size());
@@ -350,7 +355,8 @@ void reliable_sender::audit(time_ms now) const {
       assert_that(m.message->stream->epoch == s.epoch && m.message->stream->seq == seq,
                   "a message carries its place in the stream");
       assert_that(is_sent == (seq < s.next_tx), "a stream transmits its messages in order");
-      assert_that(s.expiry_at != 0 && s.expiry_at <= m.expires_ms, "a stream notices when a message expires");
+      assert_that(s.expiry_at != 0 && s.expiry_at <= std::max(m.expires_ms, now + late_ack_poll_ms),
+                  "a stream notices when a message expires");
       assert_that(!is_sent || s.retry_at != 0, "a message in flight will be retransmitted");
       ++live;
       charged += m.charge;

@@ -36,6 +36,13 @@ bool may_have_late_ack(const out_stream& s, const out_message& m, const reliable
          s.no_news_ms < m.link_ms;
 }
 
+/// Whether the outcome of an expired message may still wait behind the destination's transfers. A recent ack that says
+/// "still held" shows that the link is not to blame, but the engine.
+bool may_have_late_outcome(const out_stream& s, const out_message& m, const reliable_config& config) {
+  if (m.state == out_state::held) return s.no_news_ms + 2 * time_ms{config.rto_max_ms} < m.expires_ms;
+  return m.state == out_state::in_flight;
+}
+
 } // namespace
 
 /// Ends a live message for good. errc::none confirms it.
@@ -116,7 +123,10 @@ bool reliable_sender::take_ack(out_stream& s, const unicast_ack& ack, time_ms no
         s.proof_ms = std::max(s.proof_ms, m.sent_ms);
     }
     progress |= settled;
-    if (settled)
+    // A late copy may have met a destination that has handled and forgotten the first one.
+    if (failed && error_of->code == errc::expired && m.transmissions > 1 && now >= m.expires_ms)
+      finish(s, m, out_state::settled, {errc::timed_out, "not acknowledged"}, out);
+    else if (settled)
       settle(s, seq, failed ? error_of->code : errc::none, out);
     else // no longer held: the destination crashed, or the ack is old; at worst it is sent once too often
       m.state = held ? out_state::held : out_state::in_flight;
@@ -251,10 +261,15 @@ void reliable_sender::retry(out_stream& s, time_ms now, unicast_effects& out) {
   arm_retry(s, now);
 }
 
-/// When a message is given up, unless its destination or its link shows progress before.
+/// When a message is given up, unless its destination or its link shows progress before. The expiry limits only when
+/// the destination may deliver a patient message. The ack may come later, behind a transfer in the other direction.
 time_ms reliable_sender::deadline_of(out_stream& s, const out_message& m, time_ms now) const {
   if (m.patience_ms == 0) return m.expires_ms;
-  return std::min(m.expires_ms, std::max({m.accepted_ms, s.heard_ms, path_of(s, now).progress_ms}) + m.patience_ms);
+  const auto progress_ms = path_of(s, now).progress_ms;
+  if (now < m.expires_ms)
+    return std::min(m.expires_ms, std::max({m.accepted_ms, s.heard_ms, progress_ms}) + m.patience_ms);
+  if (progress_ms == 0 || !may_have_late_outcome(s, m, config_)) return m.expires_ms;
+  return std::min({progress_ms + m.patience_ms, m.accepted_ms + raised_ttl_max_ms, now + late_ack_poll_ms});
 }
 
 /// Fails expired messages, and finds the next expiry.
@@ -362,7 +377,9 @@ void reliable_sender::give_up(const stream_key& key, message_id id, const error&
   const auto* m = find(key, id);
   if (!m) return;
   auto& s = streams_.at(key);
+  const bool is_raised = m->patience_ms != 0 && m->message->ttl_ms > m->patience_ms;
   finish(s, s.at(m->message->stream->seq), out_state::abandoned, why, out);
+  std::get<unicast_failed>(out.back()).is_early = is_raised; // or its copy would keep the node dialling for long
   go_on(s, now, out);
   schedule(s, now);
 }

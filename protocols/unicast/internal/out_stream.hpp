@@ -26,7 +26,7 @@ struct out_message {
   std::uint32_t looked_at = 0; ///< the entries of `past` before this index were checked
   time_ms expires_ms = 0;
   time_ms accepted_ms = 0;
-  std::uint32_t patience_ms = 0; ///< if its ttl was raised, the original one
+  std::uint32_t patience_ms = 0; ///< if it is patient, its ttl before that was raised
   time_ms sent_ms = 0;           ///< of the last transmission; before the first, of `send`
   time_ms link_ms = 0;           ///< by then, a link has got the last copy; 0: not known yet
   std::uint64_t order = 0;       ///< among all messages of its engine

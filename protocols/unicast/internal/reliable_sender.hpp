@@ -16,6 +16,12 @@ inline constexpr std::size_t large_message_bytes = 4096; ///< from this size on,
 
 /// What a patient message's ttl allows for on a link whose rate is not known yet: half of 64 kbit/s.
 inline constexpr std::uint64_t assumed_bytes_per_s = 4000;
+/// By this factor, a known rate may fall when other links begin to share the line. Larger: after a crash, messages wait
+/// longer for those that were in its backlog.
+inline constexpr std::uint64_t shared_line_factor = 32;
+/// What the chunks of a session allow for. A link that carries less ends, because its frames take too long.
+inline constexpr std::uint64_t slowest_bytes_per_s = 800;
+inline constexpr time_ms late_ack_poll_ms = 1000; ///< how often a stream looks at an expired message that it waits for
 /// The most that a ttl is raised to. If the sender crashes, a message that depends on this one may wait so long.
 inline constexpr std::uint32_t raised_ttl_max_ms = 1'200'000;
 
