@@ -20,6 +20,7 @@
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine/sessions/own_system.hpp"
+#include "hanse/actors/engine/sessions/session_table.hpp"
 #include "hanse/actors/lan/internal/lan_beacon.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
@@ -264,6 +265,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   core->allow_private =
       options.allow_private.value_or(!options.lan.empty() || are_private(reached_at, transports.known));
   pool.addresses.private_ranges = core->allow_private;
+  const auto link_timeout_ms = tuning.link.dead_ms;
   t.link = std::move(tuning.link);
   t.link.self = self;
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
@@ -301,6 +303,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->parts_->own(transports);
   core->catalog = std::make_shared<internal::engine_catalog>();
   HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes));
+  if (core->sessions) core->sessions->set_link_timeout(link_timeout_ms);
   if (loaded) loaded->add_node(core);
 
   node_advert advert{

@@ -21,9 +21,8 @@ public:
   piece_sender(caf::actor_config& config, piece_outlet outlet, post pattern, shared_bytes arguments, callback done,
                bool is_reliable)
       : compat::proxy(config), outlet_(std::move(outlet)), pattern_(std::move(pattern)),
-        arguments_(std::move(arguments)), done_(std::move(done)),
-        deadline_ms_(outlet_.services->now_ms() + std::max<time_ms>(pattern_.message.ttl_ms, piece_timeout_ms)),
-        repeats_until_ms_(is_reliable ? outlet_.services->now_ms() + pattern_.message.ttl_ms : 0) {
+        arguments_(std::move(arguments)), done_(std::move(done)), is_reliable_(is_reliable),
+        advanced_ms_(outlet_.services->now_ms()) {
     outlet_.services->random().fill(transfer_.bytes);
   }
 
@@ -39,9 +38,9 @@ public:
     for (const auto& a : what->payload.get_as<std::vector<answer>>(0)) {
       if (a.token / count() != attempt_) continue;
       --under_way_;
-      if (a.fault && is_outage(a.fault->code) && outlet_.services->now_ms() < repeats_until_ms_) {
+      if (a.fault && is_outage(a.fault->code) && may_begin_again()) {
         begin_again();
-      } else if (a.fault && a.fault->code == errc::queue_full && outlet_.services->now_ms() < deadline_ms_) {
+      } else if (a.fault && a.fault->code == errc::queue_full && may_wait_for_room(a.node)) {
         unsent_.push_back(a.token % count());
         if (under_way_ == 0) wait_for_capacity();
       } else if (a.fault) {
@@ -49,6 +48,7 @@ public:
       } else if (unsent_.empty() && under_way_ == 0) {
         finish(transfer_, host);
       } else {
+        note_advance();
         send_more(a.node, host);
       }
     }
@@ -62,6 +62,25 @@ private:
 
   static bool is_outage(errc code) {
     return code == errc::unreachable || code == errc::link_closed || code == errc::no_address;
+  }
+
+  /// Pieces that an earlier attempt has delivered do not count, or a link that keeps breaking would never end this.
+  void note_advance() {
+    const auto confirmed = count() - unsent_.size() - under_way_;
+    if (confirmed <= most_confirmed_ || !pattern_.message.transport.patient) return;
+    most_confirmed_ = confirmed;
+    advanced_ms_ = outlet_.services->now_ms();
+  }
+
+  bool may_begin_again() const {
+    return is_reliable_ && outlet_.services->now_ms() < advanced_ms_ + pattern_.message.ttl_ms;
+  }
+
+  /// The message that takes the room at `peer` may itself still be on its way.
+  bool may_wait_for_room(const identity& peer) const {
+    const auto progress_ms = pattern_.message.transport.patient ? outlet_.services->path_to(peer).progress_ms : 0;
+    const auto since_ms = std::clamp(progress_ms, advanced_ms_, advanced_ms_ + piece_timeout_max_ms);
+    return outlet_.services->now_ms() < since_ms + std::max<time_ms>(pattern_.message.ttl_ms, piece_timeout_ms);
   }
 
   /// Returns the numbers of all pieces, of which the last is sent first, and then the others in their order.
@@ -117,7 +136,9 @@ private:
   const post pattern_;
   const shared_bytes arguments_;
   const callback done_;
-  const time_ms deadline_ms_, repeats_until_ms_;
+  const bool is_reliable_;
+  time_ms advanced_ms_; ///< when the transfer began, or last got further than before
+  std::size_t most_confirmed_ = 0;
   std::atomic<std::uint64_t> attempt_{0}; ///< answers to earlier attempts do not count
   reference transfer_;
   std::vector<std::size_t> unsent_ = all_pieces(); ///< the next one is at the end
@@ -238,9 +259,14 @@ expected<piece_store::whole> piece_store::take(const reference& transfer) {
   return message;
 }
 
-bool piece_store::sweep(time_ms now) {
+bool piece_store::sweep(time_ms now, const std::function<time_ms(const identity&)>& progress_of) {
   const std::lock_guard guard{mutex_};
-  std::erase_if(transfers_, [now](const auto& t) { return t.second.expires_ms <= now; });
+  std::erase_if(transfers_, [&](const auto& named) {
+    const auto& t = named.second;
+    if (now < t.expires_ms) return false;
+    return !progress_of ||
+           now >= std::min(progress_of(t.room->peer) + piece_timeout_ms, t.last_piece_ms + piece_timeout_max_ms);
+  });
   return !transfers_.empty();
 }
 

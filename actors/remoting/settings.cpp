@@ -4,6 +4,21 @@
 #include <caf/config_option_adder.hpp>
 
 namespace hanse::internal {
+namespace {
+
+/// The longest silence that CAF's middleman accepts by default. It checks its timeout of 30 s at each heartbeat, every
+/// 10 s.
+constexpr time_ms middleman_silence_ms = 40'000;
+
+void set_timeout(link_config& link, time_ms silence_ms) {
+  link.dead_ms = silence_ms;
+  link.ping_ms = std::min(link.ping_ms, link.dead_ms / 3);
+  // A peer that stands still neither reads, nor finishes the frame that it has begun.
+  link.stall_ms = std::max(link.stall_ms, link.dead_ms);
+  link.frame_ms = std::max(link.frame_ms, link.dead_ms);
+}
+
+} // namespace
 
 void add_remoting_options(caf::actor_system_config& config) {
   if (config.custom_options().qualified_name_lookup("hanse", "own-peers")) return; // it was loaded before
@@ -30,16 +45,14 @@ void add_remoting_options(caf::actor_system_config& config) {
 expected<unit> apply_remoting_settings(const caf::actor_system& system, node_tuning& tuning) {
   given_settings given{system};
   if (tuning.own_peers.empty()) given.take("hanse.own-peers", tuning.own_peers);
+  auto& link = tuning.link;
   if (caf::timespan timeout; given.take("caf.middleman.connection-timeout", timeout)) {
     using namespace std::chrono_literals;
     if (timeout != 0s && timeout < 100ms)
       return error{errc::bad_config, "caf.middleman.connection-timeout: expected at least 100 ms, or 0"};
-    auto& link = tuning.link;
-    link.dead_ms = static_cast<time_ms>((timeout == 0s ? 24h : std::min<caf::timespan>(timeout, 24h)) / 1ms);
-    link.ping_ms = std::min(link.ping_ms, link.dead_ms / 3);
-    // A peer that stands still neither reads, nor finishes the frame that it has begun.
-    link.stall_ms = std::max(link.stall_ms, link.dead_ms);
-    link.frame_ms = std::max(link.frame_ms, link.dead_ms);
+    set_timeout(link, static_cast<time_ms>((timeout == 0s ? 24h : std::min<caf::timespan>(timeout, 24h)) / 1ms));
+  } else if (link.dead_ms == link_config{}.dead_ms) { // otherwise, the program has chosen its heartbeat
+    set_timeout(link, middleman_silence_ms);
   }
   return given.check();
 }

@@ -228,6 +228,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         run([&] { router_.unsent(std::move(messages), why); });
       },
       [this](link_measured_atom, link_id link, const link_metrics& measured, const link_load& load) {
+        note_congestion(link);
         run([&] { router_.link_measured(link, measured, load); });
       },
       [this](misbehaved_atom, const identity& node) {
@@ -437,8 +438,7 @@ void router_shell::finish() {
                                         caf::make_message(routes_changed_atom_v), self_->context());
     });
   }
-  auto next_ms = router_.next_timer();
-  if (stop_by_ms_) next_ms = std::min(next_ms.value_or(UINT64_MAX), *stop_by_ms_);
+  const auto next_ms = router_.next_timer();
   timer_.set(self_, services_->jumps, next_ms, services_->now_ms(), [this] { run([this] { router_.tick(); }); });
   if (is_stopping_) go_on_stopping();
 }
@@ -575,11 +575,20 @@ void router_shell::report(const pool_effects::dial_failure& failure) {
                  {{"peer", to_short_string(peer)}, {"address", address}, {"reason", to_string(why)}});
 }
 
+/// Handles and their holds wait on a congested link, so the node's references must wait for them.
+void router_shell::note_congestion(link_id link) {
+  const auto peer = router_.connections().peer_of(link);
+  const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(peer ? router_.gauge_of(*peer) : nullptr);
+  const auto core = gauge && gauge->congested_ms != 0 ? core_.lock() : nullptr;
+  if (core && core->proxies) core->proxies->note_congestion(gauge->congested_ms);
+}
+
 void router_shell::close_link(const pool_effects::closing& link) {
   compat::send(self_, transport_, close_link_atom_v, link.link, link.why, link.graceful);
-  if (!stop_by_ms_ || !link.graceful) return;
+  if (!is_stopping_ || !router_.known().options().replaces_middleman || !link.graceful) return;
   // A peer that stands still never says goodbye, and must not make the stop last longer.
-  const auto left = std::chrono::milliseconds{*stop_by_ms_ - std::min(*stop_by_ms_, services_->now_ms())};
+  const auto deadline = router_.stop_deadline();
+  const auto left = std::chrono::milliseconds{deadline - std::min(deadline, services_->now_ms())};
   auto& clock = self_->home_system().clock();
   clock.schedule_message(clock.now() + left + last_words,
                          caf::weak_actor_ptr{caf::actor_cast<caf::actor_control_block*>(transport_)},
@@ -591,18 +600,19 @@ void router_shell::close_link(const pool_effects::closing& link) {
 /// wait for the other's acknowledgements.
 void router_shell::begin_stop() {
   if (std::exchange(is_stopping_, true)) return;
-  if (!sessions_) return router_.wind_down();
-  stop_by_ms_ = services_->now_ms() + stop_patience_ms + down_after_ms;
+  router_.begin_stop();
+  if (!sessions_) router_.wind_down();
 }
 
 void router_shell::go_on_stopping() {
-  const bool is_late = stop_by_ms_ && services_->now_ms() >= *stop_by_ms_;
+  if (const auto core = router_.is_stop_extended() ? core_.lock() : nullptr; core && core->proxies)
+    core->proxies->is_draining = true;
   if (!sessions_) { // there were none, or they have been closed below
-    if (is_late || router_.may_stop(!posts_->empty())) stop();
+    if (router_.may_stop(!posts_->empty())) stop();
     return;
   }
   const bool is_busy = sessions_->is_busy();
-  if (is_busy && !is_late) return;
+  if (is_busy && !router_.is_stop_overdue()) return;
   if (is_busy) services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"in", "sessions"}});
   run([this, closing = std::exchange(sessions_, nullptr)] {
     closing->close(self_->context());

@@ -62,6 +62,7 @@ private:
   void ask_to_dial_later(const identity& member, const std::string& protocol);
   void report(const identity& engine, const engine_backlog& backlog);
   void report(const pool_effects::dial_failure& failure);
+  void note_congestion(link_id link);
   void close_link(const pool_effects::closing& link);
   void begin_stop();
   void go_on_stopping();
@@ -82,7 +83,6 @@ private:
   std::vector<identity> engines_with_records_;         ///< see `show_resharding_records`
   std::map<link_id, caf::actor_id> refused_links_;
   std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
-  std::optional<time_ms> stop_by_ms_; ///< with hanse::remoting
   bool is_stopping_ = false, has_stopped_ = false;
   tick_timer timer_;
 };

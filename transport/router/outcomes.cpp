@@ -9,6 +9,7 @@ namespace hanse::internal::outcomes {
 void settle(router_parts& r, message_id id, answer&& a) {
   const auto request = r.requests.settle(id, a);
   if (!request) return;
+  if (!a.fault && extends_stop(r, *request)) r.stop.confirmed(request->handed_to, r.now());
   if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
   r.groups.ended(request->group, request->member, std::move(a), request->may_be_handled);
   sending::send_copies(r); // the group may try its next member

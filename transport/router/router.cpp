@@ -67,9 +67,12 @@ static void tend(router_parts& r) {
     (void)placing::remove_engine(r, engine, {errc::engine_down, "no other node holds a handle to it"});
 }
 
-/// In place of the middleman, the last messages outlast a broken connection as any others do.
-static time_ms stop_deadline(const router_parts& r) {
-  return r.wound_down_ms + stop_patience_ms + (r.replaces_middleman() ? down_after_ms : 0);
+/// Gives a stop whose time is over more of it if its messages have moved.
+static void extend_stop(router_parts& r) {
+  if (!r.stop.has_begun() || r.now() < r.stop.deadline_ms()) return;
+  for (const auto id : r.requests.all())
+    if (const auto& request = *r.requests.get(id); extends_stop(r, request))
+      r.stop.extend_for(request.handed_to, path_to(r, request.handed_to).progress_ms);
 }
 
 } // namespace internal
@@ -117,6 +120,7 @@ router_effects router::finish() {
   linking::renew_ids(r);
   persist_ids(r); // after the last id was taken
   linking::prepare_links(r);
+  extend_stop(r);
   audit(r);
   return std::move(r.scope.out); // this leaves its containers empty
 }
@@ -140,7 +144,7 @@ std::optional<time_ms> router::next_timer() const {
   if (r.waiting.holds_early(internal::early_for::engine)) by(r.started_ms + hosting_patience_ms);
   if (r.requests.size() > 0 || r.watched.needs_tending() || r.watchers.waits() || r.flow.holds_any())
     by(r.tended_ms + router_tend_ms);
-  if (r.is_stopping()) by(internal::stop_deadline(r));
+  if (r.stop.has_begun()) by(r.stop.deadline_ms());
   if (r.is_stopping() && r.backlogs.owes_outcomes()) by(r.now() + internal::backlog_poll_ms);
   if (r.ids.replays().size() > 0 || !r.idempotent.empty()) by(r.swept_ms + replay_sweep_ms);
   return due == UINT64_MAX ? std::nullopt : std::optional{due};
@@ -384,9 +388,28 @@ expected<unit> router::set_trust(const identity& id, std::uint8_t trust) {
 
 // --- the stop ---
 
+/// In place of the middleman, the last messages outlast a broken connection as any others do.
+void router::begin_stop() {
+  auto& r = *parts_;
+  r.stop.begin(r.now(), stop_patience_ms + (r.replaces_middleman() ? down_after_ms : 0));
+}
+
+time_ms router::stop_deadline() const noexcept {
+  return parts_->stop.deadline_ms();
+}
+
+bool router::is_stop_overdue() const noexcept {
+  return parts_->stop.has_begun() && parts_->now() >= parts_->stop.deadline_ms();
+}
+
+bool router::is_stop_extended() const noexcept {
+  return parts_->stop.is_extended(parts_->now());
+}
+
 void router::wind_down() {
   auto& r = *parts_;
-  r.wound_down_ms = r.now();
+  if (!r.stop.has_begun()) begin_stop();
+  r.has_wound_down = true;
   r.streams.wind_down();
   r.flow.wind_down();
   internal::sending::send_held(r, r.flow.take({}, r.now()));
@@ -395,7 +418,7 @@ void router::wind_down() {
 bool router::may_stop(bool posts_wait) const {
   const auto& r = *parts_;
   if (!r.is_stopping()) return false;
-  if (r.now() >= internal::stop_deadline(r)) return true;
+  if (is_stop_overdue()) return true;
   return !posts_wait && streams().open == 0 && !r.backlogs.owes_outcomes() && !r.waiting.lacks_ids() &&
          undelivered() == 0;
 }

@@ -23,7 +23,7 @@ inline constexpr std::size_t slow_streams_max = 65'536; ///< streams without enc
 inline constexpr std::uint32_t router_tend_ms = 1000;   ///< how often the router looks for late answers and lost nodes
 inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
-inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for busy engines and unsent messages
+inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for busy engines and stalled messages
 inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
 inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
 
@@ -31,8 +31,8 @@ inline constexpr std::string_view router_tables[] = {clock_table, advert_table, 
 inline constexpr std::uint32_t last_words_ms = 30'000;
 inline constexpr std::size_t departed_engines_max = 256;
 
-/// The report of an actor's end waits at most so long for its reliable messages. Longer: one receiver that is away
-/// delays all monitors for longer.
+/// The report of an actor's end waits so long for its reliable messages while their links make no progress. Longer: one
+/// receiver that is away delays all monitors for longer.
 inline constexpr std::uint32_t end_report_delay_max_ms = 5000;
 
 /// Pings between nodes.
@@ -99,7 +99,7 @@ public:
   /// Tells the watchers of a plain engine that it has restarted. Does nothing without hanse::remoting.
   void engine_restarted(const identity& engine);
   /// Calls `then` within `finish`, when these streams have delivered what they have now, or after
-  /// end_report_delay_max_ms.
+  /// end_report_delay_max_ms without progress.
   void after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then);
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
   expected<unit> serve(const std::string& protocol, const receiver& service);
@@ -151,11 +151,18 @@ public:
   expected<unit> set_trust(const identity& id,
                            std::uint8_t trust); ///< as directory::set_trust; also closes the link to a banned node
 
-  /// Begins a clean stop: engines get no more reliable messages or requests to a domain, but may finish those that they
-  /// have.
+  /// Starts the time of a clean stop. It ends when no undelivered message has moved for stop_patience_ms.
+  /// hanse::remoting adds down_after_ms to that time.
+  void begin_stop();
+  time_ms stop_deadline() const noexcept; ///< `finish` moves it; 0 before a stop
+  bool is_stop_overdue() const noexcept;  ///< that deadline has passed
+  /// Whether the stop has outlasted that time. The caller must then take no new messages, or the stop might never end.
+  bool is_stop_extended() const noexcept;
+  /// From now on, engines get no more reliable messages or requests to a domain, but may finish those that they have.
+  /// It begins the stop unless that has begun.
   void wind_down();
-  /// Whether they have finished and nothing is undelivered, or stop_patience_ms have passed. hanse::remoting adds
-  /// down_after_ms to that time. `posts_wait`: the caller has more for `posted`.
+  /// Whether they have finished and nothing is undelivered, or the stop's deadline has passed. `posts_wait`: the caller
+  /// has more for `posted`.
   bool may_stop(bool posts_wait = false) const;
   std::size_t undelivered() const; ///< one-way messages of programs that wait for a route, a link or an acknowledgement
   void stop();                     ///< answers every post that waits for an answer

@@ -85,6 +85,11 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
   });
 }
 
+bool extends_stop(const router_parts& r, const pending_request& request) {
+  return r.stop.has_begun() && request.delays_stop && request.handed_to && request.handed_to != r.self() &&
+         !is_durable(r.known.adverts(), request.source);
+}
+
 gate gate_of(const router_parts& r, const engine_entry& engine) {
   return {r.self(), engine.access, engine.supervisors, engine.is_durable};
 }

@@ -15,6 +15,7 @@ static void transmit(router_parts& r, const unicast_transmit& copy) {
 static void transmit(router_parts& r, unicast_transmit_control& control) {
   auto p = note_to(control.source, control.destination, unicast_protocol(), shared_bytes{std::move(control.body)});
   if (r.slow_streams.contains({control.source, control.destination})) p.message.transport.security = security_kind::any;
+  p.message.transport.patient = true; // it may wait behind a long frame
   sending::send(r, std::move(p));
 }
 
@@ -95,7 +96,8 @@ void after_streams(router_parts& r, const reliable_unicast::stream_filter& is_me
 }
 
 bool release_followers(router_parts& r) {
-  const auto due = r.waiting.take_followers(r.streams, r.now());
+  const auto progress_to = [&r](const identity& destination) { return path_to(r, destination).progress_ms; };
+  const auto due = r.waiting.take_followers(r.streams, r.now(), progress_to);
   for (const auto& then : due) then();
   return !due.empty();
 }

@@ -44,11 +44,16 @@ void waiting_messages::hold_behind(std::vector<std::shared_ptr<const envelope>> 
   followers_.push_back({std::move(earlier), now + end_report_delay_max_ms, std::move(then)});
 }
 
-std::vector<std::function<void()>> waiting_messages::take_followers(const reliable_unicast& streams, time_ms now) {
+std::vector<std::function<void()>> waiting_messages::take_followers(const reliable_unicast& streams, time_ms now,
+                                                                    const progress_finder& progress_to) {
   std::vector<std::function<void()>> due;
   if (followers_.empty()) return due;
   for (auto& [earlier, until_ms, then] : followers_) {
     while (!earlier.empty() && !streams.is_under_way(*earlier.back())) earlier.pop_back();
+    if (now >= until_ms && progress_to)
+      for (const auto& m : earlier)
+        if (streams.is_under_way(*m))
+          until_ms = std::max(until_ms, progress_to(m->destination) + end_report_delay_max_ms);
     // A message without an id is in no stream yet, so it may be one of those to wait for.
     if ((earlier.empty() && without_id_.empty()) || now >= until_ms) due.push_back(std::exchange(then, {}));
   }
@@ -77,7 +82,7 @@ std::vector<inbound> waiting_messages::take_early(early_for what) {
 std::optional<time_ms> waiting_messages::next_timer() const {
   std::optional<time_ms> due;
   if (!unrouted_.empty()) due = std::max(unrouted_.front().since_ms + route_patience_ms, sought_ms_ + resolve_again_ms);
-  if (!followers_.empty()) due = std::min(due.value_or(UINT64_MAX), followers_.front().until_ms);
+  for (const auto& f : followers_) due = std::min(due.value_or(UINT64_MAX), f.until_ms);
   return due;
 }
 

@@ -28,7 +28,9 @@ void take_monitor(router_parts& r, const inbound& in) {
 
 void tell(router_parts& r, const identity& node, monitor_message m) {
   if (!m.exit_reason.empty() && !reads_call_headers(r.known.adverts(), node)) m.exit_reason.clear();
-  sending::send(r, note_to(r.self(), node, monitor_protocol(), shared_bytes{encode(m)}));
+  auto p = note_to(r.self(), node, monitor_protocol(), shared_bytes{encode(m)});
+  p.message.transport.patient = true; // it waits behind the large messages of this node, and nobody repeats it
+  sending::send(r, std::move(p));
 }
 
 /// A watcher learns why an engine has ended only if the engine's gate admits that.

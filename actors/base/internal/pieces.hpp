@@ -12,7 +12,7 @@ inline constexpr std::size_t piece_size = 256 * 1024; ///< larger: other message
 inline constexpr std::size_t pieces_under_way_min = 8, pieces_under_way_max = 24; ///< per message, by its path
 /// How long pieces wait for the next one, or for their message. A sender waits at least as long for room.
 inline constexpr time_ms piece_timeout_ms = 60'000;
-/// The same while the pieces of other messages come from that peer, because they may be ahead on a slow link.
+/// The same while the link makes progress, or the pieces of other messages come: those may be ahead on a slow link.
 inline constexpr time_ms piece_timeout_max_ms = 600'000;
 
 /// What a sender of pieces needs of its node.
@@ -24,6 +24,7 @@ struct piece_outlet {
 
 /// Sends `arguments` with the source, destination and preferences of `like`. Then calls `done` with the name of the
 /// transfer, in the router's thread. `is_reliable`: if the link breaks, the transfer begins again within its ttl.
+/// That time begins anew whenever a patient transfer gets further than before.
 void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_bytes arguments,
                     std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
                     bool is_reliable = false);
@@ -47,8 +48,9 @@ public:
   /// Removes a transfer and returns its bytes. Errors: `not_found`.
   expected<whole> take(const reference& transfer);
 
-  /// Forgets transfers that were given up. Returns whether others remain.
-  bool sweep(time_ms now);
+  /// Forgets transfers that were given up. Returns whether others remain. `progress_of` tells when the link of a peer
+  /// has last made progress.
+  bool sweep(time_ms now, const std::function<time_ms(const identity&)>& progress_of = {});
 
 private:
   struct ledger;

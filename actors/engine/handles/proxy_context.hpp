@@ -15,6 +15,12 @@ namespace hanse::internal {
 /// of a sender fires later.
 inline constexpr time_ms handle_sweep_ms = 1000;
 
+/// A congested link reports more often than this, so a longer gap ends a congestion.
+inline constexpr time_ms congestion_gap_ms = 10'000;
+/// The longest that congested links keep a reference beyond its grace period. Longer: a peer with a slow line can delay
+/// the end of unused actors for longer.
+inline constexpr time_ms congestion_lag_max_ms = 1'200'000;
+
 /// Thread-safe. It has no lock, because each of its tables has one.
 class proxy_context : public std::enable_shared_from_this<proxy_context> {
 public:
@@ -29,6 +35,9 @@ public:
   /// Lets `service` call `sweep` soon. A node without handles has no timer.
   void plan_sweep();
   void sweep();
+
+  /// A link was congested at that time. References get more time while that lasts. For the router's thread.
+  void note_congestion(time_ms at_ms);
 
   /// Ends all proxies and lets go of all local actors. Idempotent.
   void close();
@@ -51,7 +60,12 @@ public:
   std::unique_ptr<channel> turns;
   caf::weak_actor_ptr service; ///< gets a tick_atom when `sweep` is due
 
+  /// The node stops, and only finishes the transfers that still flow. It takes no new messages of actors.
+  std::atomic<bool> is_draining{false};
+
 private:
+  time_ms congested_since_ms_ = 0, congested_until_ms_ = 0; ///< only the router's thread uses these two
+  std::atomic<time_ms> lag_ms_{0}, lag_until_ms_{0};        ///< the longest recent congestion, and how long it counts
   std::atomic<bool> is_sweep_planned_{false};
 };
 

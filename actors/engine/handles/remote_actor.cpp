@@ -89,7 +89,11 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
 }
 
 bool remote_actor::send(outgoing&& message, compat::host_type* host) {
-  return context_->channel_for(*this).send(*this, std::move(message), host);
+  auto& through = context_->channel_for(*this);
+  if (!context_->is_draining.load(std::memory_order_relaxed) || &through != channel_.get())
+    return through.send(*this, std::move(message), host);
+  fail(std::move(message), to_caf(error{errc::cancelled, "the node stops"}), host);
+  return false;
 }
 
 // --- ends, links and streams ---

@@ -6,6 +6,16 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
+namespace {
+
+/// A notice waits behind the large messages of its node, and nobody repeats it. So it must not expire there.
+post notice_post(const identity& self, const identity& node, bytes body) {
+  auto p = note_to(self, node, actors_protocol(), shared_bytes{std::move(body)});
+  p.message.transport.patient = true;
+  return p;
+}
+
+} // namespace
 
 std::unique_ptr<channel> post_factory::open(const table_lock& lock, remote_actor& proxy, const identity&,
                                             const handle_origin&) {
@@ -28,8 +38,7 @@ void post_factory::sweep(const table_lock&) {
 }
 
 void post_factory::send_notice(const identity& node, bytes body) {
-  context_.posts->add(note_to(context_.services->self, node, actors_protocol(), shared_bytes{std::move(body)}),
-                      nullptr);
+  context_.posts->add(notice_post(context_.services->self, node, std::move(body)), nullptr);
 }
 
 void post_factory::send_down(const identity& node, const reference& ref, const caf::error& reason) {
@@ -39,7 +48,7 @@ void post_factory::send_down(const identity& node, const reference& ref, const c
 post down_post(const identity& self, const identity& node, const reference& ref, const caf::error& reason) {
   auto body = encode(call_header{.kind = call_kind::down, .target = ref});
   append(body, encode_error(reason));
-  return note_to(self, node, actors_protocol(), shared_bytes{std::move(body)});
+  return notice_post(self, node, std::move(body));
 }
 
 } // namespace hanse::internal

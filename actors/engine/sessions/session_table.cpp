@@ -141,6 +141,11 @@ void session_table::set_spawn_server(caf::strong_actor_ptr spawn_server) {
   spawn_server_ = std::move(spawn_server);
 }
 
+void session_table::set_link_timeout(time_ms silence_ms) {
+  const auto until_down_ms = silence_ms + down_after_ms + 2 * time_ms{router_tend_ms};
+  chunk_ttl_ms_ = static_cast<std::uint32_t>(std::clamp<time_ms>(until_down_ms, ttl_default_ms, ttl_max_ms));
+}
+
 time_ms session_table::sweep(time_ms now) {
   time_ms lag_ms = 0;
   for (const auto& s : all()) lag_ms = std::max(lag_ms, now - std::min(now, s->oldest_unconfirmed_ms().value_or(now)));
@@ -185,7 +190,7 @@ void session_table::send_chunk(const identity& peer, const session_ptr& via, sha
     return;
   }
   if (posts_.empty() && token == 0) resources->wake_router(nullptr); // only `take_posts` sends chunks with a token
-  auto& p = posts_.emplace_back(note_to(self_, peer, session_protocol(), std::move(wire)));
+  auto& p = posts_.emplace_back(note_to(self_, peer, session_protocol(), std::move(wire), chunk_ttl_ms_));
   p.reliable = !is_closed_; // a node that stops does not wait for the acknowledgement
   p.message.transport.patient = true;
   p.token = token;
@@ -242,6 +247,7 @@ void session_table::take_chunk(const identity& peer, const session_ptr& via, con
     return;
   }
   if (of == origin::later_session && s) end(s, over, false, host);
+  if (context_.is_draining) return; // its requests would cause ever more answers; the session's end tells the peer
   if (of != origin::this_session)
     s = of == origin::later_session && ordered_session::begins_session(*chunk) ? open(peer, via) : nullptr;
   if (!s) return send_chunk(peer, via, shared_bytes{encode(chunk->refusal(over))});

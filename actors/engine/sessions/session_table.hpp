@@ -40,6 +40,9 @@ public:
   bool has_own_system() const noexcept { return !own_.is_empty(); }
   void set_spawn_server(caf::strong_actor_ptr spawn_server); ///< the actor that own peers get in their welcome
 
+  /// Lets chunks wait for a silent peer for as long as its link does, which ends after `silence_ms`.
+  void set_link_timeout(time_ms silence_ms);
+
   /// Returns for how long frames have lately waited in a session, and forgets the queues that nobody uses.
   time_ms sweep(time_ms now);
 
@@ -94,6 +97,7 @@ private:
   const identity self_;
   const own_system own_;
   caf::weak_actor_ptr service_, gateway_of_references_;
+  std::atomic<std::uint32_t> chunk_ttl_ms_{ttl_default_ms};
 
   // Only the router's thread uses these.
   router* router_ = nullptr;

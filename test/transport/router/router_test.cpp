@@ -1,4 +1,5 @@
 // The router as a machine: two of them, whose links, disks and timers are this test's.
+#include "hanse/transport/router/internal/stop_timer.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include "hanse/transport/link/link_debt.hpp"
@@ -1058,6 +1059,18 @@ TEST_CASE("a stopping node delivers no more reliable messages, and waits for tho
     nodes.pass(stop_patience_ms);
   }
   CHECK(nodes.b.machine.may_stop());
+}
+
+TEST_CASE("a peer whose link makes progress, but which confirms nothing, holds a stop only for a limited time") {
+  const auto peer = router_pair{}.b.key.identity();
+  hanse::internal::stop_timer stop;
+  stop.begin(1000, stop_patience_ms);
+  stop.extend_for(peer, 0);
+  CHECK(stop.deadline_ms() == 1000 + stop_patience_ms);
+  stop.extend_for(peer, 2500);
+  CHECK(stop.deadline_ms() == 2500 + stop_patience_ms);
+  stop.extend_for(peer, 3'600'000);
+  CHECK(stop.deadline_ms() == 1000 + hanse::internal::stop_unconfirmed_max_ms + stop_patience_ms);
 }
 
 TEST_CASE("a message without a route waits for the adverts of a contact that has just come back") {

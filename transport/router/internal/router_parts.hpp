@@ -7,6 +7,7 @@
 #include "hanse/transport/router/internal/fencing.hpp"
 #include "hanse/transport/router/internal/flow_control.hpp"
 #include "hanse/transport/router/internal/monitors.hpp"
+#include "hanse/transport/router/internal/stop_timer.hpp"
 #include "hanse/transport/router/internal/stored_ids.hpp"
 #include "hanse/transport/router/internal/waiting_messages.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -55,12 +56,13 @@ struct router_parts {
   std::uint64_t unwritten = 0;      ///< the last token of the streams, at a node without a disk
   std::uint64_t advert_version = 0; ///< of the last advert of any engine here; the next one is newer
   time_ms tended_ms = 0, swept_ms = 0;
-  time_ms wound_down_ms = 0; ///< 0: the node is not stopping
+  stop_timer stop;
+  bool has_wound_down = false;
   bool are_domains_loading = false;
 
   const identity& self() const noexcept { return scope.self; }
   time_ms now() const noexcept { return scope.now(); }
-  bool is_stopping() const noexcept { return wound_down_ms != 0; }
+  bool is_stopping() const noexcept { return has_wound_down; }
   bool replaces_middleman() const noexcept { return known.options().replaces_middleman; }
 };
 
@@ -79,6 +81,9 @@ bool is_expected(const router_parts& r, const identity& engine);
 /// introducer), and those of engine_table::serving. With `ask`, only the engines count that it admits.
 expected<identity> serving_engine(const router_parts& r, const envelope& e,
                                   const std::function<verdict(const engine_entry&)>& ask = {});
+
+/// Whether a stop waits for as long as this request moves. A durable engine sends its messages again in its next life.
+bool extends_stop(const router_parts& r, const pending_request& request);
 
 gate gate_of(const router_parts& r, const engine_entry& engine);
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node);

@@ -45,9 +45,12 @@ public:
 
   // --- behind reliable messages ---
   bool has_capacity_behind_streams() const { return !limits_.unrouted_messages.is_reached_by(followers_.size()); }
-  /// Keeps `then` until the streams have ended these messages, or for end_report_delay_max_ms.
+  /// Keeps `then` until the streams have ended these messages, or their links have made no progress for
+  /// end_report_delay_max_ms.
   void hold_behind(std::vector<std::shared_ptr<const envelope>> earlier, std::function<void()> then, time_ms now);
-  std::vector<std::function<void()>> take_followers(const reliable_unicast& streams, time_ms now);
+  using progress_finder = std::function<time_ms(const identity& destination)>; ///< see path_state::progress_ms
+  std::vector<std::function<void()>> take_followers(const reliable_unicast& streams, time_ms now,
+                                                    const progress_finder& progress_to = {});
 
   // --- arrivals for which the node is not ready ---
   bool has_capacity_early(const identity& peer, const account& from) const;
@@ -71,9 +74,9 @@ private:
   const capacity& limits_;
   std::deque<post> without_id_;
   std::vector<link_batch> without_new_ids_;
-  std::deque<unrouted_message> unrouted_;     ///< in order of since_ms
-  time_ms sought_ms_ = 0;                     ///< when overdue messages last went on waiting for a lookup
-  std::vector<follower> followers_;           ///< in order of until_ms
+  std::deque<unrouted_message> unrouted_; ///< in order of since_ms
+  time_ms sought_ms_ = 0;                 ///< when overdue messages last went on waiting for a lookup
+  std::vector<follower> followers_;
   std::array<std::vector<inbound>, 3> early_; ///< by `early_for`
   quota<> early_shares_;
 };
