@@ -301,7 +301,8 @@ void link_shell::follow_input(link_effects& effects, time_ms now) {
   if (size == 0) return;
   heard_bytes_ += size;
   const auto is_large = [](const shared_bytes& payload) { return payload.size() >= bulk_message_min; };
-  if (!effects.data.empty()) backlog_.heard(std::ranges::any_of(effects.data, is_large), now);
+  const bool is_bulk = link_.frame_step_ms() == now || std::ranges::any_of(effects.data, is_large);
+  if (is_bulk || !effects.data.empty()) backlog_.heard(is_bulk, now);
   const bool is_incomplete = link_.reader().buffered() > 0 || link_.session().partial();
   if (!is_incomplete || !effects.data.empty() || !effects.adverts.empty()) backlog_.frame_ended();
   if (!is_incomplete || !backlog_.frame_grew(size, now)) return;
