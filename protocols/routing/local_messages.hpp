@@ -88,7 +88,7 @@ struct post {
   identity next_hop = {}; ///< if set, only this node gets the message
   bool dials = true;      ///< false: dropped if there is no link
 
-  bool delays_stop = false;      ///< a clean stop waits for its outcome, within stop_patience_ms
+  bool delays_stop = false;      ///< a clean stop waits for its outcome while it moves; see stop_timer.hpp
   bool ends_with_link = false;   ///< an unreliable ask that fails at once with the link on which it has left
   bool is_repeated = false;      ///< its sender tries again after a refusal, so it leaves the reserve to other messages
   bool follows_reliable = false; ///< to a node: it waits for the earlier reliable messages to that node and its engines
