@@ -28,17 +28,24 @@ std::uint64_t big_endian(byte_view field) {
 }
 
 void put_chunk_head(bytes& wire, const session_chunk& chunk) {
-  wire[0] = static_cast<std::byte>(chunk.ends);
+  wire[0] = static_cast<std::byte>(chunk.is_receipt ? 2 : chunk.ends);
   put_big_endian(&wire[1], 8, chunk.sender);
   put_big_endian(&wire[9], 8, chunk.receiver);
   put_big_endian(&wire[17], 8, chunk.offset);
 }
 
-constexpr auto session_frame_fields = [](auto& f, const auto& list) {
-  const auto or_nil = [](auto& id) { return [&id](auto& codec) { transfer_or_nil(codec, id); }; };
-  list(field(f.is, session_frame::kind::lost), f.number, or_nil(f.from), or_nil(f.to), f.protocol,
-       field(f.ttl_ms, ttl_max_ms), f.deadline_ms);
-};
+constexpr std::size_t frame_field_count = 7; ///< without the homes
+
+template <class Codec, class Frame>
+void transfer_frame_fields(Codec& codec, Frame& f) {
+  transfer(codec, f.is, session_frame::kind::lost);
+  transfer(codec, f.number);
+  transfer_or_nil(codec, f.from);
+  transfer_or_nil(codec, f.to);
+  transfer(codec, f.protocol);
+  transfer(codec, f.ttl_ms, ttl_max_ms);
+  transfer(codec, f.deadline_ms);
+}
 
 /// Returns the size of the frame that begins here, or 0 if that is not known yet.
 std::size_t size_of_frame(byte_view wire) {
@@ -48,7 +55,10 @@ std::size_t size_of_frame(byte_view wire) {
 expected<session_frame> decode_frame(const shared_bytes& wire) {
   session_frame frame;
   msgpack_reader in{wire.view().subspan(frame_prefix_size), SIZE_MAX};
-  transfer(in, frame, session_frame_fields);
+  const auto count = in.array(frame_field_count + 1);
+  if (count < frame_field_count) in.fail(errc::bad_value);
+  transfer_frame_fields(in, frame);
+  if (count > frame_field_count) frame.homes = in.blob(wire.size());
   if (!in.good()) return in.finish().error();
   if (frame.is == session_frame::kind::tell) frame.number = big_endian(wire.view().subspan(frame_length_size, 1));
   frame.body = wire.slice(in.rest());
@@ -71,9 +81,13 @@ bytes encode(const session_chunk& chunk) {
 expected<session_chunk> decode_session_chunk(const shared_bytes& wire) {
   const auto all = wire.view();
   if (all.size() < chunk_head_size) return errc::truncated;
-  if (all[0] > std::byte{1}) return errc::bad_type;
-  return session_chunk{all[0] == std::byte{1}, big_endian(all.subspan(1, 8)), big_endian(all.subspan(9, 8)),
-                       big_endian(all.subspan(17, 8)), wire.slice(all.subspan(chunk_head_size))};
+  if (all[0] > std::byte{2}) return errc::bad_type;
+  return session_chunk{all[0] == std::byte{1},
+                       big_endian(all.subspan(1, 8)),
+                       big_endian(all.subspan(9, 8)),
+                       big_endian(all.subspan(17, 8)),
+                       wire.slice(all.subspan(chunk_head_size)),
+                       all[0] == std::byte{2}};
 }
 
 bytes encode(const session_hello& hello) {
@@ -125,7 +139,9 @@ void ordered_session::write(byte_view data, time_ms now) {
 void ordered_session::add(const session_frame& frame, std::initializer_list<byte_view> more, time_ms now) {
   head_.assign(frame_prefix_size, std::byte{0});
   auto out = msgpack_writer::appending_to(std::move(head_));
-  transfer(out, frame, session_frame_fields);
+  out.array(frame_field_count + (frame.homes.empty() ? 0 : 1));
+  transfer_frame_fields(out, frame);
+  if (!frame.homes.empty()) out.blob(frame.homes);
   head_ = std::move(out).take();
   auto size = head_.size() + frame.body.size();
   for (const auto& part : more) size += part.size();
@@ -198,6 +214,24 @@ bool ordered_session::send_again(std::uint64_t token) {
   if (place == under_way_) return false;
   while (under_way_ > place) bytes_under_way_ -= chunks_[--under_way_].wire->size();
   return true;
+}
+
+void ordered_session::send_all_again() {
+  under_way_ = bytes_under_way_ = 0;
+}
+
+/// A receipt may come by the last route, for chunks that wait to be sent again.
+void ordered_session::confirm_bytes(std::uint64_t received) {
+  for (; !chunks_.empty() && chunks_.front().is_sealed; chunks_.pop_front()) {
+    const byte_view wire{*chunks_.front().wire};
+    const auto size = wire.size() - chunk_head_size;
+    if (big_endian(wire.subspan(17, 8)) + size > received) break;
+    unconfirmed_bytes_ -= size;
+    if (under_way_ == 0) continue;
+    --under_way_;
+    bytes_under_way_ -= wire.size();
+  }
+  assert_that(!chunks_.empty() || unconfirmed_bytes_ == 0, "a session counts the bytes of its chunks");
 }
 
 std::optional<time_ms> ordered_session::oldest_ms() const {

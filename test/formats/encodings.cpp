@@ -154,6 +154,9 @@ void add_sessions(collection& out) {
   out.add("session_chunk/end", encode(session.last_chunk({errc::unreachable, "its node has stopped"})));
   session.add({}, {bytes(internal::session_chunk_size, std::byte{1})}, now_ms);
   for (const auto* part : {"beginning", "rest"}) add_chunk("session_large_frame/" + std::string{part});
+  add_frame("hello_with_flags", {.is = kind::hello, .number = internal::reads_homes | internal::sends_receipts}, hello);
+  add_frame("with_homes", {.homes = as_byte_view("homes")}, arguments);
+  out.add("session_chunk/receipt", encode(session.receipt()));
   out.add("session_name/protocol", to_string(internal::session_protocol()));
   out.add("session_name/probe", encode(call_header{.kind = call_kind::probe, .handler = internal::asks_for_session}));
 }

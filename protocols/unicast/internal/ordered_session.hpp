@@ -27,6 +27,9 @@ inline constexpr std::size_t session_chunk_size = 256 * 1024; ///< larger: the l
 /// With so many chunks under way, further frames wait and share a chunk. Fewer: they wait for a round trip more often.
 inline constexpr std::size_t session_chunks_under_way_max = 64;
 
+/// Feature flags in the `number` of a hello. Hanse 0.8 sets none.
+inline constexpr std::uint64_t reads_homes = 1, sends_receipts = 2;
+
 struct session_frame {
   /// The numbers travel between nodes.
   enum class kind : std::uint8_t {
@@ -51,6 +54,7 @@ struct session_frame {
   std::uint32_t ttl_ms = 0;                 ///< of a request that has a deadline
   time_ms deadline_ms = 0;
   shared_bytes body = {};
+  byte_view homes = {}; ///< of the actors that it names; in a received frame, `body` owns these bytes
 };
 
 struct session_chunk {
@@ -58,6 +62,7 @@ struct session_chunk {
   std::uint64_t sender = 0, receiver = 0; ///< the numbers of the halves; the receiver's is 0 until it is known
   std::uint64_t offset = 0;
   shared_bytes data = {};
+  bool is_receipt = false; ///< it has no data, and its sender has received `offset` bytes
 
   /// Returns the chunk that tells the sender of this one that its session is over.
   session_chunk refusal(const error& why) const;
@@ -101,8 +106,10 @@ public:
 
   /// Returns the next chunk that may leave, encoded. Pass the same token to `confirm` or `send_again`.
   std::optional<shared_bytes> next_chunk(std::uint64_t token);
-  void confirm(std::uint64_t token);    ///< it has arrived, and so have those before it
-  bool send_again(std::uint64_t token); ///< it has not left; returns false if it will be sent again anyway
+  void confirm(std::uint64_t token);          ///< it has arrived, and so have those before it
+  bool send_again(std::uint64_t token);       ///< it has not left; returns false if it will be sent again anyway
+  void send_all_again();                      ///< the route has changed
+  void confirm_bytes(std::uint64_t received); ///< the peer has so many bytes; see session_chunk::is_receipt
 
   bool has_waiting_chunks() const noexcept { return under_way_ < chunks_.size(); }
   std::size_t unconfirmed_bytes() const noexcept { return unconfirmed_bytes_; }
@@ -120,6 +127,7 @@ public:
   /// Errors: those of msgpack_reader, `bad_value`. The session must end then.
   expected<std::vector<session_frame>> receive(const session_chunk& chunk);
   std::size_t incomplete_bytes() const noexcept { return incomplete_.size(); }
+  session_chunk receipt() const { return {false, own_, peer_, received_bytes_, {}, true}; }
 
 private:
   struct outgoing {
