@@ -94,7 +94,8 @@ public:
   bool end_field() override {
     fill_if_empty(objects_.back().value_at);
     if (std::exchange(objects_.back().is_in_variant, false)) --lists_;
-    return true;
+    const auto& in = objects_.back();
+    return in.type != caf::type_id_v<caf::strong_actor_ptr> || in.fields < 2 || take_node_of_handle(in.value_at);
   }
   bool begin_tuple(size_t size) override { return begin_sequence(size); }
   bool end_tuple() override { return end_sequence(); }
@@ -133,10 +134,7 @@ public:
   bool value(uint32_t x) override { return out.unsigned_integer(x), true; }
   bool value(int64_t x) override { return out.integer(x), true; }
   bool value(uint64_t x) override {
-    if (!objects_.empty() && objects_.back().type == caf::type_id_v<caf::strong_actor_ptr>) {
-      handle_id_ = x;
-      if (x != 0) internal::handle_scope::now->expect_in_registry(x);
-    }
+    if (!objects_.empty() && objects_.back().type == caf::type_id_v<caf::strong_actor_ptr>) handle_id_ = x;
     out.unsigned_integer(x);
     return true;
   }
@@ -234,11 +232,25 @@ private:
     return true;
   }
 
+  /// CAF has written the node of a handle, and is about to register its actor if that is local. Actors of different
+  /// processes can have the same id.
+  bool take_node_of_handle(std::size_t at) {
+    if (handle_id_ == 0) return true;
+    auto written = std::exchange(out, {}).take();
+    written[at - 1] = std::byte{0x91}; // an array of one value
+    auto node = decode_body<caf::node_id>(byte_view{written}.subspan(at - 1));
+    if (!node) return refuse(node.error());
+    handle_node_ = std::get<0>(*std::move(node));
+    if (handle_node_ == internal::system_of_scope()->node())
+      internal::handle_scope::now->expect_in_registry(handle_id_);
+    return true;
+  }
+
   bool end_handle() {
     std::tie(out, present_at_) = std::move(before_handle_);
     if (handle_id_ == 0) return write_address(actor_address{});
     const bool is_stream_end = !objects_.empty() && objects_.back().holds_stream_end();
-    return write_address(internal::handle_scope::now->address_in_registry(handle_id_, is_stream_end));
+    return write_address(internal::handle_scope::now->address_in_registry(handle_node_, handle_id_, is_stream_end));
   }
 
   bool write_address(const expected<actor_address>& address) {
@@ -264,6 +276,7 @@ private:
   std::size_t present_at_ = 0; ///< where the value of the last optional field begins
   std::pair<msgpack_writer, std::size_t> before_handle_;
   caf::actor_id handle_id_ = 0;
+  caf::node_id handle_node_;
   std::optional<error> refusal_;
 };
 

@@ -26,10 +26,12 @@ public:
   virtual expected<caf::strong_actor_ptr> handle_of(const actor_address& address,
                                                     const engine_interface* interface) = 0;
 
-  // CAF's own `inspect` of a handle exchanges only an id with the serializer, and the actor with CAF's registry.
+  // CAF's own `inspect` of a handle exchanges only an id and a node with the serializer, and a local actor with CAF's
+  // registry.
   virtual void expect_in_registry(caf::actor_id id) = 0; ///< before CAF puts it there
   /// With `is_stream_end`, even an engine gets a reference, which only the other end of the stream knows.
-  virtual expected<actor_address> address_in_registry(caf::actor_id id, bool is_stream_end) = 0;
+  virtual expected<actor_address> address_in_registry(const caf::node_id& node, caf::actor_id id,
+                                                      bool is_stream_end) = 0;
   virtual caf::actor_id put_in_registry(const caf::strong_actor_ptr& actor) = 0;
 
   /// Returns the result of `decode`, whose handles are read as null. So a dry run leaves no proxies behind.

@@ -7,6 +7,7 @@
 #include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
@@ -125,7 +126,9 @@ engine_gateway::addressing engine_gateway::admit(byte_view encoded, byte_view bo
     to.header = call.error();
   if (!encoded.empty() && !who.node) to.header = error{errc::bad_type, "an event has no call header"};
   if (!to.header) return to;
-  const auto& h = *to.header;
+  auto& h = *to.header;
+  to.is_anonymous = !h.sender && through && through->is_own;
+  if (h.sender && h.sender->ref == unnamed_sender) h.sender.reset();
   to.is_error = is_error_message(h);
   const auto receiver = !needs_receiver(h.kind) ? nullptr
                         : is_for_references()   ? context_->handles.actor_of(h.target)
@@ -202,8 +205,7 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
   }
   static_cast<remote_actor*>(to.sender->get())->note_arrival();
   context_->streams.received(call->content, to.header->position.number, to.receiver->id());
-  const auto mid = open_request_for(a, *call, question, host);
-  auto element = compat::make_element(to.sender, mid, std::move(call->content));
+  auto element = element_for(a, std::move(*call), question, host);
   if (const auto& m = a.in.message; is_followed(m.trace)) {
     const auto context = context_->services->follow({m.trace, receiver_span(m)});
     const trace_scope traced{nullptr, &context};
@@ -238,6 +240,18 @@ void engine_gateway::enqueue_unless_late(const caf::strong_actor_ptr& receiver, 
                                          compat::host_type* host) {
   if (requests.begin(request->mid.request_id().integer_value(), true))
     receiver->get()->enqueue(std::move(request), host);
+}
+
+/// An anonymous message of an own peer has no sender, as with CAF's middleman. An engine can still ask who has signed
+/// it.
+caf::mailbox_element_ptr engine_gateway::element_for(const arrival& a, decoded_call&& call,
+                                                     std::optional<byte_view> question, compat::host_type* host) {
+  const auto& to = a.to;
+  if (to.is_anonymous && !a.is_awaited())
+    return compat::make_element(nullptr, to.handlers ? anonymous_call_by(to.who) : caf::make_message_id(),
+                                std::move(call.content));
+  const auto mid = open_request_for(a, call, question, host);
+  return compat::make_element(to.sender, mid, std::move(call.content));
 }
 
 /// Returns the id with which a call is delivered. A one-way message is delivered as a request if the gateway needs
@@ -358,7 +372,9 @@ void engine_gateway::take_supervision(const addressing& to, byte_view payload, c
     context_->handles.hold_now(to.sender);
     if (!compat::has_ended(to.receiver)) sender.link_to(to.receiver); // otherwise, its end is reported already
   } else {
-    const auto source = sender.where.at ? sender.address() : to.receiver->address();
+    // CAF names the receiver as the source of an anonymous exit. That of a stranger must not look local.
+    const bool is_anonymous = to.is_anonymous || (!sender.where.at && sender.node() == to.receiver->node());
+    const auto source = is_anonymous ? to.receiver->address() : sender.address();
     compat::deliver(to.receiver, nullptr, caf::make_message_id(),
                     caf::make_message(caf::exit_msg{source, decode_error(payload)}), host);
   }

@@ -58,7 +58,8 @@ protected:
     std::uint64_t handler = 0;
     std::optional<open_handlers> handlers = {}; ///< of an engine; other actors take any message
     provenance from = {};
-    bool is_error = false; ///< the message is a caf::error
+    bool is_error = false;     ///< the message is a caf::error
+    bool is_anonymous = false; ///< an own peer says in a session that the message has no sender
   };
 
   /// A message on its way through the gateway.
@@ -129,6 +130,8 @@ private:
   void answer_barrier(const arrival& a, compat::host_type* host);
   void answer_probe(const arrival& a, compat::host_type* host);
   void enqueue_call(const arrival& a, caf::mailbox_element_ptr& call, compat::host_type* host);
+  caf::mailbox_element_ptr element_for(const arrival& a, decoded_call&& call, std::optional<byte_view> question,
+                                       compat::host_type* host);
   caf::message_id open_request_for(const arrival& a, const decoded_call& call, std::optional<byte_view> question,
                                    compat::host_type* host);
   static expected<decoded_call> decode(const addressing& to, byte_view arguments);

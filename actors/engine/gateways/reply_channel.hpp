@@ -40,6 +40,11 @@ public:
   /// Sends the answer to a request.
   virtual void answer(post&& p, compat::host_type* host) = 0;
 
+  /// Sends an answer that has handles, with the homes of their actors. Only a connection wants those.
+  virtual void answer_with_homes(post&& p, byte_view /* homes */, compat::host_type* host) {
+    answer(std::move(p), host);
+  }
+
   /// Gives the stream of a reliable message its result.
   virtual void confirm(const stream_ref& message, errc result, compat::host_type* host) = 0;
 

@@ -104,8 +104,8 @@ void request_tracker::fail(const open_request& r, const fault_body& why, compat:
 }
 
 void request_tracker::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
-  const auto send = [&](post&& p) { r.replies->answer(std::move(p), host); };
   message_scope scope{*context_, self_, r.replies->through};
+  const auto send = [&](post&& p) { r.replies->answer_with_homes(std::move(p), scope.homes, host); };
   scope.knows_references = r.has_header;
   if (!r.has_header) scope.parent = {access_, r.handler, {}};
   if (content.match_elements<caf::error>()) {

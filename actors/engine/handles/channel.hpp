@@ -17,6 +17,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/handles/actor_home.hpp"
 #include "hanse/actors/engine/outcomes.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
@@ -61,11 +62,16 @@ public:
   /// The `node()` of the peer's actor system. None until the peer has told it.
   virtual caf::node_id process() = 0;
 
+  /// Returns the home that an own peer has told with the messages that are being decoded.
+  virtual std::optional<actor_home> home_of(const actor_address& address) = 0;
+  bool wants_homes() const noexcept { return knows_homes && is_own; }
+
   virtual bool has_ended() const noexcept = 0;
 
   const identity peer;
-  const bool is_forwarded;  ///< it goes through a third node, so the router may never reach the peer
-  std::atomic<bool> is_own; ///< the peer belongs to this program's own system
+  std::atomic<bool> is_forwarded;       ///< it now goes through a third node, so the router may never reach the peer
+  std::atomic<bool> is_own;             ///< the peer belongs to this program's own system
+  std::atomic<bool> knows_homes{false}; ///< the peer has said that it reads homes and `unnamed_sender`
 
 protected:
   connection(const identity& peer, bool is_forwarded, bool is_own)

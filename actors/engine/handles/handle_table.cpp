@@ -39,6 +39,10 @@ bool is_live(const caf::strong_actor_ptr& handle) {
   return !as_remote(handle).has_ended() && !as_remote(handle).is_ending;
 }
 
+caf::node_id node_id_named(const std::string& name) {
+  return caf::make_node_id(*caf::make_uri("hanse:" + name));
+}
+
 template <class Entry, class F>
 void for_each_live(const Entry& e, F f) {
   for (const auto* group : {&e.shared, &e.with_options})
@@ -49,7 +53,11 @@ void for_each_live(const Entry& e, F f) {
 } // namespace
 
 bool handle_table::entry::is_current(const caf::strong_actor_ptr& handle) const {
-  return is_live(handle) && (!host || (is_live(host) && handle->id() == id));
+  return is_live(handle) && (!host || (is_live(host) && handle->id() == id && handle->node() == node));
+}
+
+bool handle_table::entry::had_other_home(const std::optional<actor_home>& home) const {
+  return home && home_node && (home->id != id || home->process != node);
 }
 
 handle_table::handle_table(proxy_context& context, node_core& core, handle_rules rules)
@@ -82,7 +90,8 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
   handles dropped;
   {
     const table_lock guard{mutex_};
-    if (const auto known = remotes_.find({address}); is_plain && known != remotes_.end())
+    if (const auto known = remotes_.find({address});
+        is_plain && known != remotes_.end() && !known->second.had_other_home(home_of({address}, origin)))
       for (auto [i, end] = known->second.shared.equal_range(use); i != end && !handle; ++i)
         if (known->second.is_current(i->second) && (same_as == 0 || i->second->id() == same_as) &&
             context_.channels->fits(as_remote(i->second), origin))
@@ -112,21 +121,33 @@ caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> addre
                                               const provenance& from, connection* came_in) {
   if (address && !address->at) address->at = who.id;
   const usage use{receiver, address ? without_own(from.of(address->at)) : lineage{}};
-  const bool is_proven = address && (address->ref || address->at == who.id);
+  const bool is_proven = address && proves_sender(*address, who, use.second);
   const key k{address.value_or(actor_address{}), is_proven ? identity{} : who.id};
   const auto origin = handle_origin::of_message(came_in);
   handles dropped;
   const table_lock guard{mutex_};
-  if (const auto known = remotes_.find(k); known != remotes_.end())
+  if (const auto known = remotes_.find(k); known != remotes_.end() && !known->second.had_other_home(home_of(k, origin)))
     for (auto [i, end] = known->second.shared.equal_range(use); i != end; ++i)
       if (known->second.is_current(i->second) && context_.channels->fits(as_remote(i->second), origin) &&
           as_remote(i->second).speak_for(who, gateway))
         return i->second;
   const auto& peer = who.node ? who.node : who.id;
-  if (has_capacity_for(peer, dropped) && rules_.ends_at_loss && is_proven && !address->ref) hosts_[who.id] = peer;
+  if (has_capacity_for(peer, dropped) && rules_.ends_at_loss && address == actor_address{who.id}) hosts_[who.id] = peer;
   auto sender = add(guard, k, use, {}, peer, origin);
   as_remote(sender).speak_for(who, gateway);
   return sender;
+}
+
+/// Whether the sender that a message names may be equal to that actor's handles. A reference is proof that the signer
+/// knows the actor. With hanse::remoting that is not enough, because programs grant rights by a sender's `node()`.
+bool handle_table::proves_sender(const actor_address& sender, const caller_info& who, const lineage& named) const {
+  if (sender.at == who.id) return true;
+  if (!rules_.ends_at_loss) return static_cast<bool>(sender.ref);
+  auto& channels = *context_.channels;
+  if (!named && channels.is_own(who.node)) return true;
+  if (!sender.ref) return false;
+  if (sender.at == who.node || (!named && who.node == services_->self)) return true;
+  return sender.at != services_->self && !channels.has_own_peers();
 }
 
 /// The program can sign for all its engines anyway.
@@ -155,19 +176,51 @@ identity handle_table::host_of(const actor_address& address) const {
   return address.at;
 }
 
+std::optional<actor_home> handle_table::home_of(const key& k, const handle_origin& origin) const {
+  auto home = origin.came_in && !k.claimed_by ? origin.came_in->home_of(k.address) : std::nullopt;
+  // A proxy with the id of another node's actor in this process would take that actor's place in CAF's registry.
+  return home && home->process == system_.node() && home->node != services_->self ? std::nullopt : home;
+}
+
+/// Returns the `node()` of a sender of which only the signer is known.
+caf::node_id handle_table::node_of_unproven(const identity& signer) const {
+  if (!rules_.ends_at_loss || signer == services_->self) return system_.node();
+  const auto core = core_.lock();
+  return core && core->local(signer) ? system_.node() : node_id_named(to_string(signer));
+}
+
 /// Gives an entry the id and the `node()` of its next proxies.
-void handle_table::identify(const table_lock& lock, const key& k, entry& e, const identity& peer) {
-  const auto own = k.address.at == services_->self ? references_.actor_of(k.address.ref) : nullptr;
-  e.id = own ? own->id() : system_.next_actor_id(); // `own`: a message of this node to itself
+void handle_table::identify(const table_lock& lock, const key& k, entry& e, const identity& peer,
+                            const std::optional<actor_home>& home) {
+  const auto& [at, ref] = k.address;
+  const bool is_here = at == services_->self;
+  const auto own = is_here && !k.claimed_by ? references_.actor_of(ref) : nullptr; // it has come back as a sender
+  e.id = own ? own->id() : system_.next_actor_id() + (rules_.ends_at_loss ? first_alias : 0);
   e.node = system_.node();
   e.host = nullptr;
+  e.home_node = own ? at : identity{};
+  if (own || !rules_.ends_at_loss) return;
+  if (home && !ref) hosts_[at] = home->node;
+  find_host(lock, k, e, peer);
+  if (home) {
+    e.id = home->id;
+    e.node = home->process;
+    e.home_node = home->node;
+  } else if (k.claimed_by && (!at || e.node == system_.node() || context_.channels->has_own_peers())) {
+    e.node = node_of_unproven(peer);
+  } else if (is_here && ref) { // no actor here has that reference
+    e.node = node_id_named(to_string(at));
+  }
+}
+
+/// Gives an entry the proxy of its node, and that proxy's `node()`.
+void handle_table::find_host(const table_lock& lock, const key& k, entry& e, const identity& peer) {
   const key host{{host_of(k.address)}};
   if (!host.address.at) return;
   if (host == k) {
     const auto c = context_.channels->connection_to(k.address.at);
     e.node = c && c->is_own ? c->process() : caf::node_id{};
-    if (!e.node)
-      e.node = caf::make_node_id(*caf::make_uri("hanse:" + to_string(k.address.at) + '/' + std::to_string(e.id)));
+    if (!e.node) e.node = node_id_named(to_string(k.address.at) + '/' + std::to_string(e.id - first_alias));
   } else {
     for (auto* hosts : {&hosts_, &earlier_hosts_}) hosts->erase(host.address.at); // a node has no host
     if (const auto known = remotes_.find(host); known != remotes_.end() && !known->second.host)
@@ -183,16 +236,30 @@ caf::strong_actor_ptr handle_table::proxy_of_node(const caf::node_id& node) {
   caf::strong_actor_ptr found;
   std::unique_lock guard{mutex_};
   for (const auto& [k, e] : remotes_)
-    if (!e.host && e.node == node) for_each_live(e, [&found](const auto& handle) { found = handle; });
+    if (!e.host && !k.claimed_by && !k.address.ref && e.node == node)
+      for_each_live(e, [&found](const auto& handle) { found = handle; });
   guard.unlock();
   if (found || !node) return found;
   // A program may have sent its `system.node()`. Any peer can claim that value, so an own one comes first.
   auto candidates = context_.channels->connections();
   std::stable_partition(candidates.begin(), candidates.end(), [](const auto& s) { return s->is_own.load(); });
   const auto s = std::ranges::find(candidates, node, [](const auto& candidate) { return candidate->process(); });
-  if (s == candidates.end()) return nullptr;
+  if (s == candidates.end() || !(*s)->is_own) found = host_of_home(node);
+  if (found || s == candidates.end()) return found;
   auto handle = handle_of({(*s)->peer}, nullptr, services_->self, {}, {}, {}, {.needs_router = true});
   return handle && !(*s)->has_ended() ? std::move(*handle) : nullptr;
+}
+
+/// Finds a process of which this node has only heard, with a handle from an own peer.
+caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
+  const std::lock_guard guard{mutex_};
+  for (const auto& [k, e] : remotes_) {
+    if (!e.home_node || e.node != process || !e.host || !is_live(e.host)) continue;
+    const auto c = context_.channels->connection_to(e.home_node);
+    const auto present = c ? c->process() : caf::node_id{};
+    if (!present || present == process) return e.host;
+  }
+  return nullptr;
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
@@ -244,18 +311,21 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
     return handle;
   };
   if (is_closed_ || !remote_shares_.take(peer))
-    return make(system_.node(), system_.next_actor_id(), is_closed_ ? k.address : actor_address{}, {},
-                {.needs_router = true});
+    return make(node_of_unproven(peer ? peer : services_->self), system_.next_actor_id(),
+                is_closed_ ? k.address : actor_address{}, {}, {.needs_router = true});
   auto& e = remotes_[k];
   bool has_current = false;
   for_each_live(e, [&](const auto& handle) { has_current |= e.is_current(handle); });
   // A program tells the late `down` of an earlier handle by its address. The actor of a reference never comes back.
   const bool is_new_incarnation =
       rules_.ends_at_loss && !has_current && (!k.address.ref || (e.host && !is_live(e.host)));
-  if (e.id == 0 || is_new_incarnation) identify(lock, k, e, peer);
+  const auto home = home_of(k, origin);
+  if (e.id == 0 || is_new_incarnation || (home && !has_current) || e.had_other_home(home))
+    identify(lock, k, e, peer, home);
   const auto& host = e.host ? as_remote(e.host).where.at : k.address.at;
   auto handle = same_as != 0 ? make(system_.node(), same_as, k.address, host, origin)
                              : make(e.node, e.id, k.address, host, origin);
+  as_remote(handle).home_node = same_as != 0 ? services_->self : e.home_node;
   as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   context_.plan_sweep();
@@ -333,14 +403,37 @@ std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_ac
   return rules ? rules->access : nullptr;
 }
 
-actor_address handle_table::address_of_unregistered(caf::actor_id id) {
+/// An engine that is the end of a stream also has a reference, which only that stream may use. An actor whose reference
+/// has expired gets another one. So several addresses can have one identity.
+actor_address handle_table::address_of_unregistered(const caf::node_id& node, caf::actor_id id, bool is_stream_end,
+                                                    bytes* homes) {
+  const bool is_local = node == system_.node();
   const std::lock_guard guard{mutex_};
-  actor_address address{services_->self, references_.reference_of(id)};
-  if (address.ref) return address;
-  for (const auto& [k, e] : remotes_)
-    if (e.id == id && k.address.at) return k.address;
-  services_->random().fill(address.ref.bytes);
+  actor_address address{services_->self, is_local ? references_.reference_of(id) : reference{}};
+  auto home_node = is_local ? services_->self : identity{};
+  int best_rank = 0;
+  for (auto i = address.ref ? remotes_.end() : remotes_.begin(); i != remotes_.end(); ++i) {
+    const auto& [k, e] = *i;
+    if (e.id != id || e.node != node || (is_local && !k.address.at)) continue;
+    bool has_live = false;
+    for_each_live(e, [&has_live](const auto&) { has_live = true; });
+    const int rank = 1 + (has_live ? 2 : 0) + (static_cast<bool>(k.address.ref) == is_stream_end ? 1 : 0);
+    if (rank <= best_rank) continue;
+    best_rank = rank;
+    address = k.address;
+    home_node = e.home_node;
+  }
+  if (best_rank == 0 && !address.ref) services_->random().fill(address.ref.bytes);
+  if (homes && home_node) append_home(*homes, address, {home_node, node, id}, system_.node());
   return address;
+}
+
+/// A durable engine outlives its actor, and so do its handles. So it has no home to tell.
+void handle_table::tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor) const {
+  const auto* proxy = remote_actor::of(actor);
+  if (!proxy && !address.ref && is_durable(address.at)) return;
+  const auto node = proxy ? proxy->home_node : address.ref ? address.at : engine_info_of(actor).who.node;
+  if (node) append_home(homes, address, {node, actor->node(), actor->id()}, system_.node());
 }
 
 lineage handle_table::lineage_in_use(const actor_address& address, caf::actor_id id,
@@ -405,10 +498,10 @@ void handle_table::down(const actor_address& address, const caf::error& reason, 
   handles ending;
   {
     const std::lock_guard guard{mutex_};
-    const auto known = remotes_.find({address});
-    if (known == remotes_.end()) return;
-    known->second.is_held = false;
-    for_each_live(known->second, [&](const auto& handle) { ending.push_back(handle); });
+    for (auto i = remotes_.lower_bound({address}); i != remotes_.end() && i->first.address == address; ++i) {
+      i->second.is_held = false;
+      for_each_live(i->second, [&](const auto& handle) { ending.push_back(handle); });
+    }
   }
   for (const auto& handle : ending) as_remote(handle).end(reason, {}, host); // its node still answers their requests
 }

@@ -5,7 +5,11 @@
 // or a link names it. Meanwhile the actor's node keeps the actor alive and reports its end: the router *watches* an
 // engine, and a message to its node *holds* a reference.
 //
+// With hanse::remoting, that id and the `node()` are those of the actor's home, if an own peer has told it
+// (actor_home.hpp). CAF cannot change them later. So an actor that has got an alias keeps it while a proxy has it.
+//
 // Invariants:
+// - With hanse::remoting, only this node and its own peers can make a sender look local, or like an own peer's actor.
 // - Each listed proxy is charged to the peer whose message has made it, until `sweep` drops it.
 // - A proxy ends by one kind of report. If it has a connection, only that connection ends it, because the router's
 //   reports could overtake the last messages in the connection.
@@ -97,8 +101,11 @@ public:
   /// Returns the rules of the engine that sends a message, or of the engine that signs it. Null if it has none.
   std::shared_ptr<const engine_access> rules_of(const caf::strong_actor_ptr& sender, const identity& source) const;
   /// CAF's registry lacks actors that have ended, and those with another `node()`. If such an actor is unknown here
-  /// too, the address leads nowhere.
-  actor_address address_of_unregistered(caf::actor_id id);
+  /// too, the address leads nowhere. The actor's home is added to `homes`, unless that is null.
+  actor_address address_of_unregistered(const caf::node_id& node, caf::actor_id id, bool is_stream_end, bytes* homes);
+
+  /// Adds the home of an actor that a message names by this address, if the home is known.
+  void tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor) const;
 
   /// CAF's registry has one handle for each actor, which need not be the one in the message. Returns the lineages of
   /// all handles in use that have this `id`, together. `registered` may be null.
@@ -166,6 +173,10 @@ private:
     std::multimap<usage, caf::strong_actor_ptr> with_options = {};
     bool is_held = false;
     caf::strong_actor_ptr host = {}; ///< the proxy of its node, unless it is that node
+    identity home_node = {};         ///< see remote_actor::home_node
+
+    /// Whether the actor has had another home. An engine gets a new one with each start.
+    bool had_other_home(const std::optional<actor_home>& home) const;
 
     /// Whether it may give out this proxy again.
     bool is_current(const caf::strong_actor_ptr& handle) const;
@@ -182,7 +193,13 @@ private:
   bool has_capacity_for(const identity& peer, handles& dropped);
   caf::strong_actor_ptr add(const table_lock& lock, const key& k, const usage& use, const remote_options& options,
                             const identity& peer, handle_origin origin, caf::actor_id same_as = 0);
-  void identify(const table_lock& lock, const key& k, entry& e, const identity& peer);
+  bool proves_sender(const actor_address& sender, const caller_info& who, const lineage& named) const;
+  std::optional<actor_home> home_of(const key& k, const handle_origin& origin) const;
+  void identify(const table_lock& lock, const key& k, entry& e, const identity& peer,
+                const std::optional<actor_home>& home);
+  void find_host(const table_lock& lock, const key& k, entry& e, const identity& peer);
+  caf::node_id node_of_unproven(const identity& signer) const;
+  caf::strong_actor_ptr host_of_home(const caf::node_id& process);
   identity host_of(const actor_address& address) const;
   void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
   watch& watch_of(const identity& at);

@@ -1,6 +1,8 @@
 // See local_engines.hpp.
 #include "hanse/actors/engine/handles/local_engines.hpp"
 
+#include "hanse/actors/caf_private/internal/awaited_responses.hpp"
+#include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 
 namespace hanse::internal {
@@ -32,7 +34,10 @@ local_engine_info engine_info_of(const caf::strong_actor_ptr& actor) {
 }
 
 caller_info caller_of(const caf::strong_actor_ptr& sender, const caf::strong_actor_ptr& self) {
-  if (!sender) return {};
+  if (!sender) {
+    const auto* message = self ? current_message_of(self) : nullptr;
+    return message ? signer_of_anonymous_call(message->mid) : caller_info{};
+  }
   if (auto* remote = remote_actor::of(sender)) return remote->caller();
   if (const auto here = engine_info_of(sender).who; here.id) return here;
   const auto node = engine_info_of(self).who.node;

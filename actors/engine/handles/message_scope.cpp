@@ -29,18 +29,20 @@ bool message_scope::is_peer_established() const {
 expected<actor_address> message_scope::address_of(const caf::strong_actor_ptr& actor,
                                                   const engine_interface* interface) {
   if (auto* proxy = remote_actor::of(actor)) note_passed(passed, proxy->where.at, proxy->use());
-  return address_for_receiver(actor, interface, false);
+  return told(address_for_receiver(actor, interface, false), actor);
 }
 
 void message_scope::expect_in_registry(caf::actor_id id) {
   context_.handles.pin(id);
 }
 
-expected<actor_address> message_scope::address_in_registry(caf::actor_id id, bool is_stream_end) {
+expected<actor_address> message_scope::address_in_registry(const caf::node_id& node, caf::actor_id id,
+                                                           bool is_stream_end) {
   auto& handles = context_.handles;
-  const auto actor = system().registry().get(id);
-  HANSE_TRY(const auto address,
-            actor ? address_for_receiver(actor, nullptr, is_stream_end) : written(handles.address_of_unregistered(id)));
+  const auto actor = node == system().node() ? system().registry().get(id) : nullptr;
+  HANSE_TRY(const auto address, actor ? told(address_for_receiver(actor, nullptr, is_stream_end), actor)
+                                      : written(handles.address_of_unregistered(node, id, is_stream_end,
+                                                                                wants_homes() ? &homes : nullptr)));
   note_passed(passed, address.at, handles.lineage_in_use(address, actor ? actor->id() : id, actor));
   return address;
 }
@@ -56,6 +58,12 @@ expected<actor_address> message_scope::address_for_receiver(const caf::strong_ac
     return context_.handles.lease_engine(
         actor, *interface, parent.access ? parent.access->for_child(parent.handler, parent.guest) : nullptr);
   return written(context_.handles.give_reference(actor));
+}
+
+/// Notes the home of the actor that has this address, and returns the address.
+expected<actor_address> message_scope::told(expected<actor_address> address, const caf::strong_actor_ptr& actor) {
+  if (address && wants_homes()) context_.handles.tell_home(homes, *address, actor);
+  return address;
 }
 
 /// Returns the address if the receiver can use it.

@@ -23,7 +23,7 @@ public:
   expected<actor_address> address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface) override;
   expected<caf::strong_actor_ptr> handle_of(const actor_address& address, const engine_interface* interface) override;
   void expect_in_registry(caf::actor_id id) override;
-  expected<actor_address> address_in_registry(caf::actor_id id, bool is_stream_end) override;
+  expected<actor_address> address_in_registry(const caf::node_id& node, caf::actor_id id, bool is_stream_end) override;
   caf::actor_id put_in_registry(const caf::strong_actor_ptr& actor) override;
   bool dry_run(const std::function<bool()>& decode) override;
 
@@ -43,10 +43,13 @@ public:
 
   bool wrote_reference = false;
   passed_handles passed; ///< the lineages of the handles that were encoded
+  bytes homes;           ///< of their actors, if the connection wants them
 
 private:
   expected<actor_address> address_for_receiver(const caf::strong_actor_ptr& actor, const engine_interface* interface,
                                                bool is_stream_end);
+  bool wants_homes() const noexcept { return through_ && through_->wants_homes(); }
+  expected<actor_address> told(expected<actor_address> address, const caf::strong_actor_ptr& actor);
   expected<actor_address> written(const actor_address& address);
 
   proxy_context& context_;

@@ -5,6 +5,7 @@
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/bodies/handler_lookup.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -74,7 +75,7 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
     if (!is_from_link) take_exit(exit, host);
   } else {
-    const bool is_request = what->mid.is_request();
+    const bool is_request = what->mid.is_request() && !is_anonymous_call(what->mid);
     outgoing message{.sender = is_request ? what->sender : std::exchange(what->sender, nullptr),
                      .content = std::exchange(what->payload, {})};
     if (has_followed_traces.load(std::memory_order_relaxed)) message.trace = trace_scope::place_of(*what);
@@ -315,13 +316,8 @@ const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message, 
           made = {.by = &b, .handler = &h};
     if (!made.by) made.by = &bind({});
   }
-  made.header = {.kind = message.kind,
-                 .target = where.ref,
-                 .sender = context_->handles.address_of_sender(message.sender),
-                 .form = form};
-  made.delegated = of(message.sender);
-  if (is_chosen_ && made.header.sender && !made.delegated) context_->handles.note_call(*made.header.sender, where.at);
-  if (made.header.sender && made.header.sender->at == source) made.header.sender->at = {};
+  made.header = {.kind = message.kind, .target = where.ref, .form = form};
+  name_sender(made, message.sender);
   // A result<caf::message> stands for results of any types, so the answer has to name them.
   if (made.handler && !where.ref && made.handler->results.compare(caf::make_type_id_list<caf::message>()) != 0)
     made.header.handler = made.handler->name;
@@ -330,6 +326,25 @@ const remote_actor::plan& remote_actor::usual_plan_for(const outgoing& message, 
   made.encoded_header = encode(made.header);
   last_key = key;
   return last = std::move(made);
+}
+
+void remote_actor::name_sender(plan& how, const caf::strong_actor_ptr& sender) {
+  auto& handles = context_->handles;
+  auto& named_sender = how.header.sender;
+  const auto* through = channel_->connected();
+  how.delegated = of(sender);
+  named_sender = handles.address_of_sender(sender);
+  // An own peer believes what this node says of senders. So a delegated message must not become anonymous, and a
+  // stranger's claim to be one of this node's actors must not become this node's word.
+  if (how.delegated && (!named_sender || (named_sender->at == context_->services->self && !how.delegated->home_node &&
+                                          context_->channels->has_own_peers()))) {
+    named_sender = through && through->knows_homes ? std::optional{actor_address{{}, unnamed_sender}} : std::nullopt;
+    return;
+  }
+  if (!named_sender) return;
+  if (through && through->wants_homes()) handles.tell_home(how.home_of_sender, *named_sender, sender);
+  if (is_chosen_ && !how.delegated) handles.note_call(*named_sender, where.at);
+  if (named_sender->at == source) named_sender->at = {};
 }
 
 post remote_actor::make_post(const outgoing& message, const plan& how, byte_view arguments,

@@ -95,6 +95,7 @@ public:
     call_header header = {};
     bytes encoded_header = {};
     remote_actor* delegated = nullptr; ///< the message's sender, if that is on another node
+    bytes home_of_sender = {};         ///< encoded; empty unless the connection wants it
   };
   /// A message that waits for its answer.
   struct pending {
@@ -139,6 +140,10 @@ public:
   /// Its one-way messages that this node still holds.
   const std::shared_ptr<departures> in_node = std::make_shared<departures>();
 
+  /// The node that hosts the actor, if `id()` and `node()` are those of its home. It is set before the proxy is given
+  /// out.
+  identity home_node;
+
   // The handle_table keeps these under its lock.
   identity charged_to;                  ///< the node whose message has made it
   std::size_t registry_attachments = 0; ///< of CAF's registry, which are no monitors
@@ -151,6 +156,7 @@ private:
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
   const binding& bind(const engine_interface& interface);
   const plan& usual_plan_for(const outgoing& message, call_form form);
+  void name_sender(plan& how, const caf::strong_actor_ptr& sender);
   expected<caf::message> read_answer(const pending& request, const answer& a);
   void report_loss(const caf::error& why, compat::host_type* host);
 

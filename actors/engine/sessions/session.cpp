@@ -120,10 +120,14 @@ void hold_back_queue::run_in_order(work next, compat::host_type* host) {
 // --- sending ---
 
 session::session(std::shared_ptr<session_resources> resources, const identity& peer, std::shared_ptr<session> via,
-                 std::shared_ptr<hold_back_queue> queue, bool is_own)
-    : connection(peer, via != nullptr, is_own), via(std::move(via)), queue(std::move(queue)),
-      resources_(std::move(resources)),
-      machine_(resources_->services->random().next_u64() | 1, session_window(resources_->services->capacity())) {}
+                 std::shared_ptr<hold_back_queue> queue, bool is_own, bool waits_for_hello)
+    : connection(peer, via != nullptr, is_own), queue(std::move(queue)), until_hello(resources),
+      resources_(std::move(resources)), waits_for_hello_(waits_for_hello),
+      machine_(resources_->services->random().next_u64() | 1, session_window(resources_->services->capacity())) {
+  if (via) route.forwarders.push_back(via);
+  route.via = std::move(via);
+  if (waits_for_hello) until_hello.block();
+}
 
 session::~session() {
   resources_->give_back(peer, charged_);
@@ -171,7 +175,7 @@ expected<unit> session::sign_for(const identity& engine, time_ms now) {
 }
 
 expected<unit> session::send(const session_frame& frame, parts more, compat::host_type* host) {
-  auto size = frame.body.size();
+  auto size = frame.body.size() + frame.homes.size();
   for (const auto& part : more) size += part.size();
   const auto source = frame.is == session_frame::kind::tell ? frame.from : identity{};
   return add(source, size, host, [&](const auto& now) { machine_.add(frame, more, now()); });
@@ -179,13 +183,13 @@ expected<unit> session::send(const session_frame& frame, parts more, compat::hos
 
 expected<unit> session::send_in_burst(std::uint64_t key, const session_frame& frame, byte_view header,
                                       byte_view arguments, compat::host_type* host) {
-  return add(frame.from, header.size() + arguments.size(), host, [&](const auto& now) {
+  return add(frame.from, frame.homes.size() + header.size() + arguments.size(), host, [&](const auto& now) {
     if (!machine_.join_burst(key, header, arguments)) machine_.begin_burst(key, frame, header, arguments, now());
   });
 }
 
 expected<unit> session::ask(session_frame frame, parts more, on_answer done, compat::host_type* host) {
-  std::size_t size = 0;
+  auto size = frame.homes.size();
   for (const auto& part : more) size += part.size();
   return add(frame.from, size, host, [&](const auto& now) {
     frame.number = ++last_request_;
@@ -196,9 +200,26 @@ expected<unit> session::ask(session_frame frame, parts more, on_answer done, com
 
 /// A frame fails only with its session, whose end the peer learns of.
 void session::send_in_order(session_frame frame, compat::host_type* host) {
-  if (!queue->is_blocked()) return static_cast<void>(send(frame, {}, host));
-  queue->run_in_order(
-      [self = shared_from_this(), frame = std::move(frame)](auto* later) { (void)self->send(frame, {}, later); }, host);
+  if (!queue->is_blocked() && !until_hello.is_blocked()) return static_cast<void>(send(frame, {}, host));
+  auto homes = to_bytes(frame.homes);
+  auto last_step = [this, frame = std::move(frame), homes = std::move(homes),
+                    alive = shared_from_this()](compat::host_type* later) mutable {
+    frame.homes = homes;
+    (void)send(frame, {}, later);
+  };
+  auto first_step = [this, last_step = std::move(last_step)](compat::host_type* later) mutable {
+    until_hello.run_in_order(std::move(last_step), later);
+  };
+  queue->run_in_order(std::move(first_step), host);
+}
+
+void session::stop_waiting_for_hello(compat::host_type* host) {
+  if (!std::exchange(has_greeted, true) && waits_for_hello_) until_hello.resume(host);
+}
+
+void session::ping() {
+  (void)ask(
+      {.is = session_frame::kind::find}, {}, [](const answer&, auto*) {}, nullptr);
 }
 
 void session::tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host) {
@@ -209,9 +230,9 @@ void session::tell_down(const actor_address& ended, const caf::error& reason, co
   send_in_order(std::move(frame), host);
 }
 
-void session::send_answer(const envelope& answer, compat::host_type* host) {
+void session::send_answer(const envelope& answer, compat::host_type* host, byte_view homes) {
   const auto is = answer.kind == message_kind::reply ? session_frame::kind::reply : session_frame::kind::fault;
-  send_in_order({.is = is, .number = answer.in_reply_to, .body = answer.body}, host);
+  send_in_order({.is = is, .number = answer.in_reply_to, .body = answer.body, .homes = homes}, host);
   --open_requests_;
 }
 
@@ -255,6 +276,23 @@ session::ready_chunks session::take_chunks(std::uint64_t& last_token) {
 void session::confirm(std::uint64_t token) {
   std::unique_lock guard{mutex_};
   machine_.confirm(token);
+  note_confirmed(guard);
+}
+
+void session::confirm_bytes(std::uint64_t received) {
+  std::unique_lock guard{mutex_};
+  machine_.confirm_bytes(received);
+  note_confirmed(guard);
+}
+
+void session::send_all_again() {
+  std::unique_lock guard{mutex_};
+  machine_.send_all_again();
+  notify_router(guard, nullptr);
+}
+
+/// It may release the lock.
+void session::note_confirmed(std::unique_lock<std::mutex>& guard) {
   if (const auto needed = machine_.unconfirmed_bytes() + session_charge_step; charged_ > needed + session_charge_step)
     resources_->give_back(peer, std::exchange(charged_, needed) - needed);
   if (machine_.has_waiting_chunks()) notify_router(guard, nullptr);
@@ -280,6 +318,39 @@ ordered_session::origin session::origin_of(const session_chunk& chunk) {
 expected<std::vector<session_frame>> session::receive(const session_chunk& chunk) {
   const std::lock_guard guard{mutex_};
   return machine_.receive(chunk);
+}
+
+bool session::has_heard_peer() {
+  const std::lock_guard guard{mutex_};
+  return machine_.peer_number() != 0;
+}
+
+session_chunk session::receipt() {
+  const std::lock_guard guard{mutex_};
+  return machine_.receipt();
+}
+
+expected<bool> session::learn_homes(byte_view homes) {
+  HANSE_TRY(const auto told, decode_homes(homes, process()));
+  const std::lock_guard guard{mutex_};
+  const auto contradicts = [this](const auto& home) {
+    const auto known = homes_.find(home.first);
+    return known != homes_.end() && known->second != home.second;
+  };
+  if (std::ranges::any_of(told, contradicts)) return false;
+  homes_.insert(told.begin(), told.end());
+  return true;
+}
+
+std::optional<actor_home> session::home_of(const actor_address& address) {
+  const std::lock_guard guard{mutex_};
+  const auto found = homes_.find(address);
+  return found == homes_.end() ? std::nullopt : std::optional{found->second};
+}
+
+void session::forget_homes() {
+  const std::lock_guard guard{mutex_};
+  homes_.clear();
 }
 
 std::size_t session::incomplete_bytes() {

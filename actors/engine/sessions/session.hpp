@@ -81,8 +81,9 @@ public:
   using parts = std::initializer_list<byte_view>;
   using on_answer = std::function<void(answer, compat::host_type*)>;
 
+  /// With `waits_for_hello`, it blocks `until_hello`.
   session(std::shared_ptr<session_resources> resources, const identity& peer, std::shared_ptr<session> via,
-          std::shared_ptr<hold_back_queue> queue, bool is_own);
+          std::shared_ptr<hold_back_queue> queue, bool is_own, bool waits_for_hello);
   ~session() override;
   session(const session&) = delete;
   session& operator=(const session&) = delete;
@@ -95,7 +96,8 @@ public:
 
   // A `down` and an answer must not overtake earlier messages, so they wait behind those in `queue`.
   void tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host);
-  void send_answer(const envelope& answer, compat::host_type* host); ///< of a request that `open_request` has counted
+  /// Answers a request that `open_request` has counted.
+  void send_answer(const envelope& answer, compat::host_type* host, byte_view homes = {});
   void open_request() noexcept { ++open_requests_; }
 
   std::size_t message_bytes_max() const noexcept override { return session_message_size_max; }
@@ -112,15 +114,38 @@ public:
   // --- what the peer has said ---
   bool has_signed(const identity& engine);
   caf::node_id process() override;
+  std::optional<actor_home> home_of(const actor_address& address) override;
   /// Waits for the peer's welcome, and returns the actor that spawns and finds actors there. Null if the peer does not
   /// count this node as its own. Errors: `timed_out`, and the reason for the session's end.
   expected<caf::strong_actor_ptr> await_spawn_server(std::chrono::milliseconds timeout);
 
-  const std::shared_ptr<session> via; ///< the session with the node that forwards its chunks, if any
   const std::shared_ptr<hold_back_queue> queue;
+  /// Messages pass it after `queue`. Only the peer's hello says whether they must tell the homes of their actors.
+  hold_back_queue until_hello;
   std::atomic<bool> keeps_link{false}; ///< the node dials the peer only for this session's sake
 
   // --- for the session_table ---
+
+  /// See session_routes.cpp. It belongs to the router's thread.
+  struct route_state {
+    std::shared_ptr<session> via; ///< the session with the node that forwards its chunks now; null: they go directly
+    std::vector<std::shared_ptr<session>> forwarders; ///< all that have forwarded for it, and still could
+    bool can_change = false;                          ///< the peer sends receipts
+    std::atomic<time_ms> link_due_ms{0};              ///< the session ends then, unless it has a route; 0: never
+  } route;
+  bool has_greeted = false; ///< the peer's first chunk was read; it belongs to the router's thread
+
+  void stop_waiting_for_hello(compat::host_type* host); ///< idempotent
+  bool has_heard_peer();
+  void ping(); ///< makes a peer that has ended the session say so
+  session_chunk receipt();
+  void confirm_bytes(std::uint64_t received);
+  void send_all_again();
+
+  /// Keeps the homes of a frame until `forget_homes`. Returns false if one of them contradicts an earlier one.
+  expected<bool> learn_homes(byte_view homes);
+  void forget_homes();
+
   struct ready_chunks {
     std::vector<std::pair<std::uint64_t, shared_bytes>> chunks; ///< with their tokens
     error broken = {};
@@ -149,9 +174,11 @@ private:
   expected<unit> add(const identity& source, std::size_t size, compat::host_type* host, Add write);
   void send_in_order(session_frame frame, compat::host_type* host);
   expected<unit> sign_for(const identity& engine, time_ms now);
+  void note_confirmed(std::unique_lock<std::mutex>& guard);
   void notify_router(std::unique_lock<std::mutex>& guard, compat::host_type* host);
 
   const std::shared_ptr<session_resources> resources_;
+  const bool waits_for_hello_;
   std::atomic<bool> has_ended_{false};
   std::atomic<std::size_t> open_requests_{0};
 
@@ -166,6 +193,7 @@ private:
   std::set<identity> own_signers_, peer_signers_;
   std::size_t signatures_sent_ = 0, signatures_taken_ = 0;
   caf::node_id process_;
+  std::map<actor_address, actor_home> homes_;
   std::optional<caf::strong_actor_ptr> spawn_server_;
 };
 

@@ -16,15 +16,17 @@ bool has_found_nobody(errc code) {
   return std::ranges::find(codes, code) != codes.end();
 }
 
-call_form form_in_session(const outgoing& message, std::size_t size) {
+/// The calls of a burst share the homes of its first call.
+call_form form_in_session(const outgoing& message, std::size_t size, bool has_homes) {
   if (!message.is_one_way_call()) return call_form::with_result;
-  return size <= burst_body_size_max && message.number_in_stream == 0 ? call_form::burst : call_form::one_way;
+  return size <= burst_body_size_max && message.number_in_stream == 0 && !has_homes ? call_form::burst
+                                                                                    : call_form::one_way;
 }
 
 /// A one-way message has no outcome of its own. It arrives, or the session ends, or the peer reports the handle down.
 bool add_frame(session& through, remote_actor& to, outgoing&& message, const remote_actor::plan& how,
-               byte_view arguments, compat::host_type* host) {
-  session_frame frame;
+               byte_view arguments, byte_view homes, compat::host_type* host) {
+  session_frame frame{.homes = homes};
   if (to.source != to.context().services->self) frame.from = to.source;
   if (!to.where.ref) frame.to = to.where.at;
   if (const auto& protocol = how.by->pattern.message.protocol; protocol != actors_protocol()) frame.protocol = protocol;
@@ -60,9 +62,11 @@ bool send_through(session& through, remote_actor& to, outgoing&& message, compat
     to.fail(std::move(message), to_caf(arguments.error()), host);
     return false;
   }
-  const auto form = form_in_session(message, arguments->size());
+  const auto form = form_in_session(message, arguments->size(), !scope.homes.empty());
   const auto& how = to.plan_for(message, *arguments, std::move(scope.passed), form);
-  const bool is_added = add_frame(through, to, std::move(message), how, *arguments, host);
+  if (!scope.homes.empty()) append(scope.homes, how.home_of_sender);
+  const byte_view homes{scope.homes.empty() ? how.home_of_sender : scope.homes};
+  const bool is_added = add_frame(through, to, std::move(message), how, *arguments, homes, host);
   remote_actor::recycle(std::move(*arguments));
   return is_added;
 }
@@ -91,7 +95,12 @@ bool session_channel::send(remote_actor& to, outgoing&& message, compat::host_ty
 
 bool session_channel::send_now(remote_actor& to, outgoing&& message, compat::host_type* host) {
   auto* const through = connected();
-  return through ? send_through(*through, to, std::move(message), host) : posts_.send(to, std::move(message), host);
+  if (!through) return posts_.send(to, std::move(message), host);
+  if (!through->until_hello.is_blocked()) return send_through(*through, to, std::move(message), host);
+  auto step = [through, &to, alive = to.handle(), held = std::make_shared<outgoing>(std::move(message))](
+                  compat::host_type* later) { send_through(*through, to, std::move(*held), later); };
+  through->until_hello.run_in_order(std::move(step), host);
+  return true;
 }
 
 /// Sends the message when the way is known, and earlier messages have left. It fails if no way is found.

@@ -13,6 +13,7 @@
 //   programs rely on the order of one sender's messages to different actors of a node.
 #pragma once
 
+#include "hanse/actors/engine/handles/channel_factory.hpp"
 #include "hanse/actors/engine/posts/post_channel.hpp"
 #include "hanse/actors/engine/sessions/session.hpp"
 

@@ -63,7 +63,7 @@ void session_factory::sweep(const table_lock& lock) {
 
 /// A hold must not wait behind a long queue, so it takes a session only if there is no other way to the node.
 void session_factory::send_notice(const identity& node, bytes body) {
-  if (const auto s = sessions.find(node); s && s->via)
+  if (const auto s = sessions.find(node); s && s->is_forwarded)
     (void)s->send({}, {body}, nullptr);
   else
     posts_.send_notice(node, std::move(body));
@@ -86,9 +86,9 @@ std::vector<std::shared_ptr<connection>> session_factory::connections() {
 // --- what sessions and their channels report ---
 
 /// The router's watch ends a session whose peer is lost. It cannot see a peer that another node forwards to.
-void session_factory::session_began(const session& s) {
+void session_factory::session_has_route(const session& s) {
   auto& handles = context_.handles;
-  if (s.via) {
+  if (s.is_forwarded) {
     context_.dials.end(s.peer);
     handles.link_up(s.peer);
   } else {

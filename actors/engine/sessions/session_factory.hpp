@@ -34,7 +34,7 @@ public:
 
   // --- what sessions and their channels report ---
 
-  void session_began(const session& s);
+  void session_has_route(const session& s); ///< its first, or another one
   void engine_has_signed(const identity& engine, const std::shared_ptr<session>& s);
   void note_bound(remote_actor& proxy, session& s, compat::host_type* host);
 

@@ -14,6 +14,9 @@ public:
         session_(std::move(s)) {}
 
   void answer(post&& p, compat::host_type* host) override { session_->send_answer(p.message, host); }
+  void answer_with_homes(post&& p, byte_view homes, compat::host_type* host) override {
+    session_->send_answer(p.message, host, homes);
+  }
   void confirm(const stream_ref&, errc, compat::host_type*) override {} // its chunk was acknowledged on arrival
   bool has_spare_capacity() const override { return session_->has_spare_capacity(); }
 

@@ -39,10 +39,13 @@ public:
       table_->take(content.get_as<std::vector<inbound>>(0), host);
     else if (content.match_elements<std::vector<answer>>())
       table_->settle(content.get_as<std::vector<answer>>(0));
-    else if (content.match_elements<link_up_atom, identity>())
-      table_->ping(content.get_as<identity>(1));
+    else if (content.match_elements<link_up_atom, identity>() || content.match_elements<link_down_atom, identity>())
+      table_->link_changed(content.get_as<identity>(1));
     else if (content.match_elements<tick_atom>())
-      for (const auto& s : table_->all()) s->resume();
+      for (const auto& s : table_->all()) {
+        s->resume();
+        table_->end_unless_routed(*s);
+      }
     return true;
   }
 
@@ -106,11 +109,12 @@ std::shared_ptr<session> session_table::open(const identity& peer, std::shared_p
   if (is_closed_) return nullptr;
   auto& place = sessions_[peer];
   if (place) return place;
-  auto s = place = std::make_shared<session>(resources, peer, std::move(via), std::move(queue), own_.lists(peer));
+  auto s = place =
+      std::make_shared<session>(resources, peer, std::move(via), std::move(queue), own_.lists(peer), has_own_system());
   const session_hello hello{own_.proof(self_, peer), to_string(context_.system.node())};
-  (void)s->send({.is = frame_kind::hello}, {encode(hello)}, nullptr);
+  (void)s->send({.is = frame_kind::hello, .number = reads_homes | sends_receipts}, {encode(hello)}, nullptr);
   guard.unlock();
-  factory_.session_began(*s);
+  factory_.session_has_route(*s);
   return s;
 }
 
@@ -165,11 +169,11 @@ std::vector<post> session_table::take_posts(compat::host_type* host) {
     auto [chunks, broken] = s->take_chunks(last_token_);
     if (broken.code != errc::none) end(s, broken, true, host);
     for (auto& [token, wire] : chunks) {
-      send_chunk(s->peer, s->via, std::move(wire), token);
-      if (s->via)
-        s->confirm(token); // the end of that session ends this session, too
-      else
+      send_chunk(s->peer, s->route.via, std::move(wire), token);
+      if (!s->route.via)
         under_way_.emplace(token, s);
+      else if (s->has_greeted && !s->route.can_change)
+        s->confirm(token); // the end of that session ends this session, too
     }
   }
   for (const auto& peer : std::exchange(released_, {})) router_->release_link(peer);
@@ -198,13 +202,6 @@ void session_table::send_chunk(const identity& peer, const session_ptr& via, sha
   if (token != 0) p.reply_to = service_.lock();
 }
 
-/// A node that was suspended has not noticed its absence. Any chunk makes a peer that has ended the session say so.
-void session_table::ping(const identity& peer) {
-  if (const auto s = find(peer))
-    (void)s->ask(
-        {.is = frame_kind::find}, {}, [](const answer&, auto*) {}, nullptr);
-}
-
 void session_table::settle(const std::vector<answer>& outcomes) {
   for (const auto& outcome : outcomes) {
     const auto sent = under_way_.extract(outcome.token);
@@ -213,6 +210,7 @@ void session_table::settle(const std::vector<answer>& outcomes) {
     if (!outcome.fault) {
       s->confirm(outcome.token);
     } else if (const auto& why = *outcome.fault; why.code != errc::queue_full && why.code != errc::table_full) {
+      if (falls_back(s)) continue;
       s->break_off(
           {errc::unreachable, "the session with its node has broken: " + to_string(error{why.code, why.detail})});
     } else if (s->pause(outcome.token)) {
@@ -246,6 +244,11 @@ void session_table::take_chunk(const identity& peer, const session_ptr& via, con
     if (of == origin::this_session) end(s, said ? error{said->code, said->detail} : over, false, host);
     return;
   }
+  if (chunk->is_receipt) {
+    if (of != origin::this_session) return;
+    s->confirm_bytes(chunk->offset);
+    return note_chunk(s, via, false, host);
+  }
   if (of == origin::later_session && s) end(s, over, false, host);
   if (context_.is_draining) return; // its requests would cause ever more answers; the session's end tells the peer
   if (of != origin::this_session)
@@ -253,6 +256,7 @@ void session_table::take_chunk(const identity& peer, const session_ptr& via, con
   if (!s) return send_chunk(peer, via, shared_bytes{encode(chunk->refusal(over))});
   const auto taken = take_frames(s, *chunk, host);
   if (!taken) end(s, taken.code() == errc::queue_full ? taken.error() : broken_by_peer(taken.error()), true, host);
+  if (!s->has_ended()) note_chunk(s, via, true, host);
 }
 
 /// The peer is charged for a message until its receiver has handled it. So a full mailbox costs memory, and no time.
@@ -268,8 +272,19 @@ expected<unit> session_table::take_frames(const session_ptr& s, const session_ch
     if (!row.messages.empty()) engine_gateway::of(row.gateway)->take(row.messages, replies, host);
     row.messages.clear();
   };
+  const auto learn_homes = [&](const session_frame& frame) -> expected<unit> {
+    if (frame.homes.empty() || !s->is_own) return ok();
+    HANSE_TRY(const bool is_learned, s->learn_homes(frame.homes));
+    if (is_learned) return ok();
+    deliver(); // an engine has started anew between two messages
+    s->forget_homes();
+    HANSE_CHECK(s->learn_homes(frame.homes));
+    return ok();
+  };
   auto done = ok();
   for (auto& frame : frames) {
+    done = learn_homes(frame);
+    if (!done) break;
     if (!is_message(frame) ||
         (!row.messages.empty() && row.messages.back().message.destination != (frame.to ? frame.to : self_)))
       deliver();
@@ -277,6 +292,7 @@ expected<unit> session_table::take_frames(const session_ptr& s, const session_ch
     if (!done || s->has_ended()) break;
   }
   deliver();
+  s->forget_homes();
   return done;
 }
 
@@ -338,7 +354,7 @@ expected<unit> session_table::take_control(const session_ptr& s, const session_f
     return ok();
   }
   case frame_kind::hello:
-    return take_hello(*s, frame.body.view());
+    return take_hello(*s, frame);
   case frame_kind::welcome: {
     reference spawn_server;
     if (frame.body.size() == spawn_server.bytes.size())
@@ -369,16 +385,19 @@ expected<unit> session_table::take_control(const session_ptr& s, const session_f
   case frame_kind::forward:
     return forward(s, frame, host);
   case frame_kind::lost:
-    if (const auto forwarded = find(frame.from); forwarded && forwarded->via == s)
-      end(forwarded, {errc::unreachable, "the node between the two has lost the actor's node"}, false, host);
+    if (const auto forwarded = find(frame.from))
+      lose_forwarder(forwarded, s, {errc::unreachable, "the node between the two has lost the actor's node"}, false,
+                     host);
     return ok();
   default:
     return errc::bad_value;
   }
 }
 
-expected<unit> session_table::take_hello(session& s, byte_view body) {
-  HANSE_TRY(const auto hello, decode_session_hello(body));
+expected<unit> session_table::take_hello(session& s, const session_frame& frame) {
+  HANSE_TRY(const auto hello, decode_session_hello(frame.body.view()));
+  s.knows_homes = (frame.number & reads_homes) != 0;
+  s.route.can_change = (frame.number & sends_receipts) != 0;
   if (own_.accepts(hello.proof, s.peer, self_)) s.is_own = true;
   if (caf::node_id process; !caf::parse(hello.process, process) && process != context_.system.node())
     s.take_hello(std::move(process));
@@ -386,7 +405,9 @@ expected<unit> session_table::take_hello(session& s, byte_view body) {
   const auto spawn_server = s.is_own ? spawn_server_ : nullptr;
   guard.unlock();
   const auto given = spawn_server ? context_.handles.give_reference(spawn_server).ref : reference{};
-  (void)s.send({.is = frame_kind::welcome}, {given.bytes}, nullptr);
+  bytes homes;
+  if (given && s.wants_homes()) context_.handles.tell_home(homes, {self_, given}, spawn_server);
+  (void)s.send({.is = frame_kind::welcome, .homes = homes}, {given.bytes}, nullptr);
   return ok();
 }
 
@@ -446,8 +467,14 @@ void session_table::engine_removed(const identity& engine, compat::host_type* ho
 // --- the end of a session ---
 
 void session_table::lose(const std::vector<engine_gone>& ends, compat::host_type* host) {
-  for (const auto& gone : ends)
-    if (const auto s = find(gone.engine); s && !s->via) end(s, gone.why, true, host);
+  for (const auto& gone : ends) {
+    const auto s = find(gone.engine);
+    if (!s || s->route.via) continue;
+    if (gone.why.code != errc::unreachable || !falls_back(s))
+      end(s, gone.why, true, host);
+    else
+      choose_route(s); // the report may be of a break that the peer has seen, and the link may be back
+  }
 }
 
 void session_table::end(const session_ptr& s, const error& why, bool tells_peer, compat::host_type* host) {
@@ -465,12 +492,14 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
   resources->give_back(s->peer, state.incomplete_bytes);
   resources->services->log(is_failure ? log_level::warning : log_level::info, "session_ended",
                            {{"peer", to_short_string(s->peer)}, {"reason", to_string(why)}});
-  if (!s->via && !is_closed_) { // chunks that are under way must not reach the peer's next incarnation
+  const auto via = std::exchange(s->route.via, nullptr);
+  s->route.forwarders.clear();
+  if (!via && !is_closed_) { // chunks that are under way must not reach the peer's next incarnation
     resources->wake_router(host);
     posts_.emplace_back(note_to(self_, s->peer, actors_protocol(), {})).withdraws = true;
   }
   if (s->keeps_link) released_.push_back(s->peer);
-  if (tells_peer) send_chunk(s->peer, s->via, shared_bytes{encode(last_chunk)});
+  if (tells_peer) send_chunk(s->peer, via, shared_bytes{encode(last_chunk)});
   // The router would report the same loss later, and that would end the handles of the next session.
   for (const auto& unused : factory_.session_has_ended(*s, reason_for_monitors(*s, why), host))
     if (!is_closed_) router_->unwatch(unused);
@@ -478,8 +507,10 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
   for (const auto& [number, done] : requests) done(failed(0, doubt), host);
   for (const auto& node : state.forwarded_for)
     if (const auto other = find(node)) (void)other->send({.is = frame_kind::lost, .from = s->peer}, {}, host);
-  for (const auto& forwarded : all())
-    if (forwarded->via == s) end(forwarded, {errc::unreachable, "the node between the two is gone"}, false, host);
+  if (!is_closed_)
+    for (const auto& other : all())
+      lose_forwarder(other, s, {errc::unreachable, "the node between the two is gone"}, true, host);
+  s->stop_waiting_for_hello(host); // what has waited fails now
 }
 
 bool session_table::is_busy() {
@@ -491,7 +522,7 @@ void session_table::close(compat::host_type* host) {
   is_closed_ = true;
   const auto spawn_server = std::exchange(spawn_server_, nullptr);
   guard.unlock();
-  for (const auto& s : all()) end(s, {errc::cancelled, "the node stopped"}, !s->via, host);
+  for (const auto& s : all()) end(s, {errc::cancelled, "the node stopped"}, !s->route.via, host);
   resources->take_ready();
 }
 

@@ -1,9 +1,9 @@
 // The sessions of a node with hanse::remoting, at most one for each peer. The table gives their chunks to the router,
 // hands the frames that arrive to gateways and handles, and ends them.
 //
-// A session ends when the router's watch loses its peer, when the peer ends it or begins another, and when it exceeds
-// the node's memory. Its handles are down before anything of the next session is delivered, because both happen in the
-// router's thread.
+// A session ends when it has no route to its peer (session_routes.cpp), when the peer ends it or begins another, and
+// when it exceeds the node's memory. Its handles are down before anything of the next session is delivered, because
+// both happen in the router's thread.
 #pragma once
 
 #include "hanse/actors/engine/sessions/own_system.hpp"
@@ -61,7 +61,8 @@ public:
   // --- for the service ---
 
   void take(const std::vector<inbound>& chunks, compat::host_type* host);
-  void ping(const identity& peer); ///< it has a new link
+  void link_changed(const identity& peer);
+  void end_unless_routed(session& s); ///< for any thread
   void settle(const std::vector<answer>& outcomes);
 
 private:
@@ -85,12 +86,21 @@ private:
   expected<unit> take_message(const session_ptr& s, session_frame&& frame, message_row& row, compat::host_type* host);
   expected<caf::strong_actor_ptr> gateway_for(const session_frame& frame) const;
   expected<unit> take_control(const session_ptr& s, const session_frame& frame, compat::host_type* host);
-  expected<unit> take_hello(session& s, byte_view body);
+  expected<unit> take_hello(session& s, const session_frame& frame);
   bool leads_to(session& asker, const identity& destination);
   expected<unit> forward(const session_ptr& s, const session_frame& frame, compat::host_type* host);
   void report_end(session& watcher, const identity& engine, compat::host_type* host) const;
   void tell_watchers(const identity& engine, const std::function<void(session&)>& tell);
   void end(const session_ptr& s, const error& why, bool tells_peer, compat::host_type* host);
+
+  // --- session_routes.cpp ---
+  bool has_link(const session& s) const;
+  void note_chunk(const session_ptr& s, const session_ptr& via, bool has_data, compat::host_type* host);
+  void choose_route(const session_ptr& s);
+  void take_route(const session_ptr& s, session_ptr via);
+  bool falls_back(const session_ptr& s);
+  void lose_forwarder(const session_ptr& s, const session_ptr& via, const error& why, bool may_dial,
+                      compat::host_type* host);
 
   session_factory& factory_;
   proxy_context& context_;

@@ -210,7 +210,7 @@ TEST_CASE("the peers of an own system talk through their server, without a limit
   CHECK((*c.seen)["b from chat"].size() == 301);
   const auto* const proxy = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(c.at("a").known["b"]));
   REQUIRE(proxy->own_channel().connected());
-  CHECK(proxy->own_channel().connected()->is_forwarded);
+  CHECK(proxy->own_channel().connected()->is_forwarded.load());
   SUBCASE("the other one") {
     c.w.crash("b");
   }

@@ -1,6 +1,7 @@
 #include "hanse/program/runtime/simulation/engine_watch.hpp"
 
 #include "hanse/actors/engine/bodies/type_names.hpp"
+#include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/lab/record/body_summary.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
 #include "hanse/program/runtime/simulation/picture_recorder.hpp"
@@ -44,7 +45,8 @@ void engine_watch::handles(caf::scheduled_actor& actor, const caf::mailbox_eleme
   const auto handler = std::ranges::find_if(engine.handlers, [&](const auto& h) { return h.arguments == types; });
   if (handler == engine.handlers.end() || message.mid.is_response() || !nodes_.contains(engine.who.node)) return;
   note_once("handled", engine.who.node, *handler);
-  const auto sender = internal::caller_of(message.sender, self);
+  const auto sender =
+      message.sender ? internal::caller_of(message.sender, self) : internal::signer_of_anonymous_call(message.mid);
   if (sender.node != engine.who.node || sender.id == sender.node) return; // a link or a call has shown it
   const auto body = encode_message(message.content());
   const auto text = body ? body_in_words(*body) : first_type_of(*handler);

@@ -1,0 +1,139 @@
+// Which route a session takes between two workers that their hub has introduced, and how it ends.
+#include "actors/handles/load.hpp"
+
+#include "hanse/actors/engine/handles/remote_actor.hpp"
+
+namespace handles_test {
+namespace {
+
+/// Each worker monitors the other one, whose handle it has from the hub.
+struct introduced_workers : crew {
+  introduced_workers(std::uint64_t seed, bool can_dial) : crew{seed, {.adjust = share_secret}}, random{seed} {
+    if (!can_dial) separate();
+    for (const auto& [worker, other] : {std::pair{"a", "b"}, {"b", "a"}}) {
+      in(worker, [other = std::string{other}](hand& self) {
+        compat::request(&self, self.known["hub"], caf::infinite, caf::resolve_atom_v, other)
+            .then([&self, other](const caf::actor& got) {
+              self.meet(other, got);
+              self.put(got, 1);
+            });
+      });
+      w.run_for(random.below(40));
+    }
+    w.run_for(2000);
+    sent = 1;
+  }
+
+  /// Breaks the link between the workers at once, and lets no new one come up.
+  void separate() {
+    w.network().partition({"a"}, {"b"}, false, w.now_ms());
+    for (endpoint_id end = 1; end < 1000; ++end) w.network().reset(end, w.now_ms());
+  }
+
+  /// Lets the workers send to each other for about so long.
+  void talk_for(time_ms duration) {
+    for (const auto end_ms = w.now_ms() + duration; w.now_ms() < end_ms; ++sent) {
+      const auto size = static_cast<std::int32_t>(random.below(random.below(30) == 0 ? 300'000 : 100));
+      for (const auto& [worker, other] : {std::pair{"a", "b"}, {"b", "a"}})
+        in(worker, [size, other = std::string{other}](hand& self) {
+          if (self.known.contains(other)) self.put(self.known[other], size);
+        });
+      w.run_for(1 + random.below(random.below(3) == 0 ? 800 : 10));
+    }
+  }
+
+  /// Returns how many messages have come in order, before anything else.
+  std::size_t in_order(const std::string& book) {
+    std::size_t count = 0;
+    for (const auto& line : (*seen)[book])
+      if (line.starts_with(std::to_string(count) + ':')) ++count;
+    CHECK((*seen)[book].size() == count + (saw(book, "down") ? 1 : 0));
+    return count;
+  }
+
+  void check_that_all_arrives() {
+    w.run_for(40'000);
+    for (const auto* book : {"a from b", "b from a"}) {
+      CHECK_FALSE(saw(book, "down"));
+      CHECK(in_order(book) == sent);
+    }
+  }
+
+  bool is_forwarded() {
+    const auto* proxy = internal::remote_actor::of(caf::actor_cast<caf::strong_actor_ptr>(at("a").known["b"]));
+    REQUIRE(proxy);
+    return proxy->own_channel().connected()->is_forwarded;
+  }
+
+  void end_hub() { random.below(2) == 0 ? w.crash("hub") : w["hub"].stop(); }
+
+  seeded_random random;
+  std::size_t sent = 0; ///< by each worker
+};
+
+} // namespace
+
+TEST_CASE("workers that can dial each other lose nothing when the hub that has introduced them ends") {
+  for (std::uint64_t seed = test::seed(); seed < test::seed() + 8; ++seed) {
+    INFO("seed ", seed);
+    introduced_workers c{seed, true};
+    c.talk_for(c.random.below(2000));
+    c.end_hub();
+    c.talk_for(5000);
+    c.check_that_all_arrives();
+  }
+}
+
+TEST_CASE("a session follows the direct link as it comes and goes, and keeps its order") {
+  for (std::uint64_t seed = test::seed(); seed < test::seed() + 4; ++seed) {
+    INFO("seed ", seed);
+    introduced_workers c{seed, false};
+    for (int round = 0; round < 2; ++round) {
+      c.talk_for(1000 + c.random.below(8000));
+      CHECK(c.is_forwarded());
+      c.w.heal();
+      for (int i = 0; i < 60 && c.is_forwarded(); ++i) c.talk_for(1000);
+      CHECK_FALSE(c.is_forwarded());
+      c.talk_for(c.random.below(500));
+      c.separate();
+    }
+    c.check_that_all_arrives();
+  }
+}
+
+TEST_CASE("workers that cannot dial each other both see a down when their hub ends") {
+  for (std::uint64_t seed = test::seed(); seed < test::seed() + 8; ++seed) {
+    INFO("seed ", seed);
+    introduced_workers c{seed, seed % 2 == 0};
+    c.talk_for(c.random.below(1000));
+    if (seed % 2 == 0) c.separate();
+    c.talk_for(c.random.below(3000));
+    c.end_hub();
+    c.w.run_for(60'000);
+    for (const auto* book : {"a from b", "b from a"}) {
+      CHECK(c.saw(book, "down"));
+      CHECK(c.in_order(book) <= c.sent);
+    }
+  }
+}
+
+TEST_CASE("whichever paths break between a hub and its workers, both workers see a down, or all arrives") {
+  for (std::uint64_t seed = test::seed(); seed < test::seed() + 12; ++seed) {
+    INFO("seed ", seed);
+    introduced_workers c{seed, seed % 2 == 0};
+    for (int fault = 0; fault < 3; ++fault) {
+      const std::array<std::string, 3> names{"hub", "a", "b"};
+      const auto one = c.random.below(3);
+      if (c.random.below(2) == 0) c.w.heal();
+      c.w.network().partition({names[one]}, {names[(one + 1) % 3]}, false, c.w.now_ms());
+      c.talk_for(c.random.below(2000));
+      c.w.run_for(c.random.below(2) * c.random.below(60'000));
+    }
+    c.w.heal();
+    c.w.run_for(120'000);
+    REQUIRE(c.saw("a from b", "down") == c.saw("b from a", "down"));
+    for (const auto* book : {"a from b", "b from a"}) CHECK((c.in_order(book) == c.sent || c.saw(book, "down")));
+  }
+}
+
+} // namespace handles_test
