@@ -122,6 +122,9 @@ public:
     tokens_max_ = arguments_tokens_max;
   }
 
+  /// Lifts the limit on the number of values. Each value still takes a byte of the input.
+  void allow_any_count() noexcept { tokens_max_ = SIZE_MAX; }
+
   /// The kind of the next value. Empty at the end, after an error, and at a byte that begins no known kind.
   std::optional<token_kind> peek() const noexcept;
 

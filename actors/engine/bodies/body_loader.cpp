@@ -27,6 +27,16 @@ constexpr std::size_t signed_depth_max = 512;
 /// Bytes of all signed values in one body, each counted with those in it. A reader copies and hashes each of them.
 constexpr std::size_t signed_bytes_max = 4 * message_size_max;
 
+/// Returns the limit on a count in a body: `usual`, or none if an own peer has sent the body.
+std::size_t count_max(std::size_t usual) {
+  return internal::is_scope_of_own_peer() ? SIZE_MAX : usual;
+}
+
+void allow_arguments_of_scope(msgpack_reader& in) {
+  in.allow_arguments();
+  if (internal::is_scope_of_own_peer()) in.allow_any_count();
+}
+
 /// Whether `type` is an enum of one byte with the value `code`. CAF prints the code of an error as a value of its
 /// category, so any other category would make it read foreign memory.
 bool is_error_category(caf::type_id_t type, std::uint8_t code) {
@@ -59,7 +69,7 @@ public:
 
   body_loader(byte_view body, std::size_t arguments) : body_(body, internal::size_max_of_scope()) {
     internal::ensure_caf_types();
-    body_.allow_arguments();
+    allow_arguments_of_scope(body_);
     body_.array_exactly(arguments);
     if (outer_) charge_to_outer(body.size());
   }
@@ -200,7 +210,7 @@ public:
   }
   bool begin_tuple(size_t size) override {
     const bool is_entry = size == 2 && !lists_.empty() && lists_.back() == list{list::map, objects_.size()};
-    if (!is_entry) in().array_exactly(size);
+    if (!is_entry && in().array(count_max(codec_tokens_max)) != size) in().fail(errc::bad_value);
     lists_.push_back({list::array, objects_.size()});
     last_list_ = {position(), size};
     return in().good();
@@ -214,9 +224,11 @@ public:
                                                  : list::array,
                       objects_.size()});
     // The reader limits the size to the remaining bytes.
-    size = next == token_kind::map ? in().map(arguments_tokens_max) : in().array(arguments_tokens_max);
+    const auto size_max = count_max(arguments_tokens_max);
+    size = next == token_kind::map ? in().map(size_max) : in().array(size_max);
     last_list_ = {position(), size};
-    if (size > message_types_max && internal::type_id_role(objects_) == internal::type_role::of_message)
+    if (size > message_types_max && internal::type_id_role(objects_) == internal::type_role::of_message &&
+        (size > UINT16_MAX || !internal::is_scope_of_own_peer())) // CAF counts the types of a message in 16 bits
       in().fail(errc::too_long);
     return in().good();
   }
@@ -306,8 +318,8 @@ private:
   };
   /// Bytes that are read in place of the body for a while.
   struct detour {
-    explicit detour(byte_view part) : in(part, SIZE_MAX) { in.allow_arguments(); }
-    explicit detour(bytes made) : buffer(std::move(made)), in(buffer, SIZE_MAX) { in.allow_arguments(); }
+    explicit detour(byte_view part) : in(part, SIZE_MAX) { allow_arguments_of_scope(in); }
+    explicit detour(bytes made) : buffer(std::move(made)), in(buffer, SIZE_MAX) { allow_arguments_of_scope(in); }
     bytes buffer;
     msgpack_reader in;
   };
@@ -372,7 +384,7 @@ private:
 
   /// CAF reads bytes one by one where the program's type ids were registered without body.hpp.
   void begin_byte_list() {
-    const auto data = in().blob(arguments_tokens_max - 1);
+    const auto data = in().blob(count_max(arguments_tokens_max - 1));
     if (!in().good()) return;
     msgpack_writer numbers;
     numbers.array(data.size());
@@ -423,7 +435,7 @@ private:
 
   template <class Unit, class Text>
   bool code_units(Text& text) {
-    text.resize(in().array(arguments_tokens_max));
+    text.resize(in().array(count_max(arguments_tokens_max)));
     for (auto& c : text) c = static_cast<Unit>(in().unsigned_integer(std::numeric_limits<Unit>::max()));
     return in().good();
   }
@@ -545,7 +557,7 @@ bool internal::read_digest(msgpack_reader& in, digest& x) {
 byte_view internal::read_bytes(msgpack_reader& in, bytes& buffer) {
   const auto next = in.peek();
   if (next == token_kind::array) {
-    buffer.resize(in.array(arguments_tokens_max));
+    buffer.resize(in.array(count_max(arguments_tokens_max)));
     for (auto& byte : buffer) byte = static_cast<std::byte>(in.unsigned_integer(255));
     return buffer;
   }

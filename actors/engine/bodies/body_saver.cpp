@@ -196,7 +196,7 @@ private:
     if (objects_.size() + lists_ + 2 > arguments_depth_max) // with the body, and the name of its handler
       return refuse({errc::too_deep,
                      "the message has more than " + std::to_string(arguments_depth_max) + " nested objects and lists"});
-    if (values_ > arguments_tokens_max / 2)
+    if (values_ > arguments_tokens_max / 2 && !internal::is_scope_of_own_peer())
       return refuse({errc::too_long, "the message has more than " + std::to_string(arguments_tokens_max / 2) +
                                          " values; send large data as bytes"});
     return true;

@@ -10,6 +10,7 @@ namespace hanse::internal {
 
 /// The bytes of an encoded context. A larger one arrives as its beginning.
 constexpr std::size_t error_size_max = 12 * 1024;
+constexpr std::size_t own_error_size_max = message_size_max - codec_size_max; ///< with room for its fault_body
 
 bool fits_fault(const caf::error& e) {
   const auto category = e.category();
@@ -22,10 +23,11 @@ bool fits_fault(const caf::error& e) {
   return !text.empty() && text.size() <= fault_detail_size_max && is_utf8(text);
 }
 
-bytes encode_error(const caf::error& e) {
+bytes encode_error(const caf::error& e, bool is_for_own_peer) {
+  const auto size_max = is_for_own_peer ? own_error_size_max : error_size_max;
   const auto fault = e ? from_caf(e) : fault_body{};
   auto whole = encode_body(e);
-  if (e && (!whole || whole->size() > error_size_max)) // its code must arrive in any case
+  if (e && (!whole || whole->size() > size_max)) // its code must arrive in any case
     whole = encode_body(compat::with_context(e, caf::make_message(fault.detail)));
   msgpack_writer out;
   out.array(2);

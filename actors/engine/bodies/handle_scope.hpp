@@ -21,6 +21,7 @@ public:
   virtual caf::actor_system& system() const = 0;
   virtual std::size_t size_max() const = 0; ///< of the message's arguments
   virtual bool is_peer_established() const = 0;
+  virtual bool is_peer_own() const = 0; ///< then only the size and the depth of a message are limited
 
   virtual expected<actor_address> address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface) = 0;
   virtual expected<caf::strong_actor_ptr> handle_of(const actor_address& address,
@@ -53,6 +54,10 @@ inline caf::actor_system* system_of_scope() {
 
 inline std::size_t size_max_of_scope() {
   return handle_scope::now ? handle_scope::now->size_max() : message_size_max;
+}
+
+inline bool is_scope_of_own_peer() {
+  return handle_scope::now && handle_scope::now->is_peer_own();
 }
 
 /// Returns the address of a local or remote engine, which is valid without a scope. Errors: `schema_mismatch`.

@@ -70,7 +70,7 @@ expected<caf::type_id_list> keep_types(std::span<const caf::type_id_t> types) {
   if (known == kept.lists.end()) {
     const auto* scope = handle_scope::now;
     const bool is_established = !scope || scope->is_peer_established();
-    if (!kept.shares.take(scope ? scope->peer : identity{}, list.size(), is_established))
+    if (!is_scope_of_own_peer() && !kept.shares.take(scope ? scope->peer : identity{}, list.size(), is_established))
       return error{errc::table_full, "its node has sent too many different lists of types"};
     known = kept.lists.insert(std::move(list)).first;
   }

@@ -13,7 +13,8 @@
 
 namespace hanse::internal {
 
-/// Lists of types that other nodes have named. CAF never frees such a list, so they are charged to those nodes.
+/// Lists of types that other nodes have named. CAF never frees such a list, so they are charged to those nodes,
+/// except to own peers.
 inline constexpr std::size_t named_type_lists_max = 1 << 20; ///< types in all lists of a process
 
 /// The name of a type without its namespaces and a trailing "_atom".

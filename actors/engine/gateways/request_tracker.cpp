@@ -112,7 +112,7 @@ void request_tracker::reply(const open_request& r, const caf::message& content, 
     const auto& why = content.get_as<caf::error>(0);
     if (!why) return reply(r, {}, host);
     if (!r.has_header || fits_fault(why)) return send(fault_post(self_, r.message, from_caf(why)));
-    const auto encoded = encode_error(why);
+    const auto encoded = encode_error(why, scope.is_peer_own());
     auto body = encode(call_header{.kind = call_kind::failure, .passed = std::move(scope.passed)});
     append(body, encoded);
     return send(answer_post(self_, r.message, shared_bytes{std::move(body)}));

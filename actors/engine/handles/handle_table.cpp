@@ -284,7 +284,7 @@ lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
 /// seldom that a peer cannot make each of its messages cost a search. The caller destroys `dropped` without the lock.
 bool handle_table::has_capacity_for(const identity& peer, handles& dropped) {
   ++requests_since_search_;
-  if (remote_shares_.has_room(peer)) return true;
+  if (context_.channels->is_own(peer) || remote_shares_.has_room(peer)) return true;
   if (requests_since_search_ * entries_searched_per_request < remote_shares_.used()) return false;
   requests_since_search_ = 0;
   for (auto i = remotes_.begin(); i != remotes_.end();) {
@@ -310,7 +310,8 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
     as_remote(handle).set_channel(context_.channels->open(lock, as_remote(handle), host, from));
     return handle;
   };
-  if (is_closed_ || !remote_shares_.take(peer))
+  const bool is_charged = !context_.channels->is_own(peer);
+  if (is_closed_ || (is_charged && !remote_shares_.take(peer)))
     return make(node_of_unproven(peer ? peer : services_->self), system_.next_actor_id(),
                 is_closed_ ? k.address : actor_address{}, {}, {.needs_router = true});
   auto& e = remotes_[k];
@@ -326,7 +327,7 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   auto handle = same_as != 0 ? make(system_.node(), same_as, k.address, host, origin)
                              : make(e.node, e.id, k.address, host, origin);
   as_remote(handle).home_node = same_as != 0 ? services_->self : e.home_node;
-  as_remote(handle).charged_to = peer;
+  if (is_charged) as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   context_.plan_sweep();
   return handle;
@@ -461,9 +462,10 @@ void handle_table::pin(caf::actor_id key) {
 // --- what other nodes and the router report ---
 
 void handle_table::hold(const identity& node, std::span<const reference> refs) {
+  const bool is_own = context_.channels->is_own(node);
   for (const auto& ref : refs) {
     std::unique_lock guard{mutex_};
-    const auto held = references_.hold(ref, node, services_->now_ms());
+    const auto held = references_.hold(ref, node, is_own, services_->now_ms());
     guard.unlock();
     if (held.reason) context_.channels->send_down(node, ref, *held.reason);
     if (!held.to_follow) continue;
@@ -649,7 +651,7 @@ bool handle_table::drop_unused(entry& e, handles& dropped) {
         has_live |= !as_remote(handle).has_ended();
         return false;
       }
-      remote_shares_.give_back(as_remote(handle).charged_to);
+      if (const auto& charged = as_remote(handle).charged_to) remote_shares_.give_back(*charged);
       dropped.push_back(handle);
       return true;
     });

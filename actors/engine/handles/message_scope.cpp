@@ -95,7 +95,7 @@ caf::actor_id message_scope::put_in_registry(const caf::strong_actor_ptr& actor)
 }
 
 bool message_scope::dry_run(const std::function<bool()>& decode) {
-  message_scope trial{context_, self_};
+  message_scope trial{context_, self_, through_};
   trial.is_dry_run_ = true;
   return decode();
 }

@@ -20,6 +20,7 @@ public:
   caf::actor_system& system() const override;
   std::size_t size_max() const override { return through_ ? through_->message_bytes_max() : message_size_max; }
   bool is_peer_established() const override;
+  bool is_peer_own() const override { return through_ && through_->is_own; }
   expected<actor_address> address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface) override;
   expected<caf::strong_actor_ptr> handle_of(const actor_address& address, const engine_interface* interface) override;
   void expect_in_registry(caf::actor_id id) override;

@@ -23,22 +23,29 @@ caf::strong_actor_ptr reference_table::actor_of(const reference& ref) const {
   return i == entries_.end() ? nullptr : i->second.actor;
 }
 
-reference_table::hold_result reference_table::hold(const reference& ref, const identity& node, time_ms now) {
+reference_table::hold_result reference_table::hold(const reference& ref, const identity& node, bool is_own,
+                                                   time_ms now) {
   const auto i = entries_.find(ref);
   if (i == entries_.end())
     return {.reason = to_caf(error{errc::engine_down, "its node does not know the actor any more"})};
   auto& e = i->second;
   if (e.reason) return {.reason = e.reason};
-  if (!e.holders.contains(node) && !holds_.take(node))
+  if (!is_own && !e.holders.contains(node) && !holds_.take(node))
     return {.reason = to_caf(error{errc::table_full, "this node holds too many references of the actor's node"})};
-  e.holders[node] = now + handle_lease_ms;
+  e.holders.try_emplace(node, lease{.is_charged = !is_own}).first->second.until_ms = now + handle_lease_ms;
   return {.to_follow = std::exchange(e.is_followed, true) ? nullptr : e.actor};
+}
+
+void reference_table::end_lease(const identity& node, const lease& ended) {
+  if (ended.is_charged) holds_.give_back(node);
 }
 
 void reference_table::release(const reference& ref, const identity& node, time_ms now) {
   const auto i = entries_.find(ref);
-  if (i == entries_.end() || i->second.holders.erase(node) == 0) return;
-  holds_.give_back(node);
+  if (i == entries_.end()) return;
+  const auto held = i->second.holders.extract(node);
+  if (!held) return;
+  end_lease(node, held.mapped());
   i->second.until_ms = now + reference_grace_ms;
 }
 
@@ -53,8 +60,8 @@ std::vector<identity> reference_table::ended(const reference& ref, const caf::er
   i->second.reason = reason;
   i->second.until_ms = now + reference_grace_ms;
   std::vector<identity> nodes;
-  for (const auto& [node, lease] : std::exchange(i->second.holders, {})) {
-    holds_.give_back(node);
+  for (const auto& [node, held] : std::exchange(i->second.holders, {})) {
+    end_lease(node, held);
     nodes.push_back(node);
   }
   return nodes;
@@ -64,8 +71,8 @@ void reference_table::sweep(time_ms now, std::vector<caf::strong_actor_ptr>& dro
   for (auto i = entries_.begin(); i != entries_.end();) {
     auto& e = i->second;
     std::erase_if(e.holders, [&](const auto& holder) {
-      if (holder.second > now) return false;
-      holds_.give_back(holder.first);
+      if (holder.second.until_ms > now) return false;
+      end_lease(holder.first, holder.second);
       return true;
     });
     const bool is_in_the_way = entries_.size() > ended_references_max && compat::has_ended(e.actor);

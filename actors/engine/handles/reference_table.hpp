@@ -33,7 +33,8 @@ public:
     caf::strong_actor_ptr to_follow = {};  ///< the caller reports its end to `ended`
     std::optional<caf::error> reason = {}; ///< set if the node cannot hold it
   };
-  hold_result hold(const reference& ref, const identity& node, time_ms now);
+  /// An own peer may hold any number of references.
+  hold_result hold(const reference& ref, const identity& node, bool is_own, time_ms now);
   void release(const reference& ref, const identity& node, time_ms now);
   void release_all(const identity& node, time_ms now);
 
@@ -46,14 +47,20 @@ public:
   bool empty() const noexcept { return entries_.empty(); }
 
 private:
+  struct lease {
+    time_ms until_ms = 0;
+    bool is_charged = false;
+  };
   struct entry {
     caf::strong_actor_ptr actor;
     caf::actor_id id = 0;
-    time_ms until_ms = 0;                     ///< valid until then, even without holders
-    std::map<identity, time_ms> holders = {}; ///< node -> the end of its lease
+    time_ms until_ms = 0;                   ///< valid until then, even without holders
+    std::map<identity, lease> holders = {}; ///< by node
     bool is_followed = false;
     std::optional<caf::error> reason = {}; ///< set when a followed actor has ended
   };
+
+  void end_lease(const identity& node, const lease& ended);
 
   std::map<reference, entry> entries_;
   std::unordered_map<caf::actor_id, reference> by_actor_;

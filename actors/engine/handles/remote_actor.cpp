@@ -262,7 +262,8 @@ bool remote_actor::refuses(outgoing& message, compat::host_type* host) {
 }
 
 expected<bytes> remote_actor::encode_arguments(const outgoing& message) {
-  if (message.kind == call_kind::exit) return encode_error(message.content.get_as<caf::error>(0));
+  if (message.kind == call_kind::exit)
+    return encode_error(message.content.get_as<caf::error>(0), is_scope_of_own_peer());
   if (message.kind != call_kind::call && message.number_in_stream == 0) return bytes{};
   return hanse::encode_message(message.content, std::exchange(argument_buffer, {}));
 }

@@ -145,7 +145,7 @@ public:
   identity home_node;
 
   // The handle_table keeps these under its lock.
-  identity charged_to;                  ///< the node whose message has made it
+  std::optional<identity> charged_to;   ///< the node whose message has made it, unless that is an own peer
   std::size_t registry_attachments = 0; ///< of CAF's registry, which are no monitors
   bool is_ending = false;               ///< the table is about to end it
 

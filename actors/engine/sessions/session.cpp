@@ -224,7 +224,7 @@ void session::ping() {
 
 void session::tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host) {
   auto body = ended.ref ? encode(call_header{.kind = call_kind::down, .target = ended.ref}) : bytes{};
-  append(body, encode_error(reason));
+  append(body, encode_error(reason, is_own));
   session_frame frame{.body = shared_bytes{std::move(body)}}; // the gateway of references reads this one
   if (!ended.ref) frame = {.is = session_frame::kind::down, .from = ended.at, .body = frame.body};
   send_in_order(std::move(frame), host);
