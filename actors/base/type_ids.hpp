@@ -18,7 +18,8 @@
 
 CAF_BEGIN_TYPE_ID_BLOCK(hanse_types, HANSE_TYPE_ID_START)
 
-CAF_ADD_TYPE_ID(hanse_types, (hanse::errc))
+// A compiler that finds a clash of type ids shows the next line, with its comment.
+CAF_ADD_TYPE_ID(hanse_types, (hanse::errc)) // A clash? Move your ids, or build Hanse with -DHANSE_TYPE_ID_START=ID.
 CAF_ADD_TYPE_ID(hanse_types, (hanse::identity))
 CAF_ADD_TYPE_ID(hanse_types, (hanse::digest))
 
