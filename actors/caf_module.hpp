@@ -79,7 +79,8 @@ public:
     return cast<Handle>(spawn_at(node, name, std::move(arguments), system_.message_types<Handle>(), timeout));
   }
 
-  /// Returns an actor that takes the requests of caf::io::middleman_actor, for handlers that must not wait.
+  /// Returns an actor that takes the requests of caf::io::middleman_actor, for handlers that must not wait. Its
+  /// connects run side by side, and a stop cancels them.
   caf::actor actor_handle();
 
   std::uint16_t prometheus_scraping_port() const noexcept; ///< 0 unless `caf.middleman.prometheus-http` has opened one
@@ -129,6 +130,44 @@ private:
 remoting& middleman(caf::actor_system& system);
 
 } // namespace hanse
+
+/// The free functions of `caf::io` and `caf::openssl`, for a system with hanse::remoting. Write `hanse_io::publish` in
+/// place of `caf::io::publish`. A namespace `hanse::io` would make `io` ambiguous in programs that use the namespaces
+/// `caf` and `hanse`.
+namespace hanse_io {
+
+template <class Handle>
+caf::expected<std::uint16_t> publish(const Handle& whom, std::uint16_t port, const char* in = nullptr,
+                                     bool reuse = false) {
+  if (!whom) return caf::make_error(caf::sec::cannot_publish_invalid_actor);
+  return hanse::middleman(whom.home_system()).publish(whom, port, in, reuse);
+}
+
+template <class Handle>
+caf::expected<void> unpublish(const Handle& whom, std::uint16_t port = 0) {
+  if (!whom) return caf::make_error(caf::sec::invalid_argument);
+  return hanse::middleman(whom.home_system()).unpublish(whom, port);
+}
+
+inline caf::expected<std::uint16_t> open(caf::actor_system& system, std::uint16_t port, const char* in = nullptr,
+                                         bool reuse = false) {
+  return hanse::middleman(system).open(port, in, reuse);
+}
+
+inline caf::expected<void> close(caf::actor_system& system, std::uint16_t port) {
+  return hanse::middleman(system).close(port);
+}
+
+inline caf::expected<caf::node_id> connect(caf::actor_system& system, const std::string& host, std::uint16_t port) {
+  return hanse::middleman(system).connect(host, port);
+}
+
+template <class Handle = caf::actor>
+caf::expected<Handle> remote_actor(caf::actor_system& system, const std::string& host, std::uint16_t port) {
+  return hanse::middleman(system).remote_actor<Handle>(host, port);
+}
+
+} // namespace hanse_io
 
 // CAF has a fixed place for each of its own modules, and none for others. So these functions load ours without one.
 template <>

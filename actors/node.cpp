@@ -271,6 +271,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
   t.key = core->key;
   t.memory_bytes = options.limits.memory_bytes;
+  t.replaces_middleman = core->replaces_middleman;
   t.wires = options.memory ? options.memory->wires : nullptr;
   transports.spawn_hosts(core, t.link.ours.id_floor);
   t.transports = transports;

@@ -2,6 +2,7 @@
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 
 #include "hanse/actors/caf_private/held_host.hpp"
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 
 #include <caf/detail/set_thread_name.hpp>
 
@@ -60,6 +61,7 @@ public:
 
   void work() {
     caf::detail::set_thread_name(own_thread_name);
+    const hooked_thread hooked{system_};
     of_this_thread = this;
     while (auto* job = next()) {
       if (job->resume(&outward_, messages_per_resume) == caf::resumable::resume_later)
@@ -77,7 +79,14 @@ public:
     guard.unlock();
     has_jobs_.notify_all();
     for (auto* job : left) add(job);
-    for (auto& thread : ending) thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
+    for (auto& thread : ending) {
+      if (thread.get_id() != std::this_thread::get_id()) {
+        thread.join();
+        continue;
+      }
+      hooked_thread::leave();
+      thread.detach();
+    }
   }
 
   forwarding_host inward;

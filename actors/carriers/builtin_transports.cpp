@@ -4,6 +4,7 @@
 #include "hanse/actors/carriers/relay_shell.hpp"
 #include "hanse/actors/carriers/spool_shell.hpp"
 #include "hanse/actors/transport/datagram_shell.hpp"
+#include "hanse/actors/transport/internal/listeners.hpp"
 #include "hanse/actors/transport/internal/memory_transports.hpp"
 
 #include <algorithm>
@@ -26,29 +27,32 @@ bool locates_relay(const weighted_address& a) {
   return address && !relay_location_of(*address).empty();
 }
 
-class tcp_transport final : public stream_transport {
+class tcp_transport final : public stream_transport, public listener_record {
 public:
   transport_traits traits() const override { return tls_traits; }
 
   expected<transport_listener> listen(const transport_address& address) override {
     // "::" takes IPv4, too, so the two wildcards would collide.
-    const auto ipv4 = ipv4_hosts_.find(address.port);
-    const bool has_ipv4 = ipv4 != ipv4_hosts_.end();
-    if (has_ipv4 && ipv4->second == "::" && address.host == "0.0.0.0") return transport_listener{address, {}};
+    const auto ipv4 =
+        std::ranges::find(ipv4_listeners_, address.port, [](const auto& open) { return open.second.port; });
+    const bool has_ipv4 = ipv4 != ipv4_listeners_.end();
+    if (has_ipv4 && ipv4->second.host == "::" && address.host == "0.0.0.0") return transport_listener{address, {}};
     HANSE_TRY(auto socket, listen_tcp(address.host, address.port, has_ipv4));
     auto actual = address;
     actual.port = local_port(socket);
     if (is_link_local_ipv6(address.host)) actual.host = local_host(socket); // with the name of its interface
-    if (takes_ipv4(socket, actual.port)) ipv4_hosts_[actual.port] = local_host(socket);
+    if (takes_ipv4(socket, actual.port)) ipv4_listeners_[to_string(actual)] = {local_host(socket), actual.port};
     return transport_listener{std::move(actual), std::move(socket)};
   }
+
+  void forget_listener(const std::string& address) override { ipv4_listeners_.erase(address); }
 
   expected<socket_fd> dial(const transport_address& address, const dial_options& options) override {
     return connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled, options.private_allowed);
   }
 
 private:
-  std::map<std::uint16_t, std::string> ipv4_hosts_; ///< of the listeners that take IPv4, by port
+  std::map<std::string, ip_endpoint> ipv4_listeners_; ///< those that take IPv4, by their address
 };
 
 class unix_transport final : public stream_transport {

@@ -4,6 +4,7 @@
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 
 #include "hanse/actors/base/internal/memory_bound.hpp"
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/carriers/internal/circuit_forwarder.hpp"
 #include "hanse/actors/carriers/internal/stream_arrivals.hpp"
 #include "hanse/transport/carriers/builtin_traits.hpp"
@@ -245,7 +246,7 @@ private:
   bool is_own(const identity& relay) const { return std::ranges::count(own_relays_, relay) > 0; }
 
   std::unique_ptr<circuit_pipe> pipe_on(const circuit_id& id, socket_fd socket) {
-    if (!poller_) poller_ = std::make_shared<socket_poller>();
+    if (!poller_) poller_ = std::make_shared<socket_poller>(thread_hooks_of(host().core().system));
     return std::make_unique<socket_pipe>(poller_, std::move(socket), [this, id](std::uint64_t) {
       run_in_actor([this, id] {
         if (const auto i = circuits_.find(id); i != circuits_.end()) serve(i);

@@ -1,6 +1,7 @@
 // See internal/lan_beacon.hpp.
 #include "hanse/actors/lan/internal/lan_beacon.hpp"
 
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/lan/internal/network_interfaces.hpp"
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -105,7 +106,10 @@ public:
     if (const auto ear = open_ear(AF_INET); !ear) return error{ear.code(), "lan: " + ear.error().detail};
     if (look() && !place_.host.empty() && own_.empty())
       return error{errc::io_error, "lan: no network interface has the address " + place_.host + "; write auto for all"};
-    thread_ = std::thread{[this] { run(); }};
+    thread_ = std::thread{[this] {
+      const hooked_thread hooked{core_->system};
+      run();
+    }};
     return ok();
   }
 

@@ -1,6 +1,7 @@
 // See internal/metrics_page.hpp.
 #include "hanse/actors/remoting/internal/metrics_page.hpp"
 
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/remoting/internal/blocking_socket.hpp"
 #include "hanse/actors/remoting/internal/settings.hpp"
 
@@ -56,6 +57,7 @@ metrics_page::~metrics_page() {
 }
 
 void metrics_page::serve(caf::actor_system& system) const {
+  const hooked_thread hooked{system};
   caf::telemetry::collector::prometheus collector;
   caf::telemetry::importer::process process{system.metrics()};
   while (!is_closing_) {

@@ -2,6 +2,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_module.hpp"
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/caf_private/internal/type_registration.hpp"
 #include "hanse/actors/engine/handles/handle_table.hpp"
@@ -104,9 +105,13 @@ struct remoting::state {
   }
 
   caf::expected<published_actor> published_at(const std::string& host, std::uint16_t port) {
+    std::optional<std::uint16_t> accepted_at;
     const auto find_spawn_server = [&]() -> expected<caf::actor> {
       HANSE_TRY(const auto own, serving());
-      HANSE_TRY(const auto peer, internal::identity_at(*own.core, host, port));
+      const auto has_stopped = [&] { return is_stopping || own.core->posts->is_closed(); };
+      HANSE_TRY(const auto contact, internal::make_first_contact(host, port, has_stopped));
+      const auto& peer = contact.node;
+      accepted_at = contact.accepted_at;
       if (peer == own.core->services->self) return own.spawn_server;
       return internal::spawn_server_of(*own.core, peer, internal::tls_address_of(host, port));
     };
@@ -115,8 +120,10 @@ struct remoting::state {
       if (!spawn_server)
         return as_caf_error(caf::sec::cannot_connect_to_node, "cannot connect to " + host + ':' + std::to_string(port),
                             spawn_server.error());
-      auto found =
-          ask_spawn_server<caf::strong_actor_ptr, signatures>(*spawn_server, caf::infinite, caf::get_atom_v, port);
+      const auto ask_for = [&](auto question, std::uint16_t number) {
+        return ask_spawn_server<caf::strong_actor_ptr, signatures>(*spawn_server, caf::infinite, question, number);
+      };
+      auto found = accepted_at ? ask_for(caf::connect_atom_v, *accepted_at) : ask_for(caf::get_atom_v, port);
       is_in_doubt = !found;
       if (!found) return std::move(found.error());
       return published_actor{spawn_server->node(), std::move(std::get<0>(*found)), std::move(std::get<1>(*found))};
@@ -128,6 +135,7 @@ struct remoting::state {
   }
 
   caf::behavior like_middleman_actor(caf::event_based_actor* self);
+  caf::actor start_waiter();
 
   struct entry {
     std::weak_ptr<node_core> core;
@@ -138,11 +146,13 @@ struct remoting::state {
   remoting& module;
   const std::shared_ptr<internal::node_monitors> monitors = std::make_shared<internal::node_monitors>();
   std::unique_ptr<internal::metrics_page> metrics;
+  std::atomic<bool> is_stopping{false};
   std::mutex start_mutex; ///< guards `own`
   std::unique_ptr<node> own;
   std::mutex mutex; ///< guards the members below
   std::vector<entry> nodes;
   caf::actor handle;
+  std::vector<caf::actor_addr> waiters; ///< see start_waiter
 };
 
 // --- the life of the module ---
@@ -204,16 +214,25 @@ void remoting::start() {
 
 /// CAF calls it when the program's actors have ended. It does not count those of the module's node.
 void remoting::stop() {
+  state_->is_stopping = true;
+  const caf::scoped_actor self{system_, true};
   std::unique_lock guard{state_->mutex};
   const auto handle = std::exchange(state_->handle, nullptr);
   guard.unlock();
   if (handle) {
-    const caf::scoped_actor self{system_, true};
     self->send_exit(handle, caf::exit_reason::user_shutdown);
     self->wait_for(handle);
   }
   state_->metrics.reset();
-  state_->own.reset();
+  std::unique_lock starting{state_->start_mutex};
+  const auto own = std::move(state_->own);
+  starting.unlock();
+  if (own) own->stop(); // that ends the sessions, and with them the waits for answers
+  guard.lock();
+  const auto waiters = std::exchange(state_->waiters, {});
+  guard.unlock();
+  for (const auto& waiter : waiters)
+    if (const auto alive = caf::actor_cast<caf::actor>(waiter)) self->wait_for(alive);
 }
 
 std::uint16_t remoting::prometheus_scraping_port() const noexcept {
@@ -225,6 +244,7 @@ std::uint16_t remoting::prometheus_scraping_port() const noexcept {
 expected<node*> remoting::own_node() {
   const std::lock_guard guard{state_->start_mutex};
   if (state_->own) return state_->own.get();
+  if (state_->is_stopping) return error{errc::cancelled, "the actor system stops"};
   if (!state_->running().empty())
     return error{errc::already_exists, "the program has started a node itself; use that one"};
   HANSE_TRY(auto options, caf_module::options(system_));
@@ -234,6 +254,7 @@ expected<node*> remoting::own_node() {
   // node::start refuses to wait in a handler. Here that is safe, because the node needs none of CAF's workers.
   const auto start = [&] {
     pthread_setname_np(pthread_self(), "hanse.start"); // a thread inherits the name by which a worker is recognised
+    const internal::hooked_thread hooked{system_};
     return node::start(system_, std::move(options));
   };
   auto started = std::async(std::launch::async, start).get();
@@ -338,9 +359,50 @@ caf::actor remoting::actor_handle() {
   return state_->handle;
 }
 
-/// The actor has a thread of its own, and waits there for one request after the other.
+/// Returns an actor that answers one request in a thread of its own, so that its wait for another node delays no other.
+caf::actor remoting::state::start_waiter() {
+  const auto behavior = [this](caf::event_based_actor* self) -> caf::behavior {
+    return {[this, self](caf::connect_atom, const std::string& host,
+                         std::uint16_t port) -> caf::result<caf::node_id, caf::strong_actor_ptr, signatures> {
+              self->quit();
+              auto found = published_at(host, port);
+              if (!found) return std::move(found.error());
+              return {std::move(found->node), std::move(found->actor), std::move(found->signatures)};
+            },
+            [this, self](caf::spawn_atom, const caf::node_id& node, const std::string& name, caf::message& arguments,
+                         const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {
+              self->quit();
+              return module.spawn_at(node, name, std::move(arguments), wanted, std::chrono::minutes{1});
+            }};
+  };
+  auto waiter = module.system_.spawn<caf::detached + caf::hidden>(behavior);
+  const std::lock_guard guard{mutex};
+  std::erase_if(waiters, [](const caf::actor_addr& a) { return !caf::actor_cast<caf::strong_actor_ptr>(a); });
+  waiters.push_back(waiter.address());
+  return waiter;
+}
+
+/// The actor has a thread of its own, and waits there only for its own node.
 caf::behavior remoting::state::like_middleman_actor(caf::event_based_actor* self) {
   compat::ignore_stray_errors(self);
+  // As in CAF, requests for one host and port share a connect. A node admits only so many handshakes at a time.
+  using endpoint = std::pair<std::string, std::uint16_t>;
+  const auto pending = std::make_shared<std::map<endpoint, std::vector<caf::response_promise>>>();
+  const auto answer_all = [pending](const endpoint& at, const auto&... answer) {
+    auto asked = pending->extract(at);
+    for (auto& promise : asked.mapped()) promise.deliver(answer...);
+  };
+  const auto connect = [this, self, pending, answer_all](caf::connect_atom, const std::string& host,
+                                                         std::uint16_t port) {
+    const endpoint at{host, port};
+    auto& promises = (*pending)[at];
+    promises.push_back(self->make_response_promise());
+    if (promises.size() > 1) return;
+    compat::request(self, start_waiter(), caf::infinite, caf::connect_atom_v, host, port)
+        .then([at, answer_all](const caf::node_id& node, const caf::strong_actor_ptr& actor,
+                               const signatures& interface) { answer_all(at, node, actor, interface); },
+              [at, answer_all](const caf::error& why) { answer_all(at, why); });
+  };
   return {[this](caf::publish_atom, std::uint16_t port, const caf::strong_actor_ptr& actor, signatures& interface,
                  const std::string& in, bool) -> caf::result<std::uint16_t> {
             return module.open_port(actor, std::move(interface), port, in);
@@ -348,19 +410,15 @@ caf::behavior remoting::state::like_middleman_actor(caf::event_based_actor* self
           [this](caf::open_atom, std::uint16_t port, const std::string& in, bool) -> caf::result<std::uint16_t> {
             return module.open_port(nullptr, {}, port, in);
           },
-          [this](caf::connect_atom, const std::string& host,
-                 std::uint16_t port) -> caf::result<caf::node_id, caf::strong_actor_ptr, signatures> {
-            auto found = published_at(host, port);
-            if (!found) return std::move(found.error());
-            return {std::move(found->node), std::move(found->actor), std::move(found->signatures)};
-          },
+          connect,
           [this](caf::unpublish_atom, const caf::actor_addr& whom, std::uint16_t port) -> caf::result<void> {
             return result_of(module.unpublish(whom, port));
           },
           [this](caf::close_atom, std::uint16_t port) -> caf::result<void> { return result_of(module.close(port)); },
-          [this](caf::spawn_atom, const caf::node_id& node, const std::string& name, caf::message& arguments,
-                 const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {
-            return module.spawn_at(node, name, std::move(arguments), wanted, std::chrono::minutes{1});
+          [this, self](caf::spawn_atom, const caf::node_id& node, const std::string& name, caf::message& arguments,
+                       const signatures& wanted) {
+            self->make_response_promise().delegate(start_waiter(), caf::spawn_atom_v, node, name, std::move(arguments),
+                                                   wanted);
           },
           [](caf::delete_atom, const std::string&, std::uint16_t) {}}; // it has no cache of connections to purge
 }

@@ -25,28 +25,51 @@ std::string tls_address_of(const std::string& host, std::uint16_t port) {
 
 expected<std::uint16_t> port_table::open(const node_core& core, const std::string& host, std::uint16_t port,
                                          open_port what) {
-  auto address = ask_transport<std::string>(core, listen_atom_v, tls_address_of(host.empty() ? "::" : host, port));
+  const std::lock_guard changing{change_mutex_};
+  const auto wanted = tls_address_of(host.empty() ? "::" : host, port);
+  if (collides(wanted, port))
+    return error{errc::already_exists, "this program has opened it already; unpublish its actor or close it first"};
+  auto address = ask_transport<std::string>(core, listen_atom_v, wanted);
   if (host.empty() && !address && address.code() != errc::already_exists) // the machine may lack IPv6
     address = ask_transport<std::string>(core, listen_atom_v, tls_address_of("0.0.0.0", port));
-  HANSE_TRY(what.address, std::move(address));
-  const auto actual = static_cast<std::uint16_t>(std::stoul(what.address.substr(what.address.rfind(':') + 1)));
+  if (!address) return address.error();
+  const auto actual = static_cast<std::uint16_t>(std::stoul(address->substr(address->rfind(':') + 1)));
   const std::lock_guard guard{mutex_};
-  ports_[actual] = std::move(what);
+  auto& open = ports_[actual];
+  std::swap(open.actor, what.actor); // the former actor may end with its handle, so that goes after the lock
+  open.signatures = std::move(what.signatures);
+  open.addresses.push_back(*std::move(address));
   return actual;
+}
+
+/// The system refuses all other collisions. It never sees these, because the transport lets "::" share its port.
+bool port_table::collides(const std::string& address, std::uint16_t port) {
+  const auto everywhere = tls_address_of("::", port);
+  const std::lock_guard guard{mutex_};
+  const auto open = ports_.find(port);
+  return open != ports_.end() && (address == everywhere || std::ranges::count(open->second.addresses, everywhere) > 0);
 }
 
 bool port_table::close(const node_core& core, const std::function<bool(std::uint16_t, const open_port&)>& is_meant) {
   std::vector<open_port> closing;
+  const std::lock_guard changing{change_mutex_};
   std::unique_lock guard{mutex_};
   for (auto i = ports_.begin(); i != ports_.end();)
     if (const auto here = i++; is_meant(here->first, here->second))
       closing.push_back(std::move(ports_.extract(here).mapped()));
   guard.unlock();
-  for (const auto& port : closing) (void)ask_transport<unit>(core, stop_listening_atom_v, port.address);
+  for (const auto& port : closing)
+    for (const auto& address : port.addresses) (void)ask_transport<unit>(core, stop_listening_atom_v, address);
   return !closing.empty();
 }
 
 open_port port_table::at(std::uint16_t port) {
+  const std::lock_guard guard{mutex_};
+  const auto found = ports_.find(port);
+  return found == ports_.end() ? open_port{} : found->second;
+}
+
+open_port port_table::at_dialled(std::uint16_t port) {
   const std::lock_guard guard{mutex_};
   const auto found = ports_.size() == 1 ? ports_.begin() : ports_.find(port);
   return found == ports_.end() ? open_port{} : found->second;
@@ -64,10 +87,11 @@ caf::actor start_spawn_server(const node_core& core, std::shared_ptr<port_table>
     compat::ignore_stray_errors(self);
     compat::on_termination(self, [ports](const caf::error&) { ports->clear(); }); // the listeners end with the node
     auto& system = self->home_system();
-    return {[ports](caf::get_atom, std::uint16_t port) -> caf::result<caf::strong_actor_ptr, signatures> {
-              auto found = ports->at(port);
-              return {std::move(found.actor), std::move(found.signatures)};
-            },
+    const auto answer = [](open_port found) -> caf::result<caf::strong_actor_ptr, signatures> {
+      return {std::move(found.actor), std::move(found.signatures)};
+    };
+    return {[ports, answer](caf::connect_atom, std::uint16_t port) { return answer(ports->at(port)); },
+            [ports, answer](caf::get_atom, std::uint16_t port) { return answer(ports->at_dialled(port)); },
             [&system](caf::registry_lookup_atom, const std::string& name) { return system.registry().get(name); },
             [&system](caf::spawn_atom, const std::string& type, caf::message& arguments,
                       const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {

@@ -570,7 +570,9 @@ void router_shell::report(const pool_effects::dial_failure& failure) {
   const auto& [peer, address, why] = failure;
   const auto core = core_.lock();
   const bool is_news = core && core->proxies && core->proxies->dials.note_failure(peer, address, why);
-  const auto level = why.code == errc::wrong_peer ? log_level::error : is_news ? log_level::warning : log_level::info;
+  const bool is_mistake =
+      why.code == errc::wrong_peer && !(core && core->proxies && core->proxies->dials.is_unnamed(peer));
+  const auto level = is_mistake ? log_level::error : is_news ? log_level::warning : log_level::info;
   services_->log(level, "dial_failed",
                  {{"peer", to_short_string(peer)}, {"address", address}, {"reason", to_string(why)}});
 }

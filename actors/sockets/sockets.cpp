@@ -171,7 +171,8 @@ expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port, bool
   if (fd.get() < 0) return system_error(errc::io_error, "socket");
   int on = 1;
   setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  if (ipv6_only && a.ai_family == AF_INET6) setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
+  const int refuses_ipv4 = ipv6_only ? 1 : 0; // the system's default follows net.ipv6.bindv6only
+  if (a.ai_family == AF_INET6) setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &refuses_ipv4, sizeof refuses_ipv4);
   set_no_delay(fd.get()); // accepted sockets inherit it
   auto where = host + ":" + std::to_string(port);
   if (::bind(fd.get(), a.ai_addr, a.ai_addrlen) != 0) {

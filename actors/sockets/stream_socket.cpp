@@ -21,22 +21,30 @@ thread_local int ready_sockets = 0; ///< that the poller of this thread has just
 
 } // namespace
 
-socket_poller::socket_poller() : state_(std::make_shared<state>()) {
+socket_poller::socket_poller() : socket_poller(nullptr) {}
+
+socket_poller::socket_poller(std::function<std::shared_ptr<void>()> at_start) : state_(std::make_shared<state>()) {
   state_->epoll = socket_fd{::epoll_create1(EPOLL_CLOEXEC)};
   state_->wake = socket_fd{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   epoll_event event{.events = EPOLLIN, .data = {.u64 = 0}};
   if (::epoll_ctl(state_->epoll.get(), EPOLL_CTL_ADD, state_->wake.get(), &event) != 0)
     throw std::system_error{errno, std::system_category(), "epoll"};
-  thread_ = std::thread{[s = state_] { s->run(); }};
+  thread_ = std::thread{[s = state_, at_start = std::move(at_start)] {
+    if (at_start) s->of_start = at_start();
+    s->run();
+    s->of_start.reset();
+  }};
 }
 
 socket_poller::~socket_poller() {
   const std::uint64_t one = 1;
   (void)!::write(state_->wake.get(), &one, sizeof one);
-  if (thread_.get_id() == std::this_thread::get_id())
+  if (thread_.get_id() == std::this_thread::get_id()) {
+    state_->of_start.reset();
     thread_.detach(); // the thread ends when the listener that destroyed this returns
-  else
+  } else {
     thread_.join();
+  }
 }
 
 std::uint64_t socket_poller::add(int fd, listener ready) {

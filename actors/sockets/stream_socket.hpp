@@ -21,6 +21,8 @@ public:
   using listener = std::function<void(std::uint64_t id)>;
 
   socket_poller(); ///< starts the thread
+  /// The thread calls `at_start` first. It destroys the result at its end, but no later than the poller is destroyed.
+  explicit socket_poller(std::function<std::shared_ptr<void>()> at_start);
   ~socket_poller();
   socket_poller(const socket_poller&) = delete;
   socket_poller& operator=(const socket_poller&) = delete;
@@ -44,6 +46,7 @@ private:
     std::mutex mutex;
     std::unordered_map<std::uint64_t, std::shared_ptr<const listener>> listeners;
     std::uint64_t next = 1;
+    std::shared_ptr<void> of_start; ///< the result of `at_start`; only the thread uses it
   };
 
   std::shared_ptr<state> state_;

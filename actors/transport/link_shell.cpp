@@ -756,7 +756,8 @@ void link_shell::end(const error& why) {
   if (socket_ && socket_->is_drained()) socket_.reset();
   if (far_) compat::send(self_, caf::actor_cast<link_actor>(far_), closed_atom_v, std::string{});
   set_far(nullptr);
-  const bool is_grave = why == errc::wrong_peer || why == errc::already_exists; // two nodes run with the same key
+  const bool is_grave = (why == errc::wrong_peer && !peers_.may_change_identity) ||
+                        why == errc::already_exists; // two nodes run with the same key
   services_->log(is_grave ? log_level::error : log_level::info, "link_closed",
                  {{"peer", to_short_string(peer_)}, {"reason", to_string(why)}});
   const bool is_malformed = why.code <= errc::bad_version;        // a frame that cannot be decoded

@@ -55,6 +55,9 @@ struct link_peers {
   router_actor router;
   transport_actor transport;
   std::shared_ptr<link_memory> memory;
+  /// Peers are found by host and port, so `wrong_peer` follows each restart of a server. The router still reports it
+  /// for a peer whose identity the program has named.
+  bool may_change_identity = false;
 };
 
 class link_shell {

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
@@ -296,7 +297,7 @@ expected<std::string> transport_host::listen(const std::string& text) {
   HANSE_TRY(auto opened,
             internal::call_part(*core_->services, "a transport's listen", [&] { return transport_->listen(address); }));
   if (const auto fd = opened.ready.get(); fd >= 0) {
-    if (!poller_) poller_.emplace();
+    if (!poller_) poller_.emplace(internal::thread_hooks_of(core_->system));
     const auto id = poller_->add(
         fd, [this](std::uint64_t listener) { transport_->run_in_actor([this, listener] { receive_next(listener); }); });
     listeners_.emplace(id, std::move(opened.ready));

@@ -2,9 +2,11 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
+#include "hanse/actors/caf_private/internal/hooked_thread.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/actors/transport/internal/link_filter.hpp"
+#include "hanse/actors/transport/internal/listeners.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
 
 #include <caf/blocking_actor.hpp>
@@ -115,11 +117,13 @@ void transport_shell::stop_listening(const std::string& address) {
   const auto found = std::ranges::find(listeners_, address, [](const auto& open) { return open.second.address; });
   if (found == listeners_.end()) return;
   poller_->remove(found->first, found->second.ready.get());
+  if (auto* record = dynamic_cast<internal::listener_record*>(found->second.transport.get()))
+    record->forget_listener(address);
   listeners_.erase(found);
 }
 
 const std::shared_ptr<socket_poller>& transport_shell::poller() {
-  if (!poller_) poller_ = std::make_shared<socket_poller>();
+  if (!poller_) poller_ = std::make_shared<socket_poller>(internal::thread_hooks_of(self_->home_system()));
   return poller_;
 }
 
@@ -216,6 +220,8 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   if (request && request->address.form == address_form::relayed)
     config.ours.protocols.push_back(internal::relayed_protocol);
   if (request && request->takes_over) config.ours.protocols.push_back(internal::takes_over_protocol);
+  if (const auto port = !request && options_.replaces_middleman ? local_port(fd) : std::uint16_t{0}; port != 0)
+    config.ours.protocols.push_back({std::string{internal::accepted_at_protocol_name}, 1, port});
   const auto incarnation = services_->incarnation();
   config.ours.life = life_ ^ incarnation.id; // after a take-over, peers must not take it for the life that was replaced
   incarnation.add_to(config.ours.protocols);
@@ -223,7 +229,7 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   if (wire.fd >= 0) wire.poller = poller();
   auto link = internal::spawn_on<link_actor, link_actor::stateful_impl<link_shell>>(
       services_->threads(), *self_, services_, role, options_.sessions, std::move(config), std::move(wire),
-      link_peers{*router_, transport_actor{self_}, memory_}, options_.key);
+      link_peers{*router_, transport_actor{self_}, memory_, options_.replaces_middleman}, options_.key);
   links_[id] = link;
   // The fault of a link ends only that link, because its peer may have caused it.
   compat::on_termination(

@@ -18,6 +18,7 @@ struct transport_options {
   internal::node_transports transports;
   std::optional<key_pair> key = {}; ///< of the node, for batches of several sources
   std::size_t memory_bytes = 0;     ///< as in limit_settings
+  bool replaces_middleman = false;  ///< as in node_core
 };
 
 class transport_shell {

@@ -31,4 +31,14 @@ caf::error dial_notes::explain(const identity& engine, caf::error why) {
   return to_caf(error{static_cast<errc>(why.code()), failures_.at(host->second)});
 }
 
+void dial_notes::note_unnamed(const identity& node) {
+  const std::lock_guard guard{mutex_};
+  unnamed_.insert(node);
+}
+
+bool dial_notes::is_unnamed(const identity& node) {
+  const std::lock_guard guard{mutex_};
+  return unnamed_.contains(node);
+}
+
 } // namespace hanse::internal

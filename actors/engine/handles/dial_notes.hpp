@@ -8,6 +8,7 @@
 
 #include <map>
 #include <mutex>
+#include <set>
 
 namespace hanse::internal {
 
@@ -23,10 +24,16 @@ public:
   /// If an error says that the engine cannot be reached, returns it with the failure of the last dial.
   caf::error explain(const identity& engine, caf::error why);
 
+  /// The program has reached this node by a host and a port, and has never named its identity. So another identity at
+  /// that address is no mistake: a server without a stored key gets a new one at each start.
+  void note_unnamed(const identity& node);
+  bool is_unnamed(const identity& node);
+
 private:
   std::mutex mutex_; ///< guards the members below
   std::map<identity, identity> hosts_;
   std::map<identity, std::string> failures_; ///< by node; empty: none so far
+  std::set<identity> unnamed_;
 };
 
 } // namespace hanse::internal

@@ -12,11 +12,13 @@
 
 namespace hanse::internal {
 
-/// Errors: `timed_out` once the whole exchange has taken too long, `link_closed`.
+/// Errors: `timed_out` once the whole exchange has taken too long, `cancelled`, `link_closed`.
 class blocking_socket {
 public:
-  blocking_socket(socket_fd socket, std::chrono::milliseconds timeout)
-      : socket_(std::move(socket)), deadline_(std::chrono::steady_clock::now() + timeout) {}
+  /// While it waits, it calls `cancelled` regularly, if that is set.
+  blocking_socket(socket_fd socket, std::chrono::milliseconds timeout, std::function<bool()> cancelled = {})
+      : socket_(std::move(socket)), deadline_(std::chrono::steady_clock::now() + timeout),
+        cancelled_(std::move(cancelled)) {}
 
   /// Returns at least one byte.
   expected<bytes> read() const {
@@ -38,6 +40,8 @@ public:
   }
 
 private:
+  static constexpr int cancel_check_ms = 50; ///< larger: a stop takes longer
+
   expected<std::size_t> when_ready(short event, const auto& transfer) const {
     while (true) {
       const auto left_ms = (deadline_ - std::chrono::steady_clock::now()) / std::chrono::milliseconds{1};
@@ -46,13 +50,15 @@ private:
       if (size > 0) return static_cast<std::size_t>(size);
       if (size == 0) return error{errc::link_closed, "the other side has closed the connection"};
       if (errno != EAGAIN && errno != EINTR) return error{errc::link_closed, std::strerror(errno)};
+      if (cancelled_ && cancelled_()) return error{errc::cancelled, "the node stops"};
       pollfd wanted{socket_.get(), event, 0};
-      poll(&wanted, 1, static_cast<int>(left_ms));
+      poll(&wanted, 1, std::min(static_cast<int>(left_ms), cancel_check_ms));
     }
   }
 
   socket_fd socket_;
   std::chrono::steady_clock::time_point deadline_;
+  std::function<bool()> cancelled_;
 };
 
 } // namespace hanse::internal

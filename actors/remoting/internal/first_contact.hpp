@@ -1,5 +1,6 @@
 // Reaches a node of the own system by a host and a port alone. A node dials only identities, so a handshake of its own
-// first asks which node listens there. That proves nothing; the hello of the session shows whose node it is.
+// first asks which node listens there, and which of its ports that is. The session may use another connection. The
+// answer proves nothing; the hello of the session shows whose node it is.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
@@ -8,8 +9,15 @@ namespace hanse::internal {
 
 inline constexpr std::chrono::seconds first_contact_timeout{15};
 
-/// Returns the identity of the node at that port. Errors: those of connect_tcp and of a TLS handshake.
-expected<identity> identity_at(const node_core& core, const std::string& host, std::uint16_t port);
+struct first_contact {
+  identity node;
+  std::optional<std::uint16_t> accepted_at; ///< the port as that node knows it; a node of Hanse 0.8 does not tell it
+};
+
+/// Returns who listens at that port. Ends early when `cancelled` returns true. Errors: those of connect_tcp and of a
+/// TLS handshake.
+expected<first_contact> make_first_contact(const std::string& host, std::uint16_t port,
+                                           const std::function<bool()>& cancelled);
 
 /// Returns the spawn server (spawn_server.hpp) of a peer, and opens the session if there is none. The node dials
 /// `address` for as long as the session lasts, unless it is empty. Errors: `permission_denied`, and those of

@@ -1,7 +1,8 @@
 // What a node offers to the peers of its own system: the actors at its ports, those in its registry, and new ones. Only
 // those peers get the reference of its *spawn server*, an actor with these handlers:
 //
-//   (get_atom, port)                                -> the actor that is published there, or null, and its signatures
+//   (connect_atom, port that accepted the client)   -> the actor that is published there, or null, and its signatures
+//   (get_atom, port that the client dialled)        -> the same, for clients of Hanse 0.8
 //   (registry_lookup_atom, name)                    -> the actor, or null
 //   (spawn_atom, type, arguments, signatures)       -> the new actor
 #pragma once
@@ -13,26 +14,32 @@ namespace hanse::internal {
 struct open_port {
   caf::strong_actor_ptr actor; ///< null if none is published
   std::set<std::string> signatures;
-  std::string address; ///< of its listener
+  std::vector<std::string> addresses; ///< of its listeners
 };
 
 /// Thread-safe.
 class port_table {
 public:
-  /// Listens at `host`, or at all addresses if that is empty. Returns the port. Errors: those of listen_tcp.
+  /// Listens at `host`, or at all addresses if that is empty. Returns the port. As in CAF, a number that is open at
+  /// several single addresses has one actor, the one that was published last. Errors: those of listen_tcp.
   expected<std::uint16_t> open(const node_core& core, const std::string& host, std::uint16_t port, open_port what);
 
   /// Closes the ports that `is_meant` chooses. Returns whether there was one.
   bool close(const node_core& core, const std::function<bool(std::uint16_t, const open_port&)>& is_meant);
 
-  /// A client says which port it has dialled. Behind a forwarded port that is another number, so a node with only one
-  /// open port takes any.
   open_port at(std::uint16_t port);
+
+  /// A client of Hanse 0.8 knows only the port that it has dialled. Behind a forwarded port that is another number, so
+  /// such a client relies on finding the only open port under any number.
+  open_port at_dialled(std::uint16_t port);
 
   void clear();
 
 private:
-  std::mutex mutex_;
+  bool collides(const std::string& address, std::uint16_t port);
+
+  std::mutex change_mutex_; ///< lets one `open` or `close` run at a time; the node's threads never take it
+  std::mutex mutex_;        ///< guards `ports_`
   std::map<std::uint16_t, open_port> ports_;
 };
 

@@ -23,7 +23,9 @@ if(NOT HANSE_TYPE_ID_START)
   target_link_libraries(clashing_ids PRIVATE hanse::actors hanse_build_options)
   target_compile_options(clashing_ids PRIVATE -O0)
   add_test(NAME handles_clashing_ids COMMAND sh -c "\"$0\" 2>&1 | grep own_atom" $<TARGET_FILE:clashing_ids>)
-  set_tests_properties(handles_clashing_ids PROPERTIES LABELS unit)
+  add_test(NAME handles_clashing_ids_remedy
+    COMMAND sh -c "\"$0\" first 2>&1 | grep 'own_atom.*HANSE_TYPE_ID_START'" $<TARGET_FILE:clashing_ids>)
+  set_tests_properties(handles_clashing_ids handles_clashing_ids_remedy PROPERTIES LABELS unit)
 endif()
 
 add_executable(caf_main_program caf_main.cpp)
@@ -47,3 +49,10 @@ hanse_compile_quickly(farm)
 add_test(NAME handles_farm COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
   ../../actors/handles/farm.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:farm>)
 set_tests_properties(handles_farm PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
+
+add_executable(harbour harbour.cpp)
+target_link_libraries(harbour PRIVATE hanse::actors hanse_build_options)
+hanse_compile_quickly(harbour)
+add_test(NAME handles_harbour COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../actors/handles/harbour.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:harbour>)
+set_tests_properties(handles_harbour PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
