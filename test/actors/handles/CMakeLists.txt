@@ -49,6 +49,9 @@ hanse_compile_quickly(farm)
 add_test(NAME handles_farm COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
   ../../actors/handles/farm.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:farm>)
 set_tests_properties(handles_farm PROPERTIES LABELS cluster TIMEOUT 300 SKIP_RETURN_CODE 77)
+add_test(NAME handles_differential COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../actors/handles/differential.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:farm>)
+set_tests_properties(handles_differential PROPERTIES LABELS cluster TIMEOUT ${HANSE_TEST_TIMEOUT_S} SKIP_RETURN_CODE 77)
 
 add_executable(harbour harbour.cpp)
 target_link_libraries(harbour PRIVATE hanse::actors hanse_build_options)

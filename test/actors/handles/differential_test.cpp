@@ -1,5 +1,6 @@
 // Runs the same generated programs on local handles and through two nodes. CAF decides what is right: all actors must
-// see the same. docs/reference/caf-differences.md lists the exceptions.
+// see the same. docs/reference/caf-differences.md lists the exceptions. differential.py has the middleman as its
+// reference.
 #include "actors/handles/programs.hpp"
 
 namespace handles_test {

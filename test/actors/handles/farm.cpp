@@ -1,5 +1,7 @@
 // A boss and its workers, written for CAF's middleman. It runs over hanse::remoting, or with FARM_OVER_MIDDLEMAN in the
-// environment over the middleman. farm.py starts it.
+// environment over the middleman. farm.py and differential.py start it.
+#include "puppet.hpp"
+
 #include <hanse/actors/caf_module.hpp>
 
 #include <caf/actor_registry.hpp>
@@ -27,11 +29,9 @@ namespace {
 
 using namespace std::chrono_literals;
 namespace compat = hanse::compat;
+using farm::code_of;
+using farm::say;
 using cell_actor = caf::typed_actor<caf::result<std::int32_t>(caf::get_atom)>;
-
-void say(const std::string& line) {
-  std::cout << line + '\n' << std::flush;
-}
 
 caf::behavior cell(std::int32_t value) {
   return {[value](caf::get_atom) { return value; }};
@@ -41,7 +41,7 @@ struct config : caf::actor_system_config {
   config() {
     add_actor_type("cell", cell);
     opt_group{custom_options_, "global"}
-        .add(role, "role", "boss, worker, visitor or mumbler")
+        .add(role, "role", "boss, worker, visitor, mumbler or puppet")
         .add(port, "port", "of the boss");
   }
   std::string role;
@@ -56,11 +56,6 @@ std::string ask(caf::scoped_actor& self, const caf::actor& receiver, Ts&&... xs)
       .receive([&text](std::int32_t x) { text = std::to_string(x); },
                [&text](const caf::error& why) { text = to_string(why); });
   return text;
-}
-
-template <class T>
-std::string code_of(const caf::expected<T>& result) {
-  return result ? "no error" : to_string(static_cast<caf::sec>(result.error().code()));
 }
 
 template <class Middleman>
@@ -138,6 +133,7 @@ void visit(caf::actor_system& system, Middleman& middleman, std::uint16_t port) 
 template <class Middleman>
 void run(caf::actor_system& system, Middleman& middleman, const config& given) {
   if (given.role == "boss") return serve(system, middleman);
+  if (given.role == "puppet") return farm::play_puppet(system, middleman);
   if (given.role == "visitor") return visit(system, middleman, given.port);
   if (given.role == "mumbler") {
     caf::scoped_actor self{system};
