@@ -62,7 +62,7 @@ endif()
 hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation catch_up lookup paths blocks children topics content durable overload scheduler values)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
-  add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,calls,many_calls,reliable,round_trip,local)
+  add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,doubles,calls,many_calls,reliable,round_trip,local)
   set_tests_properties(bench_end_to_end PROPERTIES LABELS cluster TIMEOUT 240)
   add_test(NAME bench_content COMMAND content 2)
   set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")

@@ -126,6 +126,8 @@ struct stack {
 const std::string common_workloads = "small,large,calls,round_trip,beside_bulk,beside_others";
 const std::string hanse_workloads =
     "small,many,large,calls,many_calls,reliable,round_trip,beside_bulk,beside_others,local";
+const std::string middleman_workloads = common_workloads + ",many,many_calls,doubles";
+const std::string all_workloads = hanse_workloads + ",doubles";
 
 bool lists(const std::string& list, const std::string& word) {
   return (',' + list + ',').find(',' + word + ',') != std::string::npos;
@@ -139,11 +141,12 @@ std::vector<stack> built_stacks() {
        hanse_workloads},
       {"remoting", [](const bench::process& self) { bench::run_hanse(self, bench::settings::remoting); },
        common_workloads + ",many,many_calls"},
+      {"ported", [](const bench::process& self) { bench::run_ported(self, "stealing"); }, middleman_workloads},
+      {"ported_sharing", [](const bench::process& self) { bench::run_ported(self, "sharing"); }, middleman_workloads},
 #ifdef BENCH_HAS_CAF_IO
-      {"caf", [](const bench::process& self) { bench::run_caf(self, "stealing"); },
-       common_workloads + ",many,many_calls,local"},
+      {"caf", [](const bench::process& self) { bench::run_caf(self, "stealing"); }, middleman_workloads + ",local"},
       {"caf_sharing", [](const bench::process& self) { bench::run_caf(self, "sharing"); },
-       common_workloads + ",many,many_calls,local"},
+       middleman_workloads + ",local"},
 #endif
 #ifdef BENCH_HAS_ZENOH
       {"zenoh", bench::run_zenoh, common_workloads},
@@ -196,7 +199,7 @@ using results = std::map<std::string, std::map<std::string, std::vector<double>>
 nlohmann::json print_table(const std::vector<stack>& columns, results all) {
   nlohmann::json report;
   std::printf("%s\n%-30s", processor().c_str(), "median");
-  for (auto& c : columns) std::printf(" %12s", c.name.c_str());
+  for (auto& c : columns) std::printf(" %14s", c.name.c_str());
   std::printf("   hanse relative to the others\n");
   for (auto& [name, values] : all) {
     const auto ours = median(values["hanse"]);
@@ -204,13 +207,13 @@ nlohmann::json print_table(const std::vector<stack>& columns, results all) {
     std::printf("%-30s", name.c_str());
     for (auto& c : columns) {
       if (values[c.name].empty()) {
-        std::printf(" %12s", "-");
+        std::printf(" %14s", "-");
         continue;
       }
       const auto value = median(values[c.name]);
-      std::printf(" %12.2f", value);
+      std::printf(" %14.2f", value);
       report[name][c.name] = value;
-      if (c.name == "hanse") continue;
+      if (c.name == "hanse" || ours == 0) continue;
       char ratio[64];
       std::snprintf(ratio, sizeof ratio, "   %s %.2f", c.name.c_str(), ours / value);
       ratios += ratio;
@@ -231,7 +234,7 @@ int main(int argc, char** argv) {
   for (const std::string peer : {"zenoh", "nats", "caf"})
     if (std::ranges::count(columns, peer, &stack::name) == 0)
       std::fprintf(stderr, "without %s, which is not installed; see scripts/bench --help\n", peer.c_str());
-  std::string json_file, chosen = hanse_workloads;
+  std::string json_file, chosen = all_workloads;
   int rounds = 5;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const auto& option = arguments[i];
@@ -254,7 +257,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> workloads;
   std::istringstream names{chosen};
   for (std::string name; std::getline(names, name, ',');) {
-    if (!lists(hanse_workloads, name)) bench::fail("there is no workload " + name + ", only " + hanse_workloads);
+    if (!lists(all_workloads, name)) bench::fail("there is no workload " + name + ", only " + all_workloads);
     workloads.push_back(name);
   }
   const auto scratch = bench::scratch_directory();

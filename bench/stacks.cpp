@@ -17,6 +17,7 @@
 #endif
 
 #include <atomic>
+#include <cmath>
 #include <cstring>
 #include <sstream>
 
@@ -32,6 +33,7 @@ using sink_actor = sink_of<caf::byte_buffer>;
 CAF_BEGIN_TYPE_ID_BLOCK(bench, caf::first_custom_type_id)
 CAF_ADD_ATOM(bench, bench, sync_atom)
 CAF_ADD_TYPE_ID(bench, (bench::sink_actor))
+CAF_ADD_TYPE_ID(bench, (std::vector<double>))
 CAF_END_TYPE_ID_BLOCK(bench)
 
 HANSE_PROTOCOL(bench::sink_actor, "sink/1.0")
@@ -65,6 +67,19 @@ void request_failed(const caf::error& why) {
 /// How a sender of one-way messages learns that it may go on.
 enum class pacing { when_sent, blocking, call };
 
+/// Returns a payload of `size` bytes. Its doubles differ in sign and magnitude, because CAF's encoding depends on
+/// those.
+template <class Payload>
+Payload payload_of(std::size_t size) {
+  if constexpr (std::is_same_v<Payload, std::vector<double>>) {
+    Payload numbers(size / sizeof(double));
+    for (double angle = 0; auto& x : numbers) x = 100 * std::sin(++angle);
+    return numbers;
+  } else {
+    return Payload(size, typename Payload::value_type{'x'});
+  }
+}
+
 /// Sends a flood to its sinks in turn.
 template <class Payload>
 struct flooder {
@@ -88,7 +103,7 @@ struct flooder {
   flood traffic;
   pacing paced_by;
   semaphore* done;
-  Payload payload = Payload(traffic.size, typename Payload::value_type{'x'});
+  Payload payload = payload_of<Payload>(traffic.size);
   caf::event_based_actor* self = nullptr;
   std::uint64_t sent = 0, answered = 0;
 };
@@ -117,6 +132,34 @@ template <class Payload = caf::byte_buffer>
   };
   run_workload(workload, {send, count});
   std::_Exit(0);
+}
+
+/// A program that was written for CAF's middleman. `publish` returns the server's address, and `connect` its actor.
+template <class Payload>
+[[noreturn]] void run_program_with(caf::actor_system& system, const process& self, auto publish, auto connect) {
+  using sink = sink_of<Payload>;
+  const auto spawn_sink = [&] { return sink{system.spawn<typename sink::template stateful_impl<counter<Payload>>>()}; };
+  if (self.is_server) {
+    serve_until_sigterm(publish(system.spawn(
+        [&] { return caf::behavior{[&](sync_atom) { return caf::actor_cast<caf::actor>(spawn_sink()); }}; })));
+    std::_Exit(0);
+  }
+  const caf::actor maker = connect(); // only once, because CAF's module hangs after a second connection to a node
+  std::vector<sink> sinks;
+  const auto add = [&](const caf::actor& far) {
+    sinks.push_back(self.workload == "local" ? spawn_sink() : caf::actor_cast<sink>(far));
+  };
+  for (const caf::scoped_actor asker{system}; sinks.size() < sinks_for(self);)
+    asker->request(maker, caf::infinite, sync_atom_v).receive(add, request_failed);
+  run_on<Payload>(system, sinks, self.workload, pacing::call);
+}
+
+/// The program sends its bytes as strings, because CAF copies a string whole, but a byte_buffer byte by byte.
+[[noreturn]] void run_program(caf::actor_system& system, const process& self,
+                              const std::function<std::string(const caf::actor&)>& publish,
+                              const std::function<caf::actor()>& connect) {
+  if (self.workload == "doubles") run_program_with<std::vector<double>>(system, self, publish, connect);
+  run_program_with<std::string>(system, self, publish, connect);
 }
 
 /// Passes messages between a thin_link and the actors of one process.
@@ -233,6 +276,24 @@ void run_hanse(const process& self, settings which) {
   run_on(system, sinks, self.workload, pacing::when_sent);
 }
 
+void run_ported(const process& self, const char* policy) {
+  caf::core::init_global_meta_objects();
+  hanse::init_global_meta_objects();
+  caf::init_global_meta_objects<caf::id_block::bench>();
+  caf::actor_system_config config;
+  config.load<hanse::remoting>().set("caf.scheduler.policy", policy);
+  if (config.parse({"--hanse.own-peers=secret:only for a benchmark on loopback"}))
+    fail("CAF does not take Hanse's options");
+  caf::actor_system system{config};
+  auto& middleman = hanse::middleman(system);
+  run_program(
+      system, self,
+      [&](const caf::actor& maker) { return std::to_string(value_or_fail(middleman.publish(maker, 0, "127.0.0.1"))); },
+      [&] {
+        return value_or_fail(middleman.remote_actor("127.0.0.1", static_cast<std::uint16_t>(std::stoi(self.address))));
+      });
+}
+
 #ifdef BENCH_HAS_CAF_IO
 void run_caf(const process& self, const char* policy) {
   caf::core::init_global_meta_objects();
@@ -249,24 +310,16 @@ void run_caf(const process& self, const char* policy) {
                     "--caf.openssl.cafile=" + keys + "/cert.pem"}))
     fail("CAF does not take the options for TLS");
   caf::actor_system system{config};
-  using text_sink = sink_of<std::string>; // CAF copies a string whole, but a byte_buffer byte by byte
-  const auto spawn_sink = [&] { return text_sink{system.spawn<text_sink::stateful_impl<counter<std::string>>>()}; };
-  if (self.is_server) {
-    const auto maker = system.spawn(
-        [&] { return caf::behavior{[&](sync_atom) { return caf::actor_cast<caf::actor>(spawn_sink()); }}; });
-    serve_until_sigterm(keys + ' ' + std::to_string(value_or_fail(caf::openssl::publish(maker, 0, "127.0.0.1"))));
-    std::_Exit(0);
-  }
-  std::uint16_t port = 0; // only one, because the module hangs after a second connection to a node
-  address >> port;
-  const auto maker = value_or_fail(caf::openssl::remote_actor(system, "127.0.0.1", port));
-  std::vector<text_sink> sinks;
-  const auto add = [&](const caf::actor& far) {
-    sinks.push_back(self.workload == "local" ? spawn_sink() : caf::actor_cast<text_sink>(far));
-  };
-  for (const caf::scoped_actor asker{system}; sinks.size() < sinks_for(self);)
-    asker->request(maker, caf::infinite, sync_atom_v).receive(add, request_failed);
-  run_on<std::string>(system, sinks, self.workload, pacing::call);
+  run_program(
+      system, self,
+      [&](const caf::actor& maker) {
+        return keys + ' ' + std::to_string(value_or_fail(caf::openssl::publish(maker, 0, "127.0.0.1")));
+      },
+      [&] {
+        std::uint16_t port = 0;
+        address >> port;
+        return value_or_fail(caf::openssl::remote_actor(system, "127.0.0.1", port));
+      });
 }
 #endif
 

@@ -105,6 +105,9 @@ void run_thin(const process& self);
 /// messages. It needs `scripts/bootstrap --caf-io`.
 void run_caf(const process& self, const char* policy);
 
+/// Runs the program of `run_caf` with hanse::remoting in place of the middleman.
+void run_ported(const process& self, const char* policy);
+
 /// Runs NATS over TLS. Its server is a third process.
 void run_nats(const process& self);
 

@@ -68,7 +68,7 @@ void run_workload(const std::string& name, const client& stack) {
   if (name == "small" || name == "many" || name == "local") {
     print_figure("messages_per_s", messages_per_s(stack, small));
     if (name == "small") print_figure("messages", static_cast<double>(stack.count()));
-  } else if (name == "large") {
+  } else if (name == "large" || name == "doubles") {
     print_figure("mb_per_s", megabytes_per_s(stack, 1000));
   } else if (name == "calls" || name == "many_calls" || name == "reliable") {
     print_figure("calls_per_s", bursts_per_s(stack, calls));
