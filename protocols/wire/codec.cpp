@@ -1,4 +1,4 @@
-// Canonical msgpack. msgpack-cxx does the writing, and the cursor is our own (codec.hpp says why). Format:
+// Canonical msgpack. msgpack-cxx writes the lengths, and the cursor is our own (codec.hpp says why). Format:
 // github.com/msgpack/msgpack/blob/master/spec.md.
 #include "hanse/protocols/wire/codec.hpp"
 
@@ -16,6 +16,7 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t canonical_nan = 0x7ff8'0000'0000'0000;
+constexpr std::size_t real_size = 1 + 8;
 constexpr std::size_t first_capacity = 64; ///< saves a small value from growing its buffer several times
 
 /// The rare part of `push_byte`. It stays out of line, so that the usual part needs no stack frame.
@@ -27,6 +28,29 @@ constexpr std::size_t first_capacity = 64; ///< saves a small value from growing
 inline void push_byte(bytes& out, std::uint64_t byte) {
   if (out.size() == out.capacity()) return grow_and_push(out, static_cast<std::byte>(byte));
   out.push_back(static_cast<std::byte>(byte));
+}
+
+[[gnu::noinline]] void grow(bytes& out) {
+  out.reserve(std::max(first_capacity, 2 * out.capacity()));
+}
+
+/// Precondition: `out` has the capacity.
+[[gnu::always_inline]] inline void push_into_capacity(bytes& out, std::byte byte) {
+  if (out.data() + out.size() == out.data() + out.capacity()) __builtin_unreachable();
+  out.push_back(byte);
+}
+
+/// Appends the byte `first`, and then `number` in `Width` bytes. A sequence of numbers spends most of its time here,
+/// and `append` would take three times as long.
+template <std::size_t Width>
+[[gnu::always_inline]] inline void push_number(bytes& out, unsigned first, std::uint64_t number) {
+  if (out.capacity() - out.size() <= Width) grow(out);
+  bytes local; // it stays in registers, whereas the compiler would load `out` again after each byte
+  local.swap(out);
+  push_into_capacity(local, static_cast<std::byte>(first));
+#pragma GCC unroll 8
+  for (std::size_t i = 1; i <= Width; ++i) push_into_capacity(local, static_cast<std::byte>(number >> 8 * (Width - i)));
+  local.swap(out);
 }
 
 /// What msgpack::packer writes the head of a value into.
@@ -160,18 +184,24 @@ void msgpack_writer::boolean(bool value) {
 
 void msgpack_writer::unsigned_integer(std::uint64_t value) {
   if (value < 0x80) return push_byte(out_, value); // it is its own head
-  pack(out_, [=](auto& p) { p.pack_uint64(value); });
+  if (value <= UINT8_MAX) return push_number<1>(out_, 0xcc, value);
+  if (value <= UINT16_MAX) return push_number<2>(out_, 0xcd, value);
+  if (value <= UINT32_MAX) return push_number<4>(out_, 0xce, value);
+  push_number<8>(out_, 0xcf, value);
 }
 
 void msgpack_writer::integer(std::int64_t value) {
-  pack(out_, [=](auto& p) { p.pack_int64(value); });
+  const auto bits = static_cast<std::uint64_t>(value);
+  if (value >= 0) return unsigned_integer(bits);
+  if (value >= -32) return push_byte(out_, bits); // it is its own head
+  if (value >= INT8_MIN) return push_number<1>(out_, 0xd0, bits);
+  if (value >= INT16_MIN) return push_number<2>(out_, 0xd1, bits);
+  if (value >= INT32_MIN) return push_number<4>(out_, 0xd2, bits);
+  push_number<8>(out_, 0xd3, bits);
 }
 
-void msgpack_writer::real(double value) { // not by pack_double, which turns 2.0 into the integer 2
-  const auto bits = std::isnan(value) ? canonical_nan : std::bit_cast<std::uint64_t>(value);
-  std::array<std::byte, 9> data{std::byte{0xcb}};
-  for (std::size_t i = 0; i < 8; ++i) data[1 + i] = static_cast<std::byte>(bits >> (56 - 8 * i));
-  append(out_, data);
+void msgpack_writer::real(double value) {
+  push_number<8>(out_, 0xcb, std::isnan(value) ? canonical_nan : std::bit_cast<std::uint64_t>(value));
 }
 
 void msgpack_writer::text(std::string_view value) {
@@ -340,10 +370,22 @@ std::int64_t msgpack_reader::integer() {
 }
 
 double msgpack_reader::real() {
-  token t;
-  if (!next(t, token_kind::real)) return 0;
-  value_done();
-  return good() ? std::bit_cast<double>(t.value) : 0;
+  // In an array, all numbers but the last need no table, and close no container.
+  if (left() >= real_size && *at_ == std::byte{0xcb} && tokens_ < tokens_max_ && innermost_.left > 1 &&
+      !innermost_.is_map)
+    if (const auto value = std::bit_cast<double>(internal::big_endian<8>(at_ + 1)); !std::isnan(value)) {
+      at_ += real_size;
+      ++tokens_;
+      --innermost_.left;
+      return value;
+    }
+  const auto read_any = [this]() __attribute__((noinline)) { // so that the way above needs no stack frame
+    token t;
+    if (!next(t, token_kind::real)) return 0.0;
+    value_done();
+    return good() ? std::bit_cast<double>(t.value) : 0.0;
+  };
+  return read_any();
 }
 
 std::string_view msgpack_reader::text(std::size_t size_max) {

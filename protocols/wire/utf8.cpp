@@ -28,6 +28,21 @@ std::size_t utf8_sequence(const unsigned char* s, std::size_t left) noexcept {
   return 0;
 }
 
+/// Skips whole blocks of ASCII characters, with one branch for each. Between other characters, this would not pay.
+const unsigned char* skip_ascii_blocks(const unsigned char* s, const unsigned char* end) noexcept {
+  constexpr std::ptrdiff_t block_size = 64;
+  for (; end - s >= block_size; s += block_size) {
+    std::uint64_t all = 0, word = 0;
+#pragma GCC unroll 8
+    for (std::ptrdiff_t i = 0; i < block_size; i += 8) {
+      std::memcpy(&word, s + i, 8);
+      all |= word;
+    }
+    if ((all & not_ascii) != 0) break;
+  }
+  return s;
+}
+
 /// Returns the end of the ASCII characters that begin at `s`.
 const unsigned char* skip_ascii(const unsigned char* s, const unsigned char* end) noexcept {
   for (std::uint64_t word = 0; end - s >= 8; s += 8) {
@@ -43,6 +58,7 @@ const unsigned char* skip_ascii(const unsigned char* s, const unsigned char* end
 bool is_utf8(std::string_view text) noexcept {
   const auto* s = reinterpret_cast<const unsigned char*>(text.data());
   const auto* end = s + text.size();
+  s = skip_ascii_blocks(s, end);
   while ((s = skip_ascii(s, end)) != end) {
     const auto size = utf8_sequence(s, static_cast<std::size_t>(end - s));
     if (size == 0) return false;

@@ -20,6 +20,7 @@ namespace {
 constexpr std::size_t named_struct_depth_max = 32;
 constexpr std::size_t message_types_max = 1024; ///< of a caf::message inside of a body
 constexpr std::size_t place_size_max = 100;     ///< bytes of the path to a field in an error
+constexpr std::byte real_head{0xcb};            ///< the first byte of a double in msgpack
 
 /// Levels of objects and lists around a signed value, counted through the signed values that contain it. Each has a
 /// body of its own, which the limits of the outer body do not see. Each signed value takes up to 20 KiB of stack.
@@ -269,14 +270,11 @@ public:
            refuse({errc::bad_value, "a float cannot hold this number exactly"});
   }
   bool value(double& x) override {
-    const auto next = in().peek();
-    if (next != token_kind::unsigned_integer && next != token_kind::negative_integer)
-      return x = in().real(), in().good();
-    std::int64_t whole = 0; // JSON users write 3 where 3.0 is meant
-    if (!number(whole)) return false;
-    x = static_cast<double>(whole);
-    return (x < 0x1p63 && static_cast<std::int64_t>(x) == whole) ||
-           refuse({errc::bad_value, "a double cannot hold this integer exactly"});
+    auto& from = in();
+    // CAF calls this for each number of a sequence, and `peek` would take as long as the rest.
+    if (from.rest().empty() || from.rest().front() != real_head) return other_as_double(x);
+    x = from.real();
+    return from.good();
   }
   bool value(long double& x) override {
     if (in().peek() != token_kind::text) {
@@ -431,6 +429,18 @@ private:
       x = static_cast<T>(in().unsigned_integer(std::numeric_limits<T>::max()));
     }
     return in().good();
+  }
+
+  /// JSON users write 3 where 3.0 is meant.
+  [[gnu::noinline]] bool other_as_double(double& x) {
+    const auto next = in().peek();
+    if (next != token_kind::unsigned_integer && next != token_kind::negative_integer)
+      return x = in().real(), in().good();
+    std::int64_t whole = 0;
+    if (!number(whole)) return false;
+    x = static_cast<double>(whole);
+    return (x < 0x1p63 && static_cast<std::int64_t>(x) == whole) ||
+           refuse({errc::bad_value, "a double cannot hold this integer exactly"});
   }
 
   template <class Unit, class Text>

@@ -186,6 +186,44 @@ TEST_CASE("only 64-bit floats with one form of NaN are accepted") {
   }
 }
 
+TEST_CASE("the floats of a sequence are checked like a single one") {
+  const auto read_three = [](auto& in) {
+    in.array(3);
+    for (int i = 0; i < 3; ++i) in.real();
+  };
+  const auto wire = written([](auto& out) {
+    out.array(3);
+    for (const double value : {std::nan(""), -0.0, 0.1}) out.real(value);
+  });
+  CHECK(error_after(wire, [](auto& in) {
+          CHECK(in.array(3) == 3);
+          CHECK(std::isnan(in.real()));
+          CHECK(std::signbit(in.real()));
+          CHECK(in.real() == 0.1);
+        }) == errc::none);
+  for (std::size_t size = 1; size < wire.size(); ++size)
+    CHECK(error_after(to_bytes(byte_view{wire}.first(size)), read_three) == errc::truncated);
+  auto other_nan = wire;
+  other_nan[9] = std::byte{1};
+  CHECK(error_after(other_nan, read_three) == errc::not_canonical);
+  const auto descending_keys = written([](auto& out) {
+    out.map(2);
+    for (const double value : {2.0, 0.0, 1.0, 0.0}) out.real(value);
+  });
+  CHECK(error_after(descending_keys, [](auto& in) {
+          in.map(2);
+          for (int i = 0; i < 4; ++i) in.real();
+        }) == errc::not_canonical);
+}
+
+TEST_CASE("a byte that is not UTF-8 is found at any place of a long text") {
+  for (std::size_t at = 0; at < 200; ++at) {
+    CAPTURE(at);
+    CHECK(!is_utf8(std::string(200, 'x').replace(at, 1, "\xff")));
+    CHECK(is_utf8(std::string(200, 'x').replace(at, 1, "\xc3\xa4")));
+  }
+}
+
 TEST_CASE("extension types and the reserved byte are refused") {
   for (int first : {0xc1, 0xc7, 0xc8, 0xc9, 0xd4, 0xd5, 0xd6, 0xd7, 0xd8}) {
     CAPTURE(first);
