@@ -4,6 +4,7 @@
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/crypto/internal/large_buffers.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -119,11 +120,16 @@ bytes& ordered_session::chunk_with_capacity(std::size_t size, time_ms now) {
   if (chunks_.empty() || chunks_.back().is_sealed ||
       chunks_.back().wire->size() + size > chunk_head_size + session_chunk_size) {
     const bool is_busy = !chunks_.empty() && !chunks_.back().is_sealed;
-    auto& wire = *chunks_.emplace_back(outgoing{std::make_shared<bytes>(), now}).wire;
-    wire.reserve(chunk_head_size + (is_busy ? session_chunk_size : size));
-    wire.resize(chunk_head_size);
+    auto& wire = *chunks_.emplace_back(outgoing{share_buffer({}), now}).wire;
+    grow_buffer(wire, 0, chunk_head_size + (is_busy ? session_chunk_size : size));
+    wire.resize(chunk_head_size); // `next_chunk` writes all of the head
   }
-  return *chunks_.back().wire;
+  auto& wire = *chunks_.back().wire;
+  if (const auto used = wire.size(); used + size > std::max(wire.capacity(), session_chunk_size / 2)) {
+    grow_buffer(wire, used, chunk_head_size + session_chunk_size);
+    wire.resize(used);
+  }
+  return wire;
 }
 
 void ordered_session::write(byte_view data, time_ms now) {

@@ -1,5 +1,7 @@
 #include "hanse/transport/link/framing.hpp"
 
+#include "hanse/crypto/internal/large_buffers.hpp"
+
 #include <algorithm>
 
 namespace hanse {
@@ -51,8 +53,9 @@ std::span<std::byte> frame_reader::prepare(std::size_t size) {
     // for a frame that says that it is long, but only in proportion to what has arrived of it and of the last frame.
     const auto announced = filled_ < frame_header_size ? 0 : std::min(read_u32(filling_), limit_);
     const auto wanted = std::clamp(announced + announced / 2, 2 * filled_, growth_max * (filled_ + last_length_));
-    if (filling_.capacity() < filled_ + size) filling_.reserve(std::max(filled_ + size, wanted));
-    filling_.resize(filled_ + size);
+    if (filling_.capacity() < filled_ + size)
+      internal::grow_buffer(filling_, filled_, std::max(filled_ + size, wanted));
+    filling_.resize(std::max(filling_.size(), filled_ + size));
   }
   return std::span{filling_}.subspan(filled_, size);
 }
@@ -94,8 +97,8 @@ std::size_t frame_reader::announced() const noexcept {
 shared_bytes frame_reader::share(byte_view payload) {
   if (frozen_.empty()) {
     // Moving a vector keeps its bytes where they are, so views into it stay valid.
-    filling_.resize(filled_);
-    frozen_ = shared_bytes{std::move(filling_)};
+    const auto filled = view();
+    frozen_ = shared_bytes::sharing(internal::share_buffer(std::move(filling_))).slice(filled);
     filling_ = bytes{};
     filled_ = 0;
   }

@@ -1,6 +1,7 @@
 #include "hanse/program/runtime/node/memory_guard.hpp"
 
 #include "hanse/actors/base/machine.hpp"
+#include "hanse/crypto/internal/large_buffers.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 #include <fcntl.h>
@@ -81,6 +82,7 @@ std::jthread watch_memory(std::uint64_t bound, std::function<void(const error&)>
     std::condition_variable_any pause;
     while (!pause.wait_for(lock, stop, memory_look_interval, [&stop] { return stop.stop_requested(); })) {
       if (memory_in_use() <= bound) continue;
+      internal::free_spare_buffers();
       ::malloc_trim(0);
       if (const auto used = memory_in_use(); used > bound)
         return on_excess({errc::table_full, "the node uses " + std::to_string(used) +
