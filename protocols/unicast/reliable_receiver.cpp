@@ -394,6 +394,21 @@ bool reliable_receiver::may_precede_mark(const in_stream& s, const envelope& m) 
   });
 }
 
+/// An ack that travels alone costs as many signatures as the message that it acknowledges.
+ack_urgency reliable_receiver::urgency_of(const in_stream& s, const envelope& m) const {
+  const bool follows_urgent = s.urgency == ack_urgency::at_once && s.settled + 1 < s.next;
+  if (follows_urgent || open_cost(m) != 1 || !m.stream->deps.empty()) return ack_urgency::at_once;
+  const bool is_reply = m.kind == message_kind::reply;
+  // A reply stays in its sender's causal past until its ack arrives. So only a caller that has lately sent its next
+  // message at once keeps the ack back, as TCP does in an interactive connection.
+  if (config_.orders_across_streams)
+    return is_reply && s.is_interactive && !s.has_durable_engine ? ack_urgency::with_next_message
+                                                                 : ack_urgency::at_once;
+  // An answer says more than the ack of its request, and the ack of a session's small chunk only frees memory.
+  const bool is_exchange = is_reply || (m.kind == message_kind::ask && !s.has_durable_engine);
+  return is_exchange || m.protocol == session_protocol() ? ack_urgency::delayed : ack_urgency::at_once;
+}
+
 void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast_effects& out) {
   assert_that(m.stream->epoch == s.epoch && m.stream->seq == s.next, "a stream releases its messages in order");
   assert_that(s.in_window(s.next), "a stream releases only what fits its window");
@@ -402,12 +417,8 @@ void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast
     if (const auto position = position_of(m); rising_number::is_later(position.number, s.number) &&
                                               follows_in_outbox(s, position) && !missing_lasting_cause(m))
       s.number = position.number;
-  // An answer says more than the ack of its request, and travels faster alone.
-  const bool is_exchange = m.kind == message_kind::reply || (m.kind == message_kind::ask && !s.has_durable_engine);
-  const bool follows_urgent = !s.may_delay_ack && s.settled + 1 < s.next;
-  // The ack of a session's small chunk only frees memory, and would cost as many signatures as the chunk.
-  const bool can_wait = (is_exchange || m.protocol == session_protocol()) && open_cost(m) == 1;
-  s.may_delay_ack = !config_.orders_across_streams && can_wait && !follows_urgent && m.stream->deps.empty();
+  s.urgency = urgency_of(s, m);
+  if (m.kind == message_kind::reply) s.replied_ms = now;
   const bool waits = !s.has_durable_engine && !may_precede_mark(s, m);
   s.set_state(s.next, waits ? in_state::marking : in_state::delivered);
   s.cost(s.next) = open_.take(open_share(s), open_cost(m), s.from.established) ? open_cost(m) : 0;
@@ -635,6 +646,7 @@ void reliable_receiver::audit(time_ms now) const {
     }
     for (const auto due : {s.ack_at, s.wake_at, s.resume_at})
       assert_that(s.is_woken_by(due, now), "a receiving stream wakes for its ack and for its head");
+    assert_that(!s.ack_awaits_message || s.ack_at != 0, "an ack that waits for a message has a timer");
     if (!s.waiting_on) continue;
     ++waiting;
     const auto others = waiters_.find(*s.waiting_on);

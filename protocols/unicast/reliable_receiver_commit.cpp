@@ -93,7 +93,9 @@ void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, u
     // A release here could overtake the deliveries that the caller has not performed yet.
     if (s->awaits_window && s->resume_at == 0) s->resume_at = now;
     make_dirty(*s, now);
-    queue_ack(*s, !s->may_delay_ack);
+    const bool shares = s->urgency == ack_urgency::with_next_message && !winds_down_;
+    if (shares && !std::exchange(s->ack_awaits_message, true)) s->ack_at = now + ack_share_ms;
+    queue_ack(*s, !shares && s->urgency != ack_urgency::delayed);
   } else {
     const auto old = s->old_open.extract({m.epoch, m.seq});
     if (!old) return;
@@ -192,8 +194,25 @@ void reliable_receiver::queue_ack(in_stream& s, bool soon) {
   to_ack_.push_back(s.key);
 }
 
+void reliable_receiver::share_ack(const stream_key& key, time_ms now) {
+  auto* s = find(key);
+  if (!s) return;
+  s->is_interactive = now <= s->replied_ms + ack_share_ms;
+  if (s->ack_awaits_message) queue_ack(*s, true);
+}
+
+/// The node may be gone before the timer of a waiting ack is due.
+void reliable_receiver::wind_down() {
+  winds_down_ = true;
+  std::set<stream_key> waiting;
+  for (const auto& [key, s] : streams_)
+    if (s.ack_awaits_message) waiting.insert(key);
+  for (const auto& key : waiting) queue_ack(*find(key), true);
+}
+
 void reliable_receiver::send_ack(in_stream& s, unicast_effects& out) {
   s.unacked = 0;
+  s.ack_awaits_message = false;
   s.ack_now = false;
   s.ack_at = 0;
   ++stats_.acks_sent;

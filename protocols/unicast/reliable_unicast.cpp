@@ -39,6 +39,7 @@ expected<unit> reliable_unicast::restore(byte_view key, byte_view value) {
 
 expected<unit> reliable_unicast::send(envelope message, time_ms now, unicast_effects& out, const account& asker,
                                       const account& host) {
+  impl_->receiver.share_ack({message.destination, message.source}, now);
   return impl_->sender.send(std::move(message), now, out, asker.node ? asker : host, static_cast<bool>(asker.node));
 }
 

@@ -17,6 +17,13 @@ enum class in_state : std::uint8_t {
   settled,   ///< finished: nothing more will happen to it
 };
 
+/// How long the ack of a message that has been handled may wait, to save a signature.
+enum class ack_urgency : std::uint8_t {
+  at_once,
+  with_next_message, ///< of the stream in the other direction, or after ack_share_ms
+  delayed,           ///< it holds up nothing, so it waits for ack_delay_ms
+};
+
 /// What survives a crash: everything up to `mark` was released. Of that, `open` was not known to be handled.
 struct stream_record {
   std::uint64_t epoch = 0;
@@ -54,9 +61,12 @@ struct in_stream : timed {
   time_ms wake_at = 0;       ///< when to check the head again; 0: not at a certain time
   time_ms resume_at = 0;     ///< the same, because the window has moved
   time_ms ack_at = 0;        ///< when a delayed ack is due; 0: none
+  time_ms replied_ms = 0;    ///< when it last released a reply
   std::uint32_t unacked = 0; ///< received since the last ack
   bool ack_now = false;
-  bool may_delay_ack = false;               ///< the ack of its last message holds up nothing
+  ack_urgency urgency = ack_urgency::at_once; ///< of its last message
+  bool ack_awaits_message = false;          ///< an ack is due, and leaves with the next message in the other direction
+  bool is_interactive = false;              ///< that direction's last message has followed a reply within ack_share_ms
   bool ack_queued = false;                  ///< in the receiver's list for `flush`
   bool dirty_queued = false;                ///< in the receiver's list for the next commit
   bool stalled = false;                     ///< its head waits for room, not for a dependency

@@ -12,6 +12,10 @@ namespace hanse::internal {
 inline constexpr std::uint32_t stall_retry_ms = 50; ///< how often a message that waits for room is checked
 inline constexpr std::uint32_t ask_again_ms = 200;  ///< how often a stream that waits for a skip asks for it
 inline constexpr std::size_t open_unit = 4096;      ///< bytes; the largest body costs 241 units, which fits a byte
+/// How long an ack waits for a message whose signature it can share. Longer: the other engine's messages to third
+/// parties name the unacknowledged one as a dependency more often. Shorter: a clock in milliseconds ends the wait
+/// early.
+inline constexpr time_ms ack_share_ms = 2;
 
 /// A node has a share for each engine, so that a busy engine leaves room for the node's messages to others.
 inline stream_key open_share(const in_stream& s) {
@@ -48,7 +52,10 @@ public:
   std::vector<missing_cause> missing_causes() const;
   void end_waiting(const identity& engine, time_ms now, unicast_effects& out);
 
-  void wind_down() { winds_down_ = true; }
+  /// A message leaves in the other direction than the stream `key`, and takes the ack along that waits for it.
+  void share_ack(const stream_key& key, time_ms now);
+
+  void wind_down();
   void flush(time_ms now, unicast_effects& out);
   void tick(time_ms now, unicast_effects& out);
   std::optional<time_ms> next_timer() const;
@@ -95,6 +102,7 @@ private:
   void break_cycle(in_stream& s);
   bool step(in_stream& s, envelope& m, time_ms now, unicast_effects& out);
   bool may_precede_mark(const in_stream& s, const envelope& m);
+  ack_urgency urgency_of(const in_stream& s, const envelope& m) const;
   void release(in_stream& s, envelope&& m, time_ms now, unicast_effects& out);
   void advance(in_stream& s, time_ms now, unicast_effects& out);
   void wait_on(in_stream& s, const stream_key& key);
