@@ -3,6 +3,7 @@
 
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/internal/hooked_thread.hpp"
+#include "hanse/actors/caf_private/internal/lent_thread.hpp"
 
 #include <caf/detail/set_thread_name.hpp>
 
@@ -42,6 +43,8 @@ private:
 
 namespace {
 
+thread_local bool is_thread_lent = false; ///< see lent_thread
+
 struct only_behavior {
   only_behavior(caf::event_based_actor* self, std::function<caf::behavior(caf::event_based_actor*)> make)
       : self(self), make(std::move(make)) {}
@@ -53,22 +56,25 @@ struct only_behavior {
 
 } // namespace
 
+lent_thread::lent_thread() noexcept {
+  is_thread_lent = true;
+}
+
+lent_thread::~lent_thread() {
+  is_thread_lent = false;
+}
+
 class own_threads::pool {
 public:
   explicit pool(caf::actor_system& system)
-      : inward(system, [this](caf::resumable* job) { add(job); }), system_(system),
+      : inward(system, [this](caf::resumable* job) { wake(job); }), system_(system),
         outward_(system, [this](caf::resumable* job) { give_to_workers(job); }) {}
 
   void work() {
     caf::detail::set_thread_name(own_thread_name);
     const hooked_thread hooked{system_};
     of_this_thread = this;
-    while (auto* job = next()) {
-      if (job->resume(&outward_, messages_per_resume) == caf::resumable::resume_later)
-        add(job);
-      else
-        intrusive_ptr_release(job);
-    }
+    while (auto* job = next()) run(job, messages_per_resume);
   }
 
   void stop() {
@@ -93,6 +99,20 @@ public:
   std::vector<std::thread> threads;
 
 private:
+  void run(caf::resumable* job, std::size_t messages) {
+    if (job->resume(&outward_, messages) == caf::resumable::resume_later)
+      add(job);
+    else
+      intrusive_ptr_release(job);
+  }
+
+  void wake(caf::resumable* job) {
+    if (std::exchange(is_thread_lent, false))
+      run(job, 1);
+    else
+      add(job);
+  }
+
   void give_to_workers(caf::resumable* job) { held_host{system_, nullptr}.wake(job); }
 
   void add(caf::resumable* job) {

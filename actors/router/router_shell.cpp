@@ -445,11 +445,12 @@ void router_shell::finish() {
 
 /// An idle router signs and writes a lone message itself.
 void router_shell::send_to_link(link_batch&& batch, bool is_only_batch) {
-  const auto count = count_messages(batch.messages);
-  services_->counters.sent.inc(count);
+  services_->counters.sent.inc(count_messages(batch.messages));
   const auto link = actor_of<link_actor>(batch.link);
-  if (is_only_batch && count == 1 && internal::is_lone(count, batch.messages.front().message.body.size()) &&
-      services_->machine().steps_lone_messages && compat::mailbox_is_empty(self_))
+  std::size_t size = 0;
+  for (const auto& m : batch.messages) size += m.message.body.size();
+  if (is_only_batch && internal::is_lone(batch.messages, size) && services_->machine().steps_lone_messages &&
+      compat::mailbox_is_empty(self_))
     internal::tell_on_this_thread(link, self_->context(), std::move(batch.messages));
   else
     compat::send(self_, link, std::move(batch.messages));

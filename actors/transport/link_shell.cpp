@@ -526,7 +526,7 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
     adjust_times(m.message, measured.clock_ahead_ms.value_or(0), measured.clock_error_ms);
   }
   was_lone_ =
-      services_->machine().steps_lone_messages && (socket_ || simulated_wire_) && internal::is_lone(count, size);
+      services_->machine().steps_lone_messages && (socket_ || simulated_wire_) && internal::is_lone(messages, size);
   if (holds_messages()) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))

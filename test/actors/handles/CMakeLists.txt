@@ -2,7 +2,7 @@
 set_source_files_properties(registration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 hanse_test(handles_test LABEL unit USES hanse::actors hanse::test
   SOURCES delivery_test.cpp differential_test.cpp gate_test.cpp identity_test.cpp losses_test.cpp registration.cpp values_test.cpp
-    signatures_test.cpp)
+    lone_steps_test.cpp signatures_test.cpp)
 set_tests_properties(handles_test PROPERTIES COST 50)
 hanse_test(sessions_test LABEL sim USES hanse::actors hanse::test SOURCES homes_test.cpp load_test.cpp routes_test.cpp session_test.cpp slow_lines_test.cpp)
 if(TARGET CAF::io)
