@@ -19,7 +19,9 @@ public:
   /// Returns the newest buffer that fits, because that is most likely in the cache. Empty if there is none.
   bytes take(std::size_t capacity) {
     if (capacity < large_buffer_min) return {};
-    const auto fits = [=](const bytes& b) { return b.capacity() >= capacity && b.capacity() <= capacity + capacity / 4; };
+    const auto fits = [=](const bytes& b) {
+      return b.capacity() >= capacity && b.capacity() <= capacity + capacity / 4;
+    };
     const std::lock_guard guard{mutex_};
     const auto found = std::find_if(all_.rbegin(), all_.rend(), fits);
     if (found == all_.rend()) return {};

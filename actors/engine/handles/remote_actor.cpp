@@ -251,7 +251,7 @@ void remote_actor::when(progress point, caf::strong_actor_ptr sender, std::funct
 
 // --- encoding ---
 
-bool remote_actor::refuses(outgoing& message, compat::host_type* host) {
+bool remote_actor::drops_if_gone(outgoing& message, compat::host_type* host) {
   if (!is_gone() || message.number_in_stream != 0) return false; // a reader has to learn that its stream has ended
   if (!message.request && !message.done)
     return where.ref || ends_at_loss || message.kind != call_kind::call; // only an engine can come back

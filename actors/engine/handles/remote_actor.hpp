@@ -105,7 +105,7 @@ public:
   };
 
   /// Returns true if the message must not be sent, because its receiver is gone. It has then been failed or dropped.
-  bool refuses(outgoing& message, compat::host_type* host);
+  bool drops_if_gone(outgoing& message, compat::host_type* host);
 
   /// Encodes the arguments within the caller's message_scope. Give them to `recycle` when they have been copied.
   static expected<bytes> encode_arguments(const outgoing& message);

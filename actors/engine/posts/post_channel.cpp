@@ -97,7 +97,7 @@ bool post_channel::transmit(remote_actor& to, outgoing&& message, compat::host_t
     await_departures(to, std::move(message.done));
     return true;
   }
-  if (to.refuses(message, host)) return false;
+  if (to.drops_if_gone(message, host)) return false;
   message_scope scope{to.context(), to.source};
   scope.knows_references = state_->reads != reader::without_headers;
   if (!scope.knows_references)

@@ -96,9 +96,9 @@ public:
 
   // A `down` and an answer must not overtake earlier messages, so they wait behind those in `queue`.
   void tell_down(const actor_address& ended, const caf::error& reason, compat::host_type* host);
-  /// Answers a request that `open_request` has counted.
+  /// Answers a request that `count_request` has counted.
   void send_answer(const envelope& answer, compat::host_type* host, byte_view homes = {});
-  void open_request() noexcept { ++open_requests_; }
+  void count_request() noexcept { ++open_requests_; }
 
   std::size_t message_bytes_max() const noexcept override { return session_message_size_max; }
   bool introduce(const identity& engine) override;

@@ -52,7 +52,7 @@ bool add_frame(session& through, remote_actor& to, outgoing&& message, const rem
 }
 
 bool send_through(session& through, remote_actor& to, outgoing&& message, compat::host_type* host) {
-  if (to.refuses(message, host)) return false;
+  if (to.drops_if_gone(message, host)) return false;
   // A session acknowledges on arrival, so only an answer can slow a fast sender. The node of a plain actor answers as
   // long as it has capacity. An engine answers when it has handled the messages, as it does for reliable posts.
   if (message.awaits_departure && to.where.ref) message.query = asks_for_room;
@@ -73,11 +73,11 @@ bool send_through(session& through, remote_actor& to, outgoing&& message, compat
 
 } // namespace
 
-session_channel::session_channel(session_factory& factory, const remote_actor& proxy, const identity& host,
+session_channel::session_channel(session_factory& factory, const remote_actor& proxy, const identity& node,
                                  std::weak_ptr<session> introducer,
                                  std::shared_ptr<post_channel::receiver_state> of_posts)
-    : factory_(factory), host_(host), introducer_(std::move(introducer)), posts_(proxy, std::move(of_posts)),
-      host_queue_(factory.sessions.queue_to(host)), own_queue_(factory.sessions.resources) {}
+    : factory_(factory), node_(node), introducer_(std::move(introducer)), posts_(proxy, std::move(of_posts)),
+      node_queue_(factory.sessions.queue_to(node)), own_queue_(factory.sessions.resources) {}
 
 session_channel* session_channel::of(const remote_actor& proxy) noexcept {
   auto& own = proxy.own_channel();
@@ -87,7 +87,7 @@ session_channel* session_channel::of(const remote_actor& proxy) noexcept {
 // --- sending ---
 
 bool session_channel::send(remote_actor& to, outgoing&& message, compat::host_type* host) {
-  const bool is_free = has_found_way() && !host_queue_->is_blocked() && !own_queue_.is_blocked();
+  const bool is_free = has_found_way() && !node_queue_->is_blocked() && !own_queue_.is_blocked();
   if (is_free || message.overtakes) return send_now(to, std::move(message), host);
   send_later(to, std::move(message), host);
   return true;
@@ -119,7 +119,7 @@ void session_channel::send_later(remote_actor& to, outgoing message, compat::hos
   auto first_step = [this, last_step = std::move(last_step)](compat::host_type* later) mutable {
     own_queue_.run_in_order(std::move(last_step), later);
   };
-  host_queue_->run_in_order(std::move(first_step), host);
+  node_queue_->run_in_order(std::move(first_step), host);
 }
 
 /// A program that was written for CAF's middleman knows CAF's code for a message that its receiver cannot read.
@@ -150,12 +150,12 @@ void session_channel::seek(remote_actor& to, compat::host_type* host) {
   {
     const auto lock = to.context().handles.lock();
     if (state_ != state::unknown) return;
-    host_queue_->block();
+    node_queue_->block();
     own_queue_.block();
-    blocks_host_queue_ = true;
+    blocks_node_queue_ = true;
     state_ = state::seeking;
   }
-  auto asked = factory_.sessions.find(host_);
+  auto asked = factory_.sessions.find(node_);
   if (asked && to.where.ref) return decide(to, std::move(asked), host);
   // Two clients of one server may be unable to dial each other. In an own system, they talk through that server.
   if (to.where.ref && has_own_introducer()) asked = introducer_.lock();
@@ -164,9 +164,9 @@ void session_channel::seek(remote_actor& to, compat::host_type* host) {
     const auto& [at, ref] = to.where;
     if (!a.fault && !a.body.empty() && ref) return decide(to, factory_.sessions.open(at, asked), later);
     if (!a.fault && !a.body.empty() && asked->has_signed(at)) return decide(to, asked, later);
-    if (!a.fault && !ref) { // the engine is elsewhere, so it has no order to keep with this host's actors
-      blocks_host_queue_ = false;
-      host_queue_->resume(later);
+    if (!a.fault && !ref) { // the engine is elsewhere, so it has no order to keep with this node's actors
+      blocks_node_queue_ = false;
+      node_queue_->resume(later);
     }
     probe(to, later);
   };
@@ -205,10 +205,10 @@ void session_channel::decide(remote_actor& to, std::shared_ptr<session> found, c
 }
 
 void session_channel::end_seeking(state result, compat::host_type* host) {
-  const bool blocks = std::exchange(blocks_host_queue_, false); // before another thread can seek again
+  const bool blocks = std::exchange(blocks_node_queue_, false); // before another thread can seek again
   state_ = result;
   own_queue_.resume(host); // these messages have come first
-  if (blocks) host_queue_->resume(host);
+  if (blocks) node_queue_->resume(host);
 }
 
 } // namespace hanse::internal

@@ -23,9 +23,9 @@ class session_factory;
 
 class session_channel final : public channel {
 public:
-  /// `host` is the node of the receiver, or the receiver itself if its node is unknown. `introducer` is the session in
+  /// `node` is that of the receiver, or the receiver itself if its node is unknown. `introducer` is the session in
   /// which the handle has come, if any.
-  session_channel(session_factory& factory, const remote_actor& proxy, const identity& host,
+  session_channel(session_factory& factory, const remote_actor& proxy, const identity& node,
                   std::weak_ptr<session> introducer, std::shared_ptr<post_channel::receiver_state> of_posts);
 
   /// Null if the proxy has another kind of channel.
@@ -58,14 +58,14 @@ private:
   void end_seeking(state result, compat::host_type* host);
 
   session_factory& factory_;
-  const identity host_;
+  const identity node_;
   const std::weak_ptr<session> introducer_;
   post_channel posts_; ///< for its probes, and for all messages if the receiver has no session
-  /// That of the host, which keeps the order with other handles. An engine that its host denies may take seconds to
+  /// That of the node, which keeps the order with other handles. An engine that its node denies may take seconds to
   /// find, so its messages move on to `own_queue_`, where they hold up nobody else.
-  const std::shared_ptr<hold_back_queue> host_queue_;
+  const std::shared_ptr<hold_back_queue> node_queue_;
   hold_back_queue own_queue_;
-  bool blocks_host_queue_ = false; ///< belongs to the thread that seeks
+  bool blocks_node_queue_ = false; ///< belongs to the thread that seeks
 
   // The lock of the handle_table guards the steps away from `unknown`, and `failure_`.
   std::atomic<state> state_{state::unknown};

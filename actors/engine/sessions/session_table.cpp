@@ -308,7 +308,7 @@ expected<unit> session_table::take_message(const session_ptr& s, session_frame&&
   m.id = frame.number;
   m.kind = frame.is == frame_kind::ask ? message_kind::ask : message_kind::tell;
   m.body = std::move(frame.body);
-  if (m.kind == message_kind::ask) s->open_request();
+  if (m.kind == message_kind::ask) s->count_request();
   if (!gateway) {
     if (m.kind == message_kind::ask)
       s->send_answer(refusal_of(self_, m, gateway.error()).message, host);

@@ -121,8 +121,8 @@ private:
          std::to_string(load.size()) + " bytes of hash " + std::to_string(std::hash<std::string>{}(load)));
     if (handle) known_.emplace(name, handle);
     if (const auto comma = route.find(','); comma != route.npos)
-      std::ignore = delegate(known_.at(route.substr(0, comma)), label + ' ' + name + ' ' + route.substr(comma + 1),
-                             handle, load);
+      std::ignore =
+          delegate(known_.at(route.substr(0, comma)), label + ' ' + name + ' ' + route.substr(comma + 1), handle, load);
     else if (current_mailbox_element()->mid.is_request() && route == "fail")
       make_response_promise().deliver(reason(label));
     else if (current_mailbox_element()->mid.is_request())
