@@ -94,7 +94,7 @@ void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, u
     if (s->awaits_window && s->resume_at == 0) s->resume_at = now;
     make_dirty(*s, now);
     const bool shares = s->urgency == ack_urgency::with_next_message && !winds_down_;
-    if (shares && !std::exchange(s->ack_awaits_message, true)) s->ack_at = now + ack_share_ms;
+    s->ack_awaits_message |= shares;
     queue_ack(*s, !shares && s->urgency != ack_urgency::delayed);
   } else {
     const auto old = s->old_open.extract({m.epoch, m.seq});
@@ -197,7 +197,7 @@ void reliable_receiver::queue_ack(in_stream& s, bool soon) {
 void reliable_receiver::share_ack(const stream_key& key, time_ms now) {
   auto* s = find(key);
   if (!s) return;
-  s->is_interactive = now <= s->replied_ms + ack_share_ms;
+  s->is_interactive = now <= s->replied_ms + interactive_gap_ms;
   if (s->ack_awaits_message) queue_ack(*s, true);
 }
 

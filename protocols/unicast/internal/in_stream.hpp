@@ -20,7 +20,7 @@ enum class in_state : std::uint8_t {
 /// How long the ack of a message that has been handled may wait, to save a signature.
 enum class ack_urgency : std::uint8_t {
   at_once,
-  with_next_message, ///< of the stream in the other direction, or after ack_share_ms
+  with_next_message, ///< of the stream in the other direction, or after ack_delay_ms
   delayed,           ///< it holds up nothing, so it waits for ack_delay_ms
 };
 
@@ -65,12 +65,12 @@ struct in_stream : timed {
   std::uint32_t unacked = 0; ///< received since the last ack
   bool ack_now = false;
   ack_urgency urgency = ack_urgency::at_once; ///< of its last message
-  bool ack_awaits_message = false;          ///< an ack is due, and leaves with the next message in the other direction
-  bool is_interactive = false;              ///< that direction's last message has followed a reply within ack_share_ms
-  bool ack_queued = false;                  ///< in the receiver's list for `flush`
-  bool dirty_queued = false;                ///< in the receiver's list for the next commit
-  bool stalled = false;                     ///< its head waits for room, not for a dependency
-  bool awaits_window = false;               ///< its head waits until `may_release` allows it
+  bool ack_awaits_message = false; ///< an ack is due, and leaves with the next message in the other direction
+  bool is_interactive = false;     ///< that direction's last message has followed a reply within interactive_gap_ms
+  bool ack_queued = false;         ///< in the receiver's list for `flush`
+  bool dirty_queued = false;       ///< in the receiver's list for the next commit
+  bool stalled = false;            ///< its head waits for room, not for a dependency
+  bool awaits_window = false;      ///< its head waits until `may_release` allows it
   std::optional<stream_key> waiting_on;     ///< the stream that its head depends on
   causal_dep awaited;                       ///< in that stream, or the last one that it has waited for
   time_ms awaited_since_ms = 0, ask_at = 0; ///< `ask_at`: when the source of `awaited` is asked for it

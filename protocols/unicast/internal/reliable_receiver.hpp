@@ -12,10 +12,9 @@ namespace hanse::internal {
 inline constexpr std::uint32_t stall_retry_ms = 50; ///< how often a message that waits for room is checked
 inline constexpr std::uint32_t ask_again_ms = 200;  ///< how often a stream that waits for a skip asks for it
 inline constexpr std::size_t open_unit = 4096;      ///< bytes; the largest body costs 241 units, which fits a byte
-/// How long an ack waits for a message whose signature it can share. Longer: the other engine's messages to third
-/// parties name the unacknowledged one as a dependency more often. Shorter: a clock in milliseconds ends the wait
-/// early.
-inline constexpr time_ms ack_share_ms = 2;
+/// A caller whose next message follows a reply within this time is in a series of calls. Longer: more acks wait in
+/// vain, and their messages are named as dependencies meanwhile. Shorter: a clock in milliseconds misses a series.
+inline constexpr time_ms interactive_gap_ms = 2;
 
 /// A node has a share for each engine, so that a busy engine leaves room for the node's messages to others.
 inline stream_key open_share(const in_stream& s) {

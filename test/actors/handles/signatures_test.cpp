@@ -15,6 +15,11 @@ void call_in_series(caf::event_based_actor* self, const subject_actor& far, int&
 TEST_CASE("a series of reliable calls costs hardly more than one signature for each request and each answer") {
   constexpr int calls = 100;
   two_sides s;
+  // An ack waits for at most 20 ms, so the nodes are near each other and have quick disks.
+  for (const auto* name : {"near", "far"}) {
+    s.w.network().set_paths_to(name, {{.latency_min = 1, .latency_max = 1}});
+    s.w.set_commit_time(name, 1, 1);
+  }
   const auto far = s.remote({.reliable = true});
   REQUIRE(s.w.ask<std::string>(far, std::int32_t{0}));
   s.w.run_for(5000);

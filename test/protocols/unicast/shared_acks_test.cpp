@@ -55,11 +55,12 @@ TEST_CASE("shared acks: in a series of calls, the ack of a reply leaves with the
   CHECK(c.caller.told().empty());
 }
 
-TEST_CASE("shared acks: the last ack of a series waits two milliseconds, and that of a later call not at all") {
+TEST_CASE(
+    "shared acks: the last ack of a series waits only for the delay of acks, and that of a later call not at all") {
   calls c;
   c.begin_series();
   CHECK(c.take(c.next_reply()).empty());
-  c.caller.tick(c.now += 2);
+  c.caller.tick(c.now += c.caller.config.ack_delay_ms);
   CHECK(c.caller.told() == lines{"tell a>b ack settled 2"});
   c.now += 10;
   c.call();
