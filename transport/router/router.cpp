@@ -394,6 +394,13 @@ void router::begin_stop() {
   r.stop.begin(r.now(), stop_patience_ms + (r.replaces_middleman() ? down_after_ms : 0));
 }
 
+void router::note_stop_progress(const identity& peer) {
+  auto& r = *parts_;
+  if (!r.stop.has_begun()) return;
+  r.stop.confirmed(peer, r.now());
+  r.stop.extend_for(peer, r.now());
+}
+
 time_ms router::stop_deadline() const noexcept {
   return parts_->stop.deadline_ms();
 }

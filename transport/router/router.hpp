@@ -154,6 +154,8 @@ public:
   /// Starts the time of a clean stop. It ends when no undelivered message has moved for stop_patience_ms.
   /// hanse::remoting adds down_after_ms to that time.
   void begin_stop();
+  /// Lets a stop wait longer, because `peer` has confirmed data that another node has forwarded to it.
+  void note_stop_progress(const identity& peer);
   time_ms stop_deadline() const noexcept; ///< `finish` moves it; 0 before a stop
   bool is_stop_overdue() const noexcept;  ///< that deadline has passed
   /// Whether the stop has outlasted that time. The caller must then take no new messages, or the stop might never end.

@@ -268,6 +268,7 @@ caf::message_id engine_gateway::open_request_for(const arrival& a, const decoded
   if (!is_awaited && !has_stray_result && !is_blocking) return caf::make_message_id();
   auto r = a.as_request();
   if (r.message.kind != message_kind::ask && named) r.result_to = to.sender;
+  r.callee = to.receiver->id();
   r.withholds_error = names_other_engine;
   r.may_stay_unread = is_blocking && !is_awaited;
   if (gate_->access && call.handler) r.handler = rule_name_of(*call.handler);

@@ -23,6 +23,7 @@ struct open_request : open_call {
   std::string_view handler = {}; ///< its name in the engine's rules, which the actors in the answer inherit
   time_ms began_ms = 0;          ///< of its handler; 0: unknown
   bool is_only_copy = false;     ///< a one-way message that a durable engine has stored
+  caf::actor_id callee = 0;      ///< the actor that has got the request; 0: the gateway answers it
 };
 
 /// Thread-safe.
@@ -37,13 +38,8 @@ public:
 
   virtual ~reply_channel() = default;
 
-  /// Sends the answer to a request.
-  virtual void answer(post&& p, compat::host_type* host) = 0;
-
-  /// Sends an answer that has handles, with the homes of their actors. Only a connection wants those.
-  virtual void answer_with_homes(post&& p, byte_view /* homes */, compat::host_type* host) {
-    answer(std::move(p), host);
-  }
+  /// Sends the answer to a request, with the homes of the actors that it names. Only a connection wants those.
+  virtual void answer(post&& p, byte_view homes, compat::host_type* host) = 0;
 
   /// Gives the stream of a reliable message its result.
   virtual void confirm(const stream_ref& message, errc result, compat::host_type* host) = 0;

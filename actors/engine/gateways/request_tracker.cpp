@@ -4,10 +4,28 @@
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/handles/message_scope.hpp"
+#include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
+namespace {
+
+/// Returns the actor that answers a delegated request of an own peer, which is the sender of the response there.
+/// Returns none if the callee answers itself.
+std::optional<actor_address> name_responder(const open_request& r, const caf::strong_actor_ptr& by,
+                                            message_scope& scope) {
+  const auto* through = r.replies->through;
+  if (!through || !through->wants_homes() || !r.has_header || !by || r.callee == 0) return std::nullopt;
+  const auto* proxy = remote_actor::of(by);
+  if (!proxy && by->id() == r.callee) return std::nullopt;
+  const actor_address unnamed{{}, unnamed_sender};
+  if (proxy && proxy->hides_responders()) return unnamed; // the peer would take a stranger's answer for that actor's
+  const auto address = scope.address_of(by, nullptr);
+  return address ? *address : unnamed;
+}
+
+} // namespace
 
 std::uint64_t request_tracker::open(open_request&& r) {
   static std::atomic<std::uint64_t> last{0};
@@ -83,15 +101,16 @@ void request_tracker::answered(std::uint64_t number, const caf::message& content
   const caf::message nothing;
   r.replies->note_handled(r, by ? content : nothing);
   if (!by) return fail(r, fault_of({errc::engine_down, "the engine has ended"}), host);
-  if (!r.result_to || (r.withholds_error && content.match_elements<caf::error>())) return finish(r, content, host);
+  if (!r.result_to || (r.withholds_error && content.match_elements<caf::error>())) return finish(r, content, host, by);
   if (!content.empty() && !content.match_elements<caf::unit_t>())
     compat::deliver(r.result_to, by, caf::make_message_id(), content, host);
   confirm(r, errc::none, host);
 }
 
-void request_tracker::finish(const open_request& r, const caf::message& content, compat::host_type* host) {
+void request_tracker::finish(const open_request& r, const caf::message& content, compat::host_type* host,
+                             const caf::strong_actor_ptr& by) {
   const bool is_ask = r.message.kind == message_kind::ask;
-  if (is_ask) reply(r, content.match_elements<caf::unit_t>() ? caf::message{} : content, host);
+  if (is_ask) reply(r, content.match_elements<caf::unit_t>() ? caf::message{} : content, by, host);
   if (!r.delivery) return;
   const bool has_failed = !is_ask && content.match_elements<caf::error>();
   confirm(r, has_failed ? r.replies->result_of(content.get_as<caf::error>(0)) : errc::none, host);
@@ -99,31 +118,37 @@ void request_tracker::finish(const open_request& r, const caf::message& content,
 
 void request_tracker::fail(const open_request& r, const fault_body& why, compat::host_type* host) {
   const bool is_ask = r.message.kind == message_kind::ask;
-  if (is_ask) r.replies->answer(fault_post(self_, r.message, why), host);
+  if (is_ask) r.replies->answer(fault_post(self_, r.message, why), {}, host);
   confirm(r, is_ask ? errc::none : why.code, host); // the caller of a request gets the error in the answer
 }
 
-void request_tracker::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
+void request_tracker::reply(const open_request& r, const caf::message& content, const caf::strong_actor_ptr& by,
+                            compat::host_type* host) {
   message_scope scope{*context_, self_, r.replies->through};
-  const auto send = [&](post&& p) { r.replies->answer_with_homes(std::move(p), scope.homes, host); };
+  const auto send = [&](post&& p) { r.replies->answer(std::move(p), scope.homes, host); };
   scope.knows_references = r.has_header;
   if (!r.has_header) scope.parent = {access_, r.handler, {}};
+  call_header header{.sender = name_responder(r, by, scope)};
   if (content.match_elements<caf::error>()) {
     const auto& why = content.get_as<caf::error>(0);
-    if (!why) return reply(r, {}, host);
-    if (!r.has_header || fits_fault(why)) return send(fault_post(self_, r.message, from_caf(why)));
-    const auto encoded = encode_error(why, scope.is_peer_own());
-    auto body = encode(call_header{.kind = call_kind::failure, .passed = std::move(scope.passed)});
-    append(body, encoded);
-    return send(answer_post(self_, r.message, shared_bytes{std::move(body)}));
+    if (!why) return reply(r, {}, by, host);
+    const bool is_fault = !r.has_header || fits_fault(why);
+    auto p = is_fault ? fault_post(self_, r.message, from_caf(why))
+                      : answer_post(self_, r.message, shared_bytes{encode_error(why, scope.is_peer_own())});
+    if (is_fault && !header.sender) return send(std::move(p));
+    header.kind = call_kind::failure;
+    header.passed = std::move(scope.passed);
+    auto body = encode(header);
+    append(body, p.message.body.view());
+    p.message.body = shared_bytes{std::move(body)};
+    return send(std::move(p));
   }
   auto results = hanse::encode_message(content);
   if (results && r.sign) results = r.sign(*results);
   if (!results) return send(fault_post(self_, r.message, lost_answer(results.error())));
-  call_header header;
   if (r.wants_types) header.types = names_of(content.types(), ";");
   if (r.has_header) header.passed = std::move(scope.passed);
-  const bool needs_header = r.wants_types || !header.passed.empty();
+  const bool needs_header = r.wants_types || header.sender || !header.passed.empty();
   auto body = needs_header ? encode(header) : bytes{};
   if (body.size() + results->size() <= r.replies->limit.answer_bytes_max) {
     if (needs_header) append(body, *results);
@@ -146,7 +171,7 @@ void request_tracker::reply_in_pieces(const open_request& r, const call_header& 
     if (transfer) header.transfer = *transfer;
     replies->answer(transfer ? answer_post(self, request, shared_bytes{encode(header)})
                              : fault_post(self, request, lost_answer(transfer.error())),
-                    later);
+                    {}, later);
   };
   run_when_committed([context = context_, like = reply_to(self_, r.message, {}).message, results = std::move(results),
                       proceed = std::move(proceed), is_reliable = r.message.stream.has_value()]() mutable {

@@ -32,8 +32,9 @@ public:
   void answered(std::uint64_t number, const caf::message& content, const caf::strong_actor_ptr& by,
                 compat::host_type* host);
 
-  /// Ends a request that was not opened.
-  void finish(const open_request& r, const caf::message& content, compat::host_type* host);
+  /// Ends a request that is not open. `by` has given the answer; null stands for the gateway.
+  void finish(const open_request& r, const caf::message& content, compat::host_type* host,
+              const caf::strong_actor_ptr& by = nullptr);
   void fail(const open_request& r, const fault_body& why, compat::host_type* host);
   static void confirm(const open_request& r, errc result, compat::host_type* host);
 
@@ -54,7 +55,8 @@ public:
   std::size_t size();
 
 private:
-  void reply(const open_request& r, const caf::message& content, compat::host_type* host);
+  void reply(const open_request& r, const caf::message& content, const caf::strong_actor_ptr& by,
+             compat::host_type* host);
   void reply_in_pieces(const open_request& r, const call_header& header, bytes results);
   void tick_later();
 

@@ -408,30 +408,51 @@ void remote_actor::take_answer(const answer& a, compat::host_type* host) {
 }
 
 void remote_actor::finish(pending&& entry, const answer& a, compat::host_type* host) {
+  const auto call = entry.message.request ? read_call(a.body.view()) : checked_call{};
+  auto responder = entry.message.request ? responder_of(a, call) : nullptr;
   if (a.fault) {
     const auto outcome = outcome_of(*a.fault);
     auto why = channel_->translate(*this, error_of(*a.fault, entry.by->interface.errors), outcome);
-    return fail(std::move(entry.message), context_->dials.explain(where.at, std::move(why)), host, outcome);
+    return fail(std::move(entry.message), context_->dials.explain(where.at, std::move(why)), host, outcome,
+                std::move(responder));
   }
   if (entry.message.reply) *entry.message.reply = a;
   if (entry.message.done) return entry.message.done({}, host);
   if (!entry.message.request) return;
-  auto results = read_answer(entry, a);
+  auto results = call ? read_answer(entry, a, *call) : call.error();
   if (results && results->match_elements<caf::error>())
-    return fail(std::move(entry.message), results->get_as<caf::error>(0), host, request_outcome::failed);
-  if (results) return compat::respond(std::move(entry.message.request), handle(), std::move(*results), host);
+    return fail(std::move(entry.message), results->get_as<caf::error>(0), host, request_outcome::failed,
+                std::move(responder));
+  if (results)
+    return compat::respond(std::move(entry.message.request), std::move(responder), std::move(*results), host);
   const error why{errc::in_doubt,
                   "the request was handled, but its answer cannot be read: " + to_string(results.error())};
   fail(std::move(entry.message), to_caf(why), host, request_outcome::in_doubt);
 }
 
-expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
+/// Returns the sender of a response. That is this proxy, unless an own peer says that another actor has answered.
+caf::strong_actor_ptr remote_actor::responder_of(const answer& a, const expected<checked_call>& call) {
+  auto* const through = channel_->connected();
+  if (!through || !through->wants_homes() || a.node != through->peer) {
+    hides_responders_.store(true, std::memory_order_relaxed);
+    return handle();
+  }
+  if (!call || !call->header.sender) return handle();
+  const auto& address = *call->header.sender;
+  const provenance from{{a.from, a.node}, named, call->header.passed};
+  auto& handles = context_->handles;
+  auto found = address.at ? handles.handle_of(address, nullptr, source, {}, a.node, from.of(address.at),
+                                              handle_origin::of_message(through))
+                          : errc::not_found;
+  return found ? std::move(*found) : handles.sender_of(std::nullopt, {a.from, a.node}, source, {}, from, through);
+}
+
+expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a, const checked_call& call) {
   message_scope scope{*context_, source, channel_->connected()};
   scope.peer = a.node ? a.node : a.from;
-  HANSE_TRY(auto call, read_call(a.body.view()));
-  auto& header = call.header;
+  const auto& header = call.header;
   auto results = call.arguments;
-  const provenance from{{a.from, a.node}, named, std::move(header.passed)};
+  const provenance from{{a.from, a.node}, named, header.passed};
   scope.from = &from;
   if (header.kind == call_kind::failure) {
     auto why = decode_error(results);
@@ -450,11 +471,13 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
 
 /// An unexpected error ends a CAF actor. So the sender of a one-way message gets it only if it has asked for that, or
 /// has tried to end the receiver.
-void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, request_outcome outcome) {
+void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, request_outcome outcome,
+                        caf::strong_actor_ptr responder) {
   if (message.request) {
     if (why && why.context().empty() && outcome != outcome_of_request(nullptr, why)) why = with_empty_text(why);
     context_->outcomes.add(id(), why, outcome);
-    return compat::respond(std::move(message.request), handle(), caf::make_message(std::move(why)), host);
+    return compat::respond(std::move(message.request), responder ? std::move(responder) : handle(),
+                           caf::make_message(std::move(why)), host);
   }
   if (message.done) return message.done(why, host);
   const bool is_call = message.kind == call_kind::call;

@@ -68,6 +68,9 @@ public:
   caller_info caller();
   caf::weak_actor_ptr gateway(); ///< through which its messages come
 
+  /// Whether its answers do not say who has given them. The actor may have delegated a request to anybody.
+  bool hides_responders() const noexcept { return hides_responders_; }
+
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.
   void choose() noexcept { is_chosen_ = true; }
 
@@ -125,8 +128,9 @@ public:
   void take_answer(const answer& a, compat::host_type* host);
 
   void finish(pending&& request, const answer& a, compat::host_type* host);
+  /// The response to a request comes from `responder`. Null stands for this proxy.
   void fail(outgoing message, caf::error why, compat::host_type* host,
-            request_outcome outcome = request_outcome::unhandled);
+            request_outcome outcome = request_outcome::unhandled, caf::strong_actor_ptr responder = nullptr);
 
   /// The time to live of a message that has a deadline.
   std::uint32_t ttl_until(time_ms deadline_ms) const;
@@ -157,13 +161,14 @@ private:
   const binding& bind(const engine_interface& interface);
   const plan& usual_plan_for(const outgoing& message, call_form form);
   void name_sender(plan& how, const caf::strong_actor_ptr& sender);
-  expected<caf::message> read_answer(const pending& request, const answer& a);
+  expected<caf::message> read_answer(const pending& request, const answer& a, const checked_call& call);
+  caf::strong_actor_ptr responder_of(const answer& a, const expected<checked_call>& call);
   void report_loss(const caf::error& why, compat::host_type* host);
 
   const std::shared_ptr<proxy_context> context_;
   std::unique_ptr<channel> channel_;
   std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
-  std::atomic<bool> is_probing_loss_ = false;
+  std::atomic<bool> is_probing_loss_ = false, hides_responders_ = false;
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 

@@ -6,7 +6,7 @@
 
 namespace hanse::internal {
 
-void post_replies::answer(post&& p, compat::host_type* host) {
+void post_replies::answer(post&& p, byte_view, compat::host_type* host) {
   context_->posts->add(std::move(p), host);
 }
 

@@ -10,7 +10,7 @@ class post_replies final : public reply_channel {
 public:
   explicit post_replies(std::shared_ptr<proxy_context> context) : context_(std::move(context)) {}
 
-  void answer(post&& p, compat::host_type* host) override;
+  void answer(post&& p, byte_view homes, compat::host_type* host) override;
   void confirm(const stream_ref& message, errc result, compat::host_type* host) override;
   errc result_of(const caf::error& of_handler) const override;
   void refuse(const inbound& in, const error& why, compat::host_type* host) override;

@@ -279,10 +279,13 @@ void session::confirm(std::uint64_t token) {
   note_confirmed(guard);
 }
 
-void session::confirm_bytes(std::uint64_t received) {
+bool session::confirm_bytes(std::uint64_t received) {
   std::unique_lock guard{mutex_};
+  const auto before = machine_.unconfirmed_bytes();
   machine_.confirm_bytes(received);
+  const bool has_advanced = machine_.unconfirmed_bytes() < before;
   note_confirmed(guard);
+  return has_advanced;
 }
 
 void session::send_all_again() {

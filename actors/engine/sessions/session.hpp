@@ -126,7 +126,7 @@ public:
 
   // --- for the session_table ---
 
-  /// See session_routes.cpp. It belongs to the router's thread.
+  /// See session_routes.hpp. It belongs to the router's thread.
   struct route_state {
     std::shared_ptr<session> via; ///< the session with the node that forwards its chunks now; null: they go directly
     std::vector<std::shared_ptr<session>> forwarders; ///< all that have forwarded for it, and still could
@@ -139,7 +139,7 @@ public:
   bool has_heard_peer();
   void ping(); ///< makes a peer that has ended the session say so
   session_chunk receipt();
-  void confirm_bytes(std::uint64_t received);
+  bool confirm_bytes(std::uint64_t received); ///< returns whether that has confirmed a chunk
   void send_all_again();
 
   /// Keeps the homes of a frame until `forget_homes`. Returns false if one of them contradicts an earlier one.

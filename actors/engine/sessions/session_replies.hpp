@@ -13,8 +13,7 @@ public:
       : reply_channel({.answer_bytes_max = SIZE_MAX, .requests_expire = false, .counts_bursts = true}, s.get()),
         session_(std::move(s)) {}
 
-  void answer(post&& p, compat::host_type* host) override { session_->send_answer(p.message, host); }
-  void answer_with_homes(post&& p, byte_view homes, compat::host_type* host) override {
+  void answer(post&& p, byte_view homes, compat::host_type* host) override {
     session_->send_answer(p.message, host, homes);
   }
   void confirm(const stream_ref&, errc, compat::host_type*) override {} // its chunk was acknowledged on arrival

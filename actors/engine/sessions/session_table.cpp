@@ -19,7 +19,6 @@ namespace {
 
 using frame_kind = session_frame::kind;
 
-constexpr time_ms session_pause_ms = 100; ///< after a chunk has found no room in the router
 /// What a message in a mailbox counts as, beside its bytes. A request also has an entry in its gateway's
 /// request_tracker.
 constexpr std::size_t mailbox_call_bytes = 128, mailbox_request_bytes = 1024;
@@ -38,13 +37,13 @@ public:
     if (content.match_elements<std::vector<inbound>>())
       table_->take(content.get_as<std::vector<inbound>>(0), host);
     else if (content.match_elements<std::vector<answer>>())
-      table_->settle(content.get_as<std::vector<answer>>(0));
+      table_->routes.settle(content.get_as<std::vector<answer>>(0));
     else if (content.match_elements<link_up_atom, identity>() || content.match_elements<link_down_atom, identity>())
       table_->link_changed(content.get_as<identity>(1));
     else if (content.match_elements<tick_atom>())
       for (const auto& s : table_->all()) {
         s->resume();
-        table_->end_unless_routed(*s);
+        table_->routes.end_unless_routed(*s);
       }
     return true;
   }
@@ -55,6 +54,13 @@ private:
 
 bool is_message(const session_frame& frame) {
   return frame.is == frame_kind::tell || frame.is == frame_kind::ask;
+}
+
+/// Whether the last messages of a node that stops may wait for this frame. The node ignores all other frames, because
+/// they would cause ever more answers. The end of the session tells the peer.
+bool helps_to_drain(const session_frame& frame, const identity& self) {
+  const bool may_have_receipt = frame.is == frame_kind::forward && frame.to == self;
+  return may_have_receipt || frame.is == frame_kind::hello || frame.is == frame_kind::lost;
 }
 
 std::size_t mailbox_overhead(const session_frame& frame) {
@@ -83,14 +89,15 @@ void name_process(caf::actor_system& system) {
 
 session_table::session_table(session_factory& factory, proxy_context& context, const node_core& core, own_system own,
                              std::size_t memory_bytes)
-    : resources(std::make_shared<session_resources>(core.services, core.router, memory_bytes)), factory_(factory),
-      context_(context), self_(core.services->self), own_(std::move(own)) {
+    : resources(std::make_shared<session_resources>(core.services, core.router, memory_bytes)),
+      routes(factory, resources), factory_(factory), context_(context), self_(core.services->self),
+      own_(std::move(own)) {
   resources->add_key(*core.key);
 }
 
 expected<unit> session_table::start(const node_core& core, const caf::strong_actor_ptr& of_references) {
   const auto service = compat::make_proxy<session_service>(core.system, core.system.next_actor_id(), core.sessions);
-  service_ = caf::weak_actor_ptr{service.get()};
+  routes.start(caf::weak_actor_ptr{service.get()});
   gateway_of_references_ = caf::weak_actor_ptr{of_references.get()};
   return ask<unit>(core, core.router, add_service_atom_v, session_protocol().name, service);
 }
@@ -145,11 +152,6 @@ void session_table::set_spawn_server(caf::strong_actor_ptr spawn_server) {
   spawn_server_ = std::move(spawn_server);
 }
 
-void session_table::set_link_timeout(time_ms silence_ms) {
-  const auto until_down_ms = silence_ms + down_after_ms + 2 * time_ms{router_tend_ms};
-  chunk_ttl_ms_ = static_cast<std::uint32_t>(std::clamp<time_ms>(until_down_ms, ttl_default_ms, ttl_max_ms));
-}
-
 time_ms session_table::sweep(time_ms now) {
   time_ms lag_ms = 0;
   for (const auto& s : all()) lag_ms = std::max(lag_ms, now - std::min(now, s->oldest_unconfirmed_ms().value_or(now)));
@@ -165,58 +167,24 @@ time_ms session_table::sweep(time_ms now) {
 // --- sending ---
 
 std::vector<post> session_table::take_posts(compat::host_type* host) {
-  for (const auto& s : resources->take_ready()) {
-    auto [chunks, broken] = s->take_chunks(last_token_);
-    if (broken.code != errc::none) end(s, broken, true, host);
-    for (auto& [token, wire] : chunks) {
-      send_chunk(s->peer, s->route.via, std::move(wire), token);
-      if (!s->route.via)
-        under_way_.emplace(token, s);
-      else if (s->has_greeted && !s->route.can_change)
-        s->confirm(token); // the end of that session ends this session, too
-    }
-  }
-  for (const auto& peer : std::exchange(released_, {})) router_->release_link(peer);
+  for (const auto& s : resources->take_ready())
+    if (const auto broken = routes.send_waiting(s); broken.code != errc::none) end(s, broken, true, host);
   // An engine that has ended keeps its key until no message waits in a queue, because its last ones may be among them.
   for (const auto& engine : resources->held_back == 0 ? std::exchange(leaving_, {}) : std::vector<identity>{}) {
     if (router_->engines().contains(engine)) continue; // it runs again
     resources->remove_key(engine);
     for (const auto& s : all()) s->forget_signer(engine);
   }
-  return std::exchange(posts_, {});
+  return routes.take_posts();
 }
 
-/// Nobody waits for the outcome of a chunk without a token.
-void session_table::send_chunk(const identity& peer, const session_ptr& via, shared_bytes wire, std::uint64_t token) {
-  if (via) {
-    const auto signature = sign_single(*resources->key_of(self_), statement_of_chunk(peer, wire.view()));
-    (void)via->send({.is = frame_kind::forward, .from = self_, .to = peer}, {signature, wire.view()}, nullptr);
-    return;
-  }
-  if (posts_.empty() && token == 0) resources->wake_router(nullptr); // only `take_posts` sends chunks with a token
-  auto& p = posts_.emplace_back(note_to(self_, peer, session_protocol(), std::move(wire), chunk_ttl_ms_));
-  p.reliable = !is_closed_; // a node that stops does not wait for the acknowledgement
-  p.message.transport.patient = true;
-  p.token = token;
-  p.delays_stop = token != 0; // that also lets a withdrawal find it
-  if (token != 0) p.reply_to = service_.lock();
+void session_table::attach(router& of_node) {
+  router_ = &of_node;
+  routes.attach(of_node);
 }
 
-void session_table::settle(const std::vector<answer>& outcomes) {
-  for (const auto& outcome : outcomes) {
-    const auto sent = under_way_.extract(outcome.token);
-    const auto s = sent ? sent.mapped().lock() : nullptr;
-    if (!s) continue;
-    if (!outcome.fault) {
-      s->confirm(outcome.token);
-    } else if (const auto& why = *outcome.fault; why.code != errc::queue_full && why.code != errc::table_full) {
-      if (falls_back(s)) continue;
-      s->break_off(
-          {errc::unreachable, "the session with its node has broken: " + to_string(error{why.code, why.detail})});
-    } else if (s->pause(outcome.token)) {
-      resources->services->tick_later(service_, session_pause_ms);
-    }
-  }
+void session_table::link_changed(const identity& peer) {
+  if (const auto s = find(peer)) routes.link_changed(s);
 }
 
 // --- receiving ---
@@ -246,17 +214,19 @@ void session_table::take_chunk(const identity& peer, const session_ptr& via, con
   }
   if (chunk->is_receipt) {
     if (of != origin::this_session) return;
-    s->confirm_bytes(chunk->offset);
-    return note_chunk(s, via, false, host);
+    routes.take_receipt(*s, chunk->offset);
+    return routes.note_chunk(s, via, host);
   }
   if (of == origin::later_session && s) end(s, over, false, host);
-  if (context_.is_draining) return; // its requests would cause ever more answers; the session's end tells the peer
+  if (of != origin::this_session && context_.is_draining) return;
   if (of != origin::this_session)
     s = of == origin::later_session && ordered_session::begins_session(*chunk) ? open(peer, via) : nullptr;
-  if (!s) return send_chunk(peer, via, shared_bytes{encode(chunk->refusal(over))});
+  if (!s) return routes.send_once(peer, via, chunk->refusal(over));
   const auto taken = take_frames(s, *chunk, host);
   if (!taken) end(s, taken.code() == errc::queue_full ? taken.error() : broken_by_peer(taken.error()), true, host);
-  if (!s->has_ended()) note_chunk(s, via, true, host);
+  if (s->has_ended()) return;
+  if (via && s->route.can_change && !context_.is_draining) routes.send_once(peer, via, s->receipt());
+  routes.note_chunk(s, via, host);
 }
 
 /// The peer is charged for a message until its receiver has handled it. So a full mailbox costs memory, and no time.
@@ -283,6 +253,7 @@ expected<unit> session_table::take_frames(const session_ptr& s, const session_ch
   };
   auto done = ok();
   for (auto& frame : frames) {
+    if (context_.is_draining && !helps_to_drain(frame, self_)) continue;
     done = learn_homes(frame);
     if (!done) break;
     if (!is_message(frame) ||
@@ -346,7 +317,7 @@ expected<unit> session_table::take_control(const session_ptr& s, const session_f
     a.body = frame.body;
     a.node = s->peer;
     if (frame.is == frame_kind::fault) {
-      HANSE_TRY(a.fault, decode_fault(frame.body.view()));
+      HANSE_TRY(a.fault, decode_fault(split_call(frame.body.view()).arguments)); // a header names the responder
     }
     const auto done = s->take_request(frame.number);
     if (!done) return error{errc::not_found, "an answer has no request"};
@@ -469,12 +440,13 @@ void session_table::engine_removed(const identity& engine, compat::host_type* ho
 void session_table::lose(const std::vector<engine_gone>& ends, compat::host_type* host) {
   for (const auto& gone : ends) {
     const auto s = find(gone.engine);
-    if (!s || s->route.via) continue;
-    if (gone.why.code != errc::unreachable || !falls_back(s))
-      end(s, gone.why, true, host);
-    else
-      choose_route(s); // the report may be of a break that the peer has seen, and the link may be back
+    if (s && !routes.survives_loss_of_link(s, gone.why)) end(s, gone.why, true, host);
   }
+}
+
+void session_table::lose_forwarder(const session_ptr& s, const session_ptr& via, const error& why, bool may_dial,
+                                   compat::host_type* host) {
+  if (!routes.survives_loss_of_forwarder(s, via, may_dial)) end(s, why, s->route.via != via, host);
 }
 
 void session_table::end(const session_ptr& s, const error& why, bool tells_peer, compat::host_type* host) {
@@ -492,14 +464,7 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
   resources->give_back(s->peer, state.incomplete_bytes);
   resources->services->log(is_failure ? log_level::warning : log_level::info, "session_ended",
                            {{"peer", to_short_string(s->peer)}, {"reason", to_string(why)}});
-  const auto via = std::exchange(s->route.via, nullptr);
-  s->route.forwarders.clear();
-  if (!via && !is_closed_) { // chunks that are under way must not reach the peer's next incarnation
-    resources->wake_router(host);
-    posts_.emplace_back(note_to(self_, s->peer, actors_protocol(), {})).withdraws = true;
-  }
-  if (s->keeps_link) released_.push_back(s->peer);
-  if (tells_peer) send_chunk(s->peer, via, shared_bytes{encode(last_chunk)});
+  routes.release(*s, tells_peer ? &last_chunk : nullptr, host);
   // The router would report the same loss later, and that would end the handles of the next session.
   for (const auto& unused : factory_.session_has_ended(*s, reason_for_monitors(*s, why), host))
     if (!is_closed_) router_->unwatch(unused);
@@ -522,6 +487,7 @@ void session_table::close(compat::host_type* host) {
   is_closed_ = true;
   const auto spawn_server = std::exchange(spawn_server_, nullptr);
   guard.unlock();
+  routes.close();
   for (const auto& s : all()) end(s, {errc::cancelled, "the node stopped"}, !s->route.via, host);
   resources->take_ready();
 }

@@ -1,23 +1,21 @@
-// The sessions of a node with hanse::remoting, at most one for each peer. The table gives their chunks to the router,
-// hands the frames that arrive to gateways and handles, and ends them.
+// The sessions of a node with hanse::remoting, at most one for each peer. The table hands the frames that arrive to
+// gateways and handles, and ends sessions.
 //
-// A session ends when it has no route to its peer (session_routes.cpp), when the peer ends it or begins another, and
+// A session ends when it has no route to its peer (session_routes.hpp), when the peer ends it or begins another, and
 // when it exceeds the node's memory. Its handles are down before anything of the next session is delivered, because
 // both happen in the router's thread.
 #pragma once
 
 #include "hanse/actors/engine/sessions/own_system.hpp"
-#include "hanse/actors/engine/sessions/session.hpp"
+#include "hanse/actors/engine/sessions/session_routes.hpp"
 
 namespace hanse {
-class router;
 struct engine_gone;
 } // namespace hanse
 
 namespace hanse::internal {
 
 class proxy_context;
-class session_factory;
 
 class session_table {
 public:
@@ -41,7 +39,7 @@ public:
   void set_spawn_server(caf::strong_actor_ptr spawn_server); ///< the actor that own peers get in their welcome
 
   /// Lets chunks wait for a silent peer for as long as its link does, which ends after `silence_ms`.
-  void set_link_timeout(time_ms silence_ms);
+  void set_link_timeout(time_ms silence_ms) { routes.set_link_timeout(silence_ms); }
 
   /// Returns for how long frames have lately waited in a session, and forgets the queues that nobody uses.
   time_ms sweep(time_ms now);
@@ -50,7 +48,9 @@ public:
 
   // --- for the router's thread ---
 
-  void attach(router& of_node) { router_ = &of_node; } ///< it must exist until `close`
+  session_routes routes;
+
+  void attach(router& of_node); ///< it must exist until `close`
   std::vector<post> take_posts(compat::host_type* host);
   void lose(const std::vector<engine_gone>& ends, compat::host_type* host);
   void engine_restarted(const identity& engine, compat::host_type* host);
@@ -62,8 +62,6 @@ public:
 
   void take(const std::vector<inbound>& chunks, compat::host_type* host);
   void link_changed(const identity& peer);
-  void end_unless_routed(session& s); ///< for any thread
-  void settle(const std::vector<answer>& outcomes);
 
 private:
   using session_ptr = std::shared_ptr<session>;
@@ -80,7 +78,6 @@ private:
     std::vector<inbound> messages;
   };
 
-  void send_chunk(const identity& peer, const session_ptr& via, shared_bytes wire, std::uint64_t token = 0);
   void take_chunk(const identity& peer, const session_ptr& via, const shared_bytes& wire, compat::host_type* host);
   expected<unit> take_frames(const session_ptr& s, const session_chunk& chunk, compat::host_type* host);
   expected<unit> take_message(const session_ptr& s, session_frame&& frame, message_row& row, compat::host_type* host);
@@ -92,13 +89,6 @@ private:
   void report_end(session& watcher, const identity& engine, compat::host_type* host) const;
   void tell_watchers(const identity& engine, const std::function<void(session&)>& tell);
   void end(const session_ptr& s, const error& why, bool tells_peer, compat::host_type* host);
-
-  // --- session_routes.cpp ---
-  bool has_link(const session& s) const;
-  void note_chunk(const session_ptr& s, const session_ptr& via, bool has_data, compat::host_type* host);
-  void choose_route(const session_ptr& s);
-  void take_route(const session_ptr& s, session_ptr via);
-  bool falls_back(const session_ptr& s);
   void lose_forwarder(const session_ptr& s, const session_ptr& via, const error& why, bool may_dial,
                       compat::host_type* host);
 
@@ -106,17 +96,12 @@ private:
   proxy_context& context_;
   const identity self_;
   const own_system own_;
-  caf::weak_actor_ptr service_, gateway_of_references_;
-  std::atomic<std::uint32_t> chunk_ttl_ms_{ttl_default_ms};
+  caf::weak_actor_ptr gateway_of_references_;
 
   // Only the router's thread uses these.
   router* router_ = nullptr;
-  std::vector<post> posts_;
   std::map<identity, peer_state> peers_;
-  std::map<std::uint64_t, std::weak_ptr<session>> under_way_; ///< by the token of each chunk
-  std::uint64_t last_token_ = 0;
-  std::vector<identity> leaving_;  ///< removed engines whose last messages may wait in a queue
-  std::vector<identity> released_; ///< the peers whose links need not be kept any more
+  std::vector<identity> leaving_; ///< removed engines whose last messages may wait in a queue
 
   std::mutex mutex_; ///< guards the members below
   std::map<identity, session_ptr> sessions_;

@@ -12,7 +12,7 @@ class turn_replies final : public reply_channel {
 public:
   explicit turn_replies(std::shared_ptr<durable_engine> durable) : durable_(std::move(durable)) {}
 
-  void answer(post&& p, compat::host_type*) override {
+  void answer(post&& p, byte_view, compat::host_type*) override {
     if (is_in_turn())
       durable_->send(std::move(p));
     else

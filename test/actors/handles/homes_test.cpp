@@ -200,6 +200,39 @@ TEST_CASE("an anonymous message of an own peer has no sender, and an engine stil
   CHECK(at_engine.caller == to_string(client.own->id()));
 }
 
+TEST_CASE(
+    "a delegated request is answered by the actor that has got it last, and never by a stranger that looks local") {
+  process a, b, stranger{false};
+  const auto responder_behind = [&](const caf::actor& first) {
+    caf::actor responder;
+    const auto note = [&] { responder = caf::actor_cast<caf::actor>(a.self->current_sender()); };
+    compat::request(a.self.ptr(), first, 20s, caf::ping_atom_v)
+        .receive([&](std::int32_t) { note(); }, [&](const caf::error&) { note(); });
+    REQUIRE(responder);
+    return responder;
+  };
+  const auto responder_through_b = [&](const caf::actor& next) {
+    const auto first = a.fetch(b, b.new_shelf());
+    a.put(first, next);
+    return responder_behind(first);
+  };
+  const auto failing = [&b](const caf::error& why) {
+    return b.spawned.emplace_back(b.system.spawn(
+        [why]() -> caf::behavior { return {[why](caf::ping_atom) -> caf::result<std::int32_t> { return why; }}; }));
+  };
+  for (const auto& last : {b.new_door(), failing(caf::make_error(caf::sec::runtime_error, "no")),
+                           failing(to_caf(error{errc::not_found, "no"}))})
+    CHECK(is_same(responder_through_b(a.fetch(b, last)), last));
+  const auto local = a.new_door();
+  CHECK(is_same(responder_through_b(local), local));
+
+  const auto passes_on = a.new_shelf();
+  a.put(passes_on, a.connect(stranger.host(stranger.new_door())));
+  const auto strange = responder_through_b(passes_on);
+  CHECK((strange.node() != a.system.node()));
+  CHECK((strange.node() != b.system.node()));
+}
+
 TEST_CASE("a stranger's message looks neither anonymous, nor local, nor like that of an own peer") {
   process server, peer, stranger{false};
   const auto local = server.new_shelf(), of_peer = server.fetch(peer, peer.new_shelf());

@@ -117,6 +117,20 @@ TEST_CASE("workers that cannot dial each other both see a down when their hub en
   }
 }
 
+TEST_CASE("a worker's stop waits while its hub forwards its last messages over a slow line") {
+  introduced_workers c{test::seed(), false};
+  REQUIRE(c.is_forwarded());
+  c.w.network().set_path("hub", "b", {.latency_min = 20, .latency_max = 20, .bytes_per_second = 1'000'000});
+  constexpr std::size_t count = 28; // more than the window of a session and 5 s of the line together
+  c.in("a", [](hand& self) {
+    for (std::size_t i = 0; i < count; ++i) self.put(self.known["b"], 1'000'000);
+  });
+  c.w.run_for(1);
+  c.w["a"].stop();
+  c.w.run_for(40'000);
+  CHECK(c.in_order("b from a") == c.sent + count);
+}
+
 TEST_CASE("whichever paths break between a hub and its workers, both workers see a down, or all arrives") {
   for (std::uint64_t seed = test::seed(); seed < test::seed() + 12; ++seed) {
     INFO("seed ", seed);
