@@ -3,6 +3,7 @@
 #include <hanse/actors/engine_copies.hpp>
 #include <hanse/actors/given_up.hpp>
 #include <hanse/actors/turns/internal/holdings.hpp>
+#include <hanse/crypto/internal/large_buffers.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <malloc.h>
@@ -34,6 +35,7 @@ bool is_row_of(const hanse::identity& engine, const hanse::bytes& key) {
 } // namespace
 
 std::size_t heap_bytes() {
+  hanse::internal::free_spare_buffers(); // as a node does before it compares its memory with its bound
   const auto heap = mallinfo2();
   return heap.uordblks + heap.hblkhd;
 }
