@@ -65,6 +65,11 @@ TEST_CASE("an atom is encoded as its short name") {
   CHECK(refusal<calc::note_atom, std::int32_t, std::int32_t>(*body) == errc::schema_mismatch);
 }
 
+TEST_CASE("the name of an atom has at most 256 bytes") {
+  CHECK(refusal<calc::add_atom>(*encode_body(std::string(256, 'x'))) == errc::schema_mismatch);
+  CHECK(refusal<calc::add_atom>(*encode_body(std::string(257, 'x'))) == errc::too_long);
+}
+
 TEST_CASE("a body that does not fit the arguments is refused") {
   auto body = encode_body(std::int32_t{300}, std::string{"x"});
   REQUIRE(body);

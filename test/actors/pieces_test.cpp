@@ -33,4 +33,20 @@ TEST_CASE("a large message counts as lost if any piece is missing, also the last
   }
 }
 
+TEST_CASE("the pieces of a message wait for the next one while their link makes progress, but not for ever") {
+  msgpack_writer piece;
+  piece.array(2);
+  piece.unsigned_integer(1);
+  piece.blob(bytes(1));
+  const auto is_kept = [&piece](time_ms now, time_ms progress_ms) {
+    internal::piece_store store;
+    REQUIRE(store.put({}, piece.view(), {}, {}, 0));
+    return store.sweep(now, [progress_ms](const identity&) { return progress_ms; });
+  };
+  CHECK(is_kept(internal::piece_timeout_ms - 1, 0));
+  CHECK_FALSE(is_kept(internal::piece_timeout_ms, 0));
+  CHECK(is_kept(internal::piece_timeout_max_ms - 1, internal::piece_timeout_max_ms - 1));
+  CHECK_FALSE(is_kept(internal::piece_timeout_max_ms, internal::piece_timeout_max_ms));
+}
+
 } // namespace pieces_test

@@ -107,6 +107,22 @@ TESTS = {
     "domains for which a node stores content": "the number of domains in a store is limited",
     "size of the content that one `get` fetches": "a file is refused if its size differs",
     "entries that one `get` creates by repeating identical directories": "a few nested manifests that stand for a million directories",
+    "size of a message": "a session carries a message above the limit of other handles",
+    "values in a message": "test_a_message_of_an_own_peer_has_any_number_of_values",
+    "nesting of a message, which protects the node's stack": "a value that is nested too deeply is refused at the sender",
+    "elements of a `caf::message` inside a message": "test_a_message_of_an_own_peer_has_any_number_of_types",
+    "type names of a dynamically typed message, together": "a header with too many bytes of type names is refused",
+    "name of an atom, or of a variant's alternative": "the name of an atom has at most 256 bytes",
+    "context of an error or an exit reason": "test_an_error_of_an_own_peer_keeps_its_context",
+    "handles, and different lists of types": "test_an_own_peer_has_more_handles_than_the_tables_have_for_others",
+    "any input on a connection": "a session outlives a pause as long as the middleman's, but not a longer one",
+    "the answer to a request": "a request waits for a slow link until it stalls or breaks, and never beyond the longest TTL",
+    "the arrival of a reliable message": "a message that takes far longer than its ttl arrives once over a link of 64 kbit/s",
+    "the acknowledgement of a reliable message": "a patient message lives while its link makes progress, and no longer",
+    "the arrival of a session's data, of which up to 16 MiB are under way": "small messages get their outcomes while downloads share the line in the other direction",
+    "the next piece of a message above 960 KiB<!--body_size_max-->": "the pieces of a message wait for the next one while their link makes progress, but not for ever",
+    "undelivered messages at a stop": "a stop ends soon after its data has stopped flowing, and logs the loss",
+    "the data that a connection still carries after that": "a stop waits while its link carries unreliable messages",
 }
 SECONDS_MAX = 1 if os.environ.get("HANSE_OPTIMISED") == "1" else 5
 PROGRAM = Path(HANSE).read_bytes()

@@ -92,6 +92,14 @@ TEST_CASE("lineage: the largest header travels unchanged, and more namers count 
   CHECK(h.named.namers == std::vector<party>{party{}});
 }
 
+TEST_CASE("a header with too many bytes of type names is refused") {
+  call_header h;
+  h.types = std::string(call_types_size_max + 1, 'x');
+  auto body = encode(h);
+  body.push_back(std::byte{0x90});
+  CHECK(decode_call_header(split_call(body).header).code() == errc::too_long);
+}
+
 TEST_CASE("lineage: an actor that names itself needs nobody's rights") {
   const provenance from{.signer = {numbered(5), member.node}};
   CHECK_FALSE(from.of(numbered(5)));
