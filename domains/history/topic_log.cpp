@@ -562,16 +562,17 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
   bool owes_of_largest = false;
   is_overdue_ = false;
   for (auto c = chains_.begin(); c != chains_.end(); ++c) {
+    if (c->second.floor >= c->second.stored) continue;
     HANSE_TRY(const auto may, may_drop(c->first, c->second));
-    if (!may) continue;
     const auto& first = *c->second.first;
     const auto expiry_ms = first.stored_ms + retention_.age_ms, owed_ms = owed_until(c->first, first);
-    if (!is_full && expiry_ms > now) {
+    if ((!is_full || !may) && expiry_ms > now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;
     }
+    // A tail that lacks a receipt is overdue, too. Only then does it ask a replica that is not its neighbour.
     const bool is_only_copy = awaits_second_copy(c->second) && first.size != 0 && first.last > c->second.safe;
-    if (!is_full && (is_only_copy || is_expiry_suspended_)) {
+    if (!may || (!is_full && (is_only_copy || is_expiry_suspended_))) {
       is_overdue_ = true;
       continue;
     }
