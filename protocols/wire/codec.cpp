@@ -182,7 +182,8 @@ void msgpack_writer::boolean(bool value) {
   push_byte(out_, value ? 0xc3 : 0xc2);
 }
 
-void msgpack_writer::unsigned_integer(std::uint64_t value) {
+// Without `flatten`, GCC would call `push_back` for each byte of these numbers.
+[[gnu::flatten]] void msgpack_writer::unsigned_integer(std::uint64_t value) {
   if (value < 0x80) return push_byte(out_, value); // it is its own head
   if (value <= UINT8_MAX) return push_number<1>(out_, 0xcc, value);
   if (value <= UINT16_MAX) return push_number<2>(out_, 0xcd, value);
@@ -190,7 +191,7 @@ void msgpack_writer::unsigned_integer(std::uint64_t value) {
   push_number<8>(out_, 0xcf, value);
 }
 
-void msgpack_writer::integer(std::int64_t value) {
+[[gnu::flatten]] void msgpack_writer::integer(std::int64_t value) {
   const auto bits = static_cast<std::uint64_t>(value);
   if (value >= 0) return unsigned_integer(bits);
   if (value >= -32) return push_byte(out_, bits); // it is its own head
@@ -200,7 +201,7 @@ void msgpack_writer::integer(std::int64_t value) {
   push_number<8>(out_, 0xd3, bits);
 }
 
-void msgpack_writer::real(double value) {
+[[gnu::flatten]] void msgpack_writer::real(double value) {
   push_number<8>(out_, 0xcb, std::isnan(value) ? canonical_nan : std::bit_cast<std::uint64_t>(value));
 }
 

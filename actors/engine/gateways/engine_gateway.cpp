@@ -220,7 +220,7 @@ expected<unit> engine_gateway::deliver(const arrival& a, compat::host_type* host
   return ok();
 }
 
-expected<decoded_call> engine_gateway::decode(const addressing& to, byte_view arguments) {
+inline expected<decoded_call> engine_gateway::decode(const addressing& to, byte_view arguments) {
   const auto& h = *to.header;
   if (to.handlers && !is_error_message(h)) return to.handlers->decode(arguments, to.handler);
   HANSE_TRY(const auto types, types_named(h.types.value_or("")));
@@ -228,7 +228,7 @@ expected<decoded_call> engine_gateway::decode(const addressing& to, byte_view ar
   return decoded_call{std::move(content)};
 }
 
-void engine_gateway::enqueue_call(const arrival& a, caf::mailbox_element_ptr& call, compat::host_type* host) {
+inline void engine_gateway::enqueue_call(const arrival& a, caf::mailbox_element_ptr& call, compat::host_type* host) {
   // A refusal would become the answer to all repetitions of an idempotency key.
   if (refuses_late_requests_ && a.in.deadline_ms != 0 && !a.in.message.idempotency_key() && call->mid.is_request())
     enqueue_unless_late(a.to.receiver, std::move(call), host);
@@ -244,8 +244,9 @@ void engine_gateway::enqueue_unless_late(const caf::strong_actor_ptr& receiver, 
 
 /// An anonymous message of an own peer has no sender, as with CAF's middleman. An engine can still ask who has signed
 /// it.
-caf::mailbox_element_ptr engine_gateway::element_for(const arrival& a, decoded_call&& call,
-                                                     std::optional<byte_view> question, compat::host_type* host) {
+inline caf::mailbox_element_ptr engine_gateway::element_for(const arrival& a, decoded_call&& call,
+                                                            std::optional<byte_view> question,
+                                                            compat::host_type* host) {
   const auto& to = a.to;
   if (to.is_anonymous && !a.is_awaited())
     return compat::make_element(nullptr, to.handlers ? anonymous_call_by(to.who) : caf::make_message_id(),
@@ -256,8 +257,8 @@ caf::mailbox_element_ptr engine_gateway::element_for(const arrival& a, decoded_c
 
 /// Returns the id with which a call is delivered. A one-way message is delivered as a request if the gateway needs
 /// its result, or must keep it from a caller that takes no messages. A blocking actor would not run a marker.
-caf::message_id engine_gateway::open_request_for(const arrival& a, const decoded_call& call,
-                                                 std::optional<byte_view> question, compat::host_type* host) {
+inline caf::message_id engine_gateway::open_request_for(const arrival& a, const decoded_call& call,
+                                                        std::optional<byte_view> question, compat::host_type* host) {
   const auto& to = a.to;
   const auto& named = to.header->sender;
   // An engine that is only named as the sender would refuse our error, or on Hanse 0.4 take it for its supervisor's.
