@@ -87,6 +87,21 @@ std::future<answer> post_to(const node_core& core, post p) {
   return future;
 }
 
+/// Gives a core what engines and their handles need, and nothing else; see node_tuning::stand_in_router.
+expected<unit> start_bare(node_core& core, node_options options, node_tuning tuning) {
+  core.is_bare = true;
+  core.key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
+  core.advert.value.node = core.key->identity();
+  core.advert.value.name = std::move(options.name);
+  core.services = std::make_shared<node_services>(core.system, core.key->identity(), options.log,
+                                                  std::move(options.sink), std::move(tuning.environment));
+  core.durable = std::make_shared<internal::durable_engines>(nullptr, core.services->capacity().uncommitted_bytes);
+  core.router = caf::actor_cast<router_actor>(tuning.stand_in_router(core));
+  core.posts = std::make_shared<post_queue>(std::make_shared<router_actor>(core.router));
+  core.catalog = std::make_shared<internal::engine_catalog>();
+  return internal::start_handles(core, {}, options.limits.memory_bytes);
+}
+
 } // namespace
 
 void init_global_meta_objects() {
@@ -94,6 +109,13 @@ void init_global_meta_objects() {
   internal::register_types<caf::id_block::hanse_types>();
   internal::register_types<caf::id_block::hanse>();
   internal::register_capability_type();
+}
+
+expected<unit> node_core::check_whole(const std::string& what) const {
+  if (!is_bare) return ok();
+  const error why{errc::bad_config, what + R"( needs a whole node; run the scenario with "fidelity": "nodes")"};
+  services->log(log_level::error, "needs_whole_node", {{"reason", why.detail}});
+  return why;
 }
 
 caf::strong_actor_ptr node_core::local(const identity& engine) const {
@@ -188,6 +210,10 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto core = std::make_shared<node_core>(system);
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
+  if (tuning.stand_in_router) {
+    HANSE_CHECK(start_bare(*core, std::move(options), std::move(tuning)));
+    return std::unique_ptr<node>{new node{core}};
+  }
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
   HANSE_CHECK(internal::add_relay_tickets(options, tuning));
@@ -353,11 +379,15 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
 
 node::~node() {
   stop();
-  parts_->release();
+  if (parts_) parts_->release();
 }
 
 void node::stop() {
   if (std::exchange(stopped_, true)) return;
+  if (core_->is_bare) {
+    compat::anon_send(core_->router, stop_atom_v);
+    return core_->end_owned();
+  }
   beacon_.reset();
   parts_->stop_topics();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->router));

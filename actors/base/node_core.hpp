@@ -57,6 +57,9 @@ struct node_tuning {
   std::function<void(directory_options&)> adjust_directory = {};
   bool replaces_middleman = false;         ///< as if the actor system had loaded hanse::remoting; for simulated nodes
   std::vector<std::string> own_peers = {}; ///< with hanse::remoting, in place of the setting `hanse.own-peers`
+  /// For the simulator. If it is set, the node is *bare*: it has engines and their handles, and no other part. The
+  /// result takes the router's place.
+  std::function<caf::strong_actor_ptr(node_core&)> stand_in_router = {};
 };
 
 class post_queue;
@@ -67,6 +70,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   caf::actor_system& system;
   services_ptr services;
   bool replaces_middleman = false; ///< see hanse::remoting
+  bool is_bare = false;            ///< see node_tuning::stand_in_router
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;
@@ -83,6 +87,9 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::string data_dir;                             ///< as node_options
   bool allow_private = false;                       ///< as node_options
   std::shared_ptr<internal::change_signal> changes; ///< of domains, topics and blocks, for calls that wait for a state
+
+  /// Fails with `bad_config`, and logs that, if the node is bare. `what` is the thing that needs a whole node.
+  expected<unit> check_whole(const std::string& what) const;
 
   /// The local engine's handle, null if it is not here.
   caf::strong_actor_ptr local(const identity& engine) const;

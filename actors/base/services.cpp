@@ -76,7 +76,7 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
   ticker_ = internal::spawn_on<caf::strong_actor_ptr, caf::stateful_actor<idle>, caf::hidden + caf::lazy_init>(
       environment_.threads, system);
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
-  internal::open_books(environment_.capacity);
+  if (!environment_.capacity.nodes) internal::open_books(environment_.capacity);
 }
 
 std::uint64_t node_services::now_us() const {

@@ -163,6 +163,7 @@ expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared
                                                                std::uint32_t restarts, engine_options options,
                                                                const engine_interface& interface,
                                                                durable_factory make) {
+  HANSE_CHECK(core->check_whole("a durable engine"));
   const auto hosted_as = [&](const identity& id) {
     return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, id, {}), id};
   };

@@ -51,6 +51,7 @@ caf::behavior follow_engines(caf::event_based_actor* self, const std::shared_ptr
 
 expected<unit> internal::discover(const node_core& core, std::string_view protocol, const identity& domain,
                                   const caf::strong_actor_ptr& self, std::function<void(const engine_news&)> tell) {
+  HANSE_CHECK(core.check_whole("discovering engines"));
   HANSE_TRY(auto wanted, parse_protocol_id(protocol));
   auto d = std::make_shared<discovery>(
       discovery{core.router, std::move(wanted), domain, caf::actor_cast<caf::weak_actor_ptr>(self), std::move(tell)});

@@ -35,6 +35,7 @@ void report_event(const node_core& core, const identity& engine, const std::stri
   services.log_always(log_level::info, "engine_event", line);
   for (auto* observer : services.observers())
     observer->engine_event(engine, engine_name, event, {line.begin() + 2, line.end()});
+  if (core.is_bare) return; // nobody can read its metrics or traces
 
   services.counters.metrics()
       .counter("engine-events", "Events that engines reported.",

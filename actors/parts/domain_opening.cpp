@@ -215,6 +215,7 @@ entrance opening(std::string name) {
 
 template <class Mode>
 auto enter_domain(const Mode& mode, const node_core& core, const entrance& how) {
+  (void)core.check_whole("a domain"); // this logs why the operation fails
   return internal::perform<basic_domain<Mode>>(
       mode, internal::parts_of(core), [mode, how](const operation& op, const auto& done) {
         how(op, [mode, done](auto state) { done(basic_domain<Mode>{std::move(state), mode}); });
@@ -240,6 +241,7 @@ key_pair node::owner_key(const std::string& name) const {
 }
 
 expected<node_parts> node::parts() {
+  HANSE_CHECK(core_->check_whole("a domain"));
   return parts_->run();
 }
 

@@ -11,6 +11,7 @@
 #include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/engine/sessions/session_table.hpp"
+#include "hanse/actors/router/internal/engine_ends.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -36,21 +37,17 @@ Actor actor_of(const receiver& r) {
   return caf::actor_cast<Actor>(r.as<caf::strong_actor_ptr>());
 }
 
-using end_handler = std::function<void(const caf::error&)>;
+} // namespace
 
-/// Restarts an engine that has failed, if it may restart. Otherwise, calls `on_end`. `hosting` expires when the engine
-/// is released. Its identity may then belong to another actor, which must go on.
-void follow_actor(const caf::strong_actor_ptr& engine, const std::function<receiver()>& restart,
-                  const std::weak_ptr<void>& hosting, const end_handler& on_end) {
+void internal::follow_engine(const caf::strong_actor_ptr& engine, const std::function<receiver()>& restart,
+                             const std::weak_ptr<void>& hosting, const std::function<void(const caf::error&)>& on_end) {
   compat::on_termination(engine, [restart, hosting, on_end](const caf::error& why) {
-    if (hosting.expired() || internal::is_closed_reason(why)) return;
-    if (why == caf::sec::runtime_error) // CAF's reason after an exception
-      if (const auto next = restart()) return follow_actor(next.as<caf::strong_actor_ptr>(), restart, hosting, on_end);
+    if (hosting.expired() || is_closed_reason(why)) return;
+    if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
+      if (const auto next = restart()) return follow_engine(next.as<caf::strong_actor_ptr>(), restart, hosting, on_end);
     on_end(why);
   });
 }
-
-} // namespace
 
 router_shell::router_shell(pointer self, services_ptr services, const key_pair& key, directory_options options,
                            pool_config pool, const std::vector<record>& restored, std::shared_ptr<post_queue> posts,
@@ -343,7 +340,7 @@ void router_shell::follow(const engine_entry& e) {
       internal::run_in(alive, [this, id] { run([&] { engine_restarted(id); }); });
     return next;
   };
-  actor ? follow_actor(actor, restart, hosting, on_end) : on_end({});
+  actor ? internal::follow_engine(actor, restart, hosting, on_end) : on_end({});
 }
 
 void router_shell::remove_ended(const identity& id, const error& why, bytes reason) {

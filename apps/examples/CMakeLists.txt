@@ -39,7 +39,7 @@ find_package(Boost 1.74 CONFIG QUIET) # only headers, for Beast
 if(Boost_FOUND)
   set(with_boost websocket)
 endif()
-foreach(example bank raft jolteon jobs rumour nearest_region hop ${with_boost})
+foreach(example bank raft jolteon jobs rumour averaging nearest_region hop ${with_boost})
   hanse_add_plugin(${example}_plugin SOURCES ${example}_plugin.cpp)
   target_link_libraries(${example}_plugin PRIVATE hanse_build_options)
   set_target_properties(${example}_plugin PROPERTIES OUTPUT_NAME ${example} LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -153,6 +153,15 @@ expected<unit> cluster::share_peers(step_scope& scope) {
 /// Makes the node's directory and key. Also makes the keys of the engines that a configuration names, because their
 /// identities are needed before they start.
 expected<unit> cluster::make_keys(const node& n) {
+  if (plan_.has_bare_nodes) { // such a node has no files, and all its keys follow from the seed
+    const auto note = [this](const std::string& place) {
+      identities_.put(place, to_string(options_.simulation->identity_of(place)));
+    };
+    note(n.name);
+    for (const auto& engine : n.config.value("engines", json::array()))
+      note(endpoint{n.name, engine.at("name")}.text());
+    return ok();
+  }
   HANSE_CHECK(make_private_directory(n.directory));
   HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
   if (options_.simulation) {

@@ -105,6 +105,7 @@ struct scenario_file {
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
   std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
   std::vector<declared_figure> figures = {};
+  bool has_bare_nodes = false;          ///< it is simulated with "fidelity": "engines"
   std::filesystem::path site_file = {}; ///< where the file of `sites` was found
   bool links_on_use = false; ///< simulated nodes share their adverts, and get a link for free when they first need it
 };
@@ -128,15 +129,15 @@ using scenario_variables = std::map<std::string, std::string>;
 /// number.
 void set_variable(nlohmann::json& variables, const std::string& name, const std::string& text);
 
-/// `seed` replaces that of the file, and `nodes` the number of its nodes unless it is 0. Errors: `bad_config` with
-/// everything that is wrong, one a line with file, line and key path; `bad_value` (fewer `nodes` than groups),
-/// `not_found`, `too_long`, `io_error`.
+/// `seed` and `fidelity` replace those of the file, and `nodes` the number of its nodes unless it is 0. Errors:
+/// `bad_config` with everything that is wrong, one a line with file, line and key path; `bad_value` (fewer `nodes` than
+/// groups), `not_found`, `too_long`, `io_error`.
 expected<scenario_file> load_scenario(const std::filesystem::path& file, scenario_runner runner,
                                       const scenario_variables& variables = {}, std::optional<std::uint64_t> seed = {},
-                                      std::uint32_t nodes = 0);
+                                      std::uint32_t nodes = 0, const std::string& fidelity = {});
 expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
                                        const scenario_variables& variables = {}, std::optional<std::uint64_t> seed = {},
-                                       std::uint32_t nodes = 0);
+                                       std::uint32_t nodes = 0, const std::string& fidelity = {});
 
 /// Returns the scenario with today's keys in place of those of earlier releases, as upgrade_config_keys does.
 nlohmann::json upgrade_scenario_keys(nlohmann::json scenario);

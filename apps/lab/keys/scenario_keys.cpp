@@ -21,8 +21,11 @@ public:
     std::uint64_t nodes = 0; // 64 bits, because node_count() could overflow
     for (const auto& g : scenario_.groups) nodes += g.count;
     if (scenario_.groups.empty()) problem("nodes", "expected at least one group of nodes");
-    if (nodes > nodes_max) number("nodes", nodes, 1, nodes_max);
-    if (nodes <= nodes_max) node_names_ = node_names(scenario_);
+    const auto most = scenario_.fidelity == fidelity_level::engines ? bare_nodes_max : nodes_max;
+    if (nodes > most)
+      problem("nodes", "expected 1.." + std::to_string(most) + ", found " + std::to_string(nodes) +
+                           (nodes > bare_nodes_max ? "" : R"(; more nodes need "fidelity": "engines")"));
+    if (nodes <= most) node_names_ = node_names(scenario_);
     std::ranges::sort(node_names_);
     visit_keys(*this, scenario_);
     if (nodes > 1) number("contacts", scenario_.contacts, 0, nodes - 1);

@@ -27,7 +27,7 @@ inline constexpr time_ms latency_max_ms = 60'000;
 
 void visit_keys(auto& v, some<node_group> auto& g) {
   v.name("name", g.name);
-  v.number("count", g.count, 1, nodes_max);
+  v.number("count", g.count, 1, bare_nodes_max);
   v.key("region", g.region);
   v.key("site", g.site);
 }
@@ -162,6 +162,7 @@ void visit_keys(auto& v, some<scenario> auto& s) {
   v.key("computing", s.computing);
   v.number("workers", s.workers, 0, 1024);
   v.key("limits", s.limits);
+  v.key("fidelity", s.fidelity);
 }
 
 } // namespace hanse::sim

@@ -56,6 +56,27 @@ sim_network::micros sim_network::latency(const sim_path& path) {
   return out;
 }
 
+/// Returns how long TCP repeats a packet until one copy arrives.
+sim_network::micros sim_network::draw_repeating_us(const sim_path& path) {
+  micros repeating_us = 0;
+  while (repeating_us <= reset_after_us_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
+    repeating_us = 2 * repeating_us + 1000 * first_repeat_ms;
+  return repeating_us;
+}
+
+std::uint64_t sim_network::draw_arrival_us(const std::string& from, const std::string& to, std::size_t size,
+                                           time_ms now) {
+  const path_key key{from, to};
+  const auto path = path_of(key);
+  const auto left_us = path.bytes_per_second == 0 ? exact(now) : transmit(key, size, exact(now));
+  const auto repeating_us = draw_repeating_us(path);
+  return left_us + repeating_us + latency(path);
+}
+
+bool sim_network::is_blocked(const std::string& from, const std::string& to) const {
+  return !blocks_.empty() && blocked({from, to}, present_);
+}
+
 time_ms sim_network::draw_round_trip(const std::string& from, const std::string& to) {
   const auto there = latency(path_of({from, to}));
   return (there + latency(path_of({to, from})) + 500) / 1000;
@@ -177,9 +198,7 @@ bool sim_network::is_full(endpoint_id endpoint, std::function<void()> has_room) 
 void sim_network::depart(endpoint_id sender, item_kind what, bytes data, micros now) {
   auto& way = find(sender)->ways[side_of(sender)];
   const auto path = path_of(way.path);
-  micros repeating_us = 0;
-  while (repeating_us <= reset_after_us_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
-    repeating_us = 2 * repeating_us + 1000 * first_repeat_ms;
+  const auto repeating_us = draw_repeating_us(path);
   if (repeating_us > reset_after_us_) agenda_.at(now + reset_after_us_, [this, sender] { break_stream(sender, now_); });
   const auto waived = std::min(way.waived_bytes, data.size());
   way.waived_bytes -= waived;

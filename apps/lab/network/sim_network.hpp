@@ -138,6 +138,13 @@ public:
 
   void send_datagram(const std::string& from, const std::string& to, byte_view data, time_ms now);
 
+  /// These are for a caller that carries messages itself, without streams. The first returns when data that is sent now
+  /// would arrive, after the repetitions of lost packets. `advance` runs the actions of `at_us`.
+  std::uint64_t draw_arrival_us(const std::string& from, const std::string& to, std::size_t size, time_ms now);
+  bool is_blocked(const std::string& from, const std::string& to) const;
+  void at_us(std::uint64_t when_us, std::function<void()> action) { agenda_.at(when_us, std::move(action)); }
+  void drop_actions() { agenda_ = {}; }
+
   /// Blocks the paths from every host of `a` to every host of `b`, and back unless `one_way`.
   void partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms now);
   /// Blocks one direction of one path until `until`.
@@ -191,6 +198,7 @@ private:
   void travel(endpoint_id sender, item what);
   void break_stream(endpoint_id endpoint, micros now);
   micros latency(const sim_path& path);
+  micros draw_repeating_us(const sim_path& path);
   micros transmit(const path_key& path, std::size_t size, micros now);
   bool blocked(const path_key& path, micros now) const;
   stream* find(endpoint_id endpoint);

@@ -189,6 +189,7 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
   note(root.contains("crash_within_ms") && s.crash_within_ms > 0, "crash_within_ms", why);
   note(root.contains("computing") && !root["computing"].empty(), "computing", why);
   note(s.workers > 0, "workers", why);
+  note(s.fidelity != sim::fidelity_level::nodes, "fidelity", why);
   note(s.limits == sim::limit_sizes::tiny, "limits", why);
   note(s.domain && root["domain"].contains("enter_ms"), "domain.enter_ms", why);
   note(f.undone_turns == undone_turn_rule::fail, "undone_turns", why);

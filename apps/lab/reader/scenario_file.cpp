@@ -10,6 +10,7 @@
 #include "hanse/lab/files/site_file.hpp"
 #include "hanse/lab/keys/scenario_keys.hpp"
 #include "hanse/lab/plan/links.hpp"
+#include "hanse/lab/reader/fidelity_checks.hpp"
 #include "hanse/lab/reader/scenario_checks.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
@@ -462,17 +463,24 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       f.has_own_echo |= echo->value("type", json()) != "echo";
     else if (sends)
       engines.push_back({{"name", "echo"}, {"type", "echo"}});
-    for (const auto end = name + (group++)->count; name != end; ++name) {
-      auto config = base_config(*name);
-      config.merge_patch(defaults.first);
-      config.merge_patch(overrides);
-      if (!engines.empty()) config["engines"] = engines;
-      find_files(config, in.problems().document().file());
-      if (auto checked = parse_node_config(provisional_config(config, "/cluster"), "config"); !checked)
-        n.problem("config", "this makes no configuration for " + *name + ": " + checked.error().detail);
-      for (const auto& e : config.value("engines", json::array()))
-        if (e.is_object() && e.contains("name") && e["name"].is_string()) names.engines.push_back(e["name"]);
-      f.nodes.push_back({*name, std::move(config)});
+    // The nodes of a group differ only in their names, so the one with the longest name stands for all.
+    const auto end = name + (group++)->count;
+    const auto& longest = *(end - 1);
+    auto config = base_config(longest);
+    config.merge_patch(defaults.first);
+    config.merge_patch(overrides);
+    if (!engines.empty()) config["engines"] = engines;
+    find_files(config, in.problems().document().file());
+    if (auto checked = parse_node_config(provisional_config(config, "/cluster"), "config"); !checked)
+      n.problem("config", "this makes no configuration for " + longest + ": " + checked.error().detail);
+    for (const auto& e : config.value("engines", json::array()))
+      if (e.is_object() && e.contains("name") && e["name"].is_string()) names.engines.push_back(e["name"]);
+    if (f.has_bare_nodes) // it reads no other setting
+      for (const auto* key : {"listen", "allow_private", "testing"}) config.erase(key);
+    const bool has_own_name = defaults.first.contains("name") || overrides.contains("name");
+    for (; name != end; ++name) {
+      if (!has_own_name) config["name"] = *name;
+      f.nodes.push_back({*name, config});
     }
   });
 }
@@ -672,12 +680,13 @@ sim_path read_path(object_reader& in) {
 
 expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
                                        const scenario_variables& variables, std::optional<std::uint64_t> seed,
-                                       std::uint32_t nodes) {
+                                       std::uint32_t nodes, const std::string& fidelity) {
   HANSE_TRY(auto original, json_document::parse(text, file, scenario_size_max));
   problem_list problems{original};
   auto root = original.root();
   const auto values = read_variables(problems, root, variables);
   if (root.is_object()) root.erase("set");
+  if (root.is_object() && !fidelity.empty()) root["fidelity"] = fidelity;
   scenario_names names;
   names.is_simulated = runner == scenario_runner::simulator;
   if (variables.contains("file")) names.given_file = variables.at("file");
@@ -720,6 +729,10 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     if (nodes != 0 && nodes < f.scenario.groups.size())
       return error{errc::bad_value,
                    "--nodes: the scenario has " + std::to_string(f.scenario.groups.size()) + " groups"};
+    f.has_bare_nodes = names.is_simulated && f.scenario.fidelity == sim::fidelity_level::engines;
+    if (nodes > sim::nodes_max && !f.has_bare_nodes)
+      return error{errc::bad_value,
+                   "--nodes: more than " + std::to_string(sim::nodes_max) + " need --fidelity engines"};
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
     f.is_plain = names.is_simulated && !uses_program(document.root());
     f.figures = read_figures(in, f.scenario.node_count());
@@ -731,6 +744,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     read_cluster(in, f, names, has_programs);
     if (has_programs && problems.empty()) check_late_variables(problems, document.root(), names, f);
     check_rules(problems, document.root(), f);
+    if (f.has_bare_nodes && problems.empty()) refuse_what_needs_nodes(problems, document.root(), f);
   }
   for (const auto* key : {"steps", "schedule", "defaults", "figures"}) (void)in.find(key);
   in.finish();
@@ -742,9 +756,9 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
 
 expected<scenario_file> load_scenario(const std::filesystem::path& file, scenario_runner runner,
                                       const scenario_variables& variables, std::optional<std::uint64_t> seed,
-                                      std::uint32_t nodes) {
+                                      std::uint32_t nodes, const std::string& fidelity) {
   HANSE_TRY(const auto text, read_text_file(file, scenario_size_max));
-  return parse_scenario(text, file, runner, variables, seed, nodes);
+  return parse_scenario(text, file, runner, variables, seed, nodes, fidelity);
 }
 
 std::string failed_engine_in_words(const std::string& node, const std::string& engine, const std::string& reason) {

@@ -61,6 +61,7 @@ void add_simulation(json& document, const run_report& report) {
   const auto& r = *report.simulated;
   document.update({{"trace_hash", to_hex(r.trace_hash.view())},
                    {"real_signatures", r.real_signatures},
+                   {"fidelity", report.has_bare_nodes ? "engines" : "nodes"},
                    {"virtual_ms", r.virtual_ms},
                    {"converged_ms", r.converged_ms},
                    {"events_per_second", per_second(report, static_cast<double>(r.steps))},
@@ -76,7 +77,9 @@ void add_simulation(json& document, const run_report& report) {
 /// Returns "9 nodes, seed 1, real signatures".
 std::string simulation_in_words(const run_report& report) {
   return std::to_string(report.node_count) + " nodes, seed " + std::to_string(report.seed) +
-         (report.simulated->real_signatures ? ", real signatures" : ", stand-ins for signatures");
+         (report.has_bare_nodes               ? ", fidelity engines"
+          : report.simulated->real_signatures ? ", real signatures"
+                                              : ", stand-ins for signatures");
 }
 
 std::string rounded_seconds(double ms) {

@@ -321,6 +321,7 @@ run_report cluster_run::run() {
   report.scenario = plan_.scenario.name;
   report.notes = plan_.notes;
   report.is_plain = plan_.is_plain;
+  report.has_bare_nodes = plan_.has_bare_nodes;
   report.seed = plan_.seed.value_or(1);
   report.node_count = plan_.scenario.node_count();
   traffic_meter meter{cluster_, measure_every_, abort_};

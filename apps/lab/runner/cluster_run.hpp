@@ -19,9 +19,9 @@ struct run_report {
   std::string scenario;
   bool ok = false;
   bool interrupted = false;
-  bool is_plain = false; ///< as in scenario_file
-  bool kept = false;     ///< the nodes keep running
-  std::string problem;   ///< a problem that no step caused
+  bool is_plain = false, has_bare_nodes = false; ///< as in scenario_file
+  bool kept = false;                             ///< the nodes keep running
+  std::string problem;                           ///< a problem that no step caused
   verdict_kind problem_kind = verdict_kind::failed;
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;

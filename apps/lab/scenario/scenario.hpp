@@ -14,6 +14,7 @@
 namespace hanse::sim {
 
 inline constexpr std::uint32_t nodes_max = 10'000;           ///< of one simulation
+inline constexpr std::uint32_t bare_nodes_max = 1'000'000;   ///< the same with fidelity_level::engines
 inline constexpr time_ms duration_max_ms = 24 * 3600 * 1000; ///< virtual
 inline constexpr time_ms sleep_max_ms = 400 * 24 * 3'600'000ULL;
 inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, workloads and faults
@@ -267,6 +268,14 @@ enum class limit_sizes : std::uint8_t {
 template <>
 inline constexpr std::array<std::string_view, 2> words<limit_sizes>{"usual", "tiny"};
 
+/// How much of each node the simulator runs.
+enum class fidelity_level : std::uint8_t {
+  nodes,   ///< all of it
+  engines, ///< only its engines and their handles
+};
+template <>
+inline constexpr std::array<std::string_view, 2> words<fidelity_level>{"nodes", "engines"};
+
 struct scenario {
   std::string name;
   std::vector<node_group> groups;
@@ -286,6 +295,7 @@ struct scenario {
   std::uint32_t workers = 0;      ///< of each node; a slow or stuck engine occupies one; 0: as many as it needs
   limit_sizes limits = limit_sizes::usual;
   std::optional<site_matrix> sites = {};
+  fidelity_level fidelity = fidelity_level::nodes;
 
   std::uint32_t node_count() const noexcept;
 };

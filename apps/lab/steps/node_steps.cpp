@@ -69,6 +69,7 @@ step_action add(step_reader& r) {
   if (nodes.empty()) nodes = r.names.nodes;
   const auto awaits_links = r.in.flag("await_links", true);
   return [=](step_work& w) -> step_result {
+    if (w.nodes.plan().has_bare_nodes) return step_outcome{nodes.size(), "all nodes reach each other without links"};
     const auto pairs = pairs_of(shape, nodes);
     HANSE_CHECK(awaits_links ? link_pairs(pairs, w) : pass_tickets(pairs, w));
     const auto what = shape + " of " + std::to_string(nodes.size()) + " nodes";

@@ -100,7 +100,8 @@ bool needs_mesh(object_reader& in, const scenario_file& f) {
 /// Puts the step that links the nodes before all others.
 void link_first(object_reader& in, scenario_file& f, const scenario_names& names) {
   const bool is_too_large = f.nodes.size() > processes_max; // for a mesh
-  f.links_on_use = names.is_simulated && f.scenario.contacts == 0 && (is_too_large || !needs_mesh(in, f));
+  f.links_on_use =
+      f.has_bare_nodes || (names.is_simulated && f.scenario.contacts == 0 && (is_too_large || !needs_mesh(in, f)));
   f.steps.insert(f.steps.begin(), link_contacts(f));
 }
 

@@ -16,13 +16,30 @@ constexpr time_ms duplicate_within_ms = 50; ///< a duplicate comes soon, as in r
 
 constexpr std::string_view workload_protocol_name = "hanse.unicast.test";
 
+bool is_aimed_at(const message_fault& f, const envelope& m) {
+  return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
+         (f.handler.empty() || f.handler == f.name_of_handler(m));
+}
+
 /// Returns whether a payload has a message with the fault's protocol and handler.
 bool is_aimed_at(const message_fault& f, byte_view payload) {
   if (f.protocol.empty() && f.handler.empty()) return true;
-  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) {
-    return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
-           (f.handler.empty() || f.handler == f.name_of_handler(m));
-  });
+  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) { return is_aimed_at(f, m); });
+}
+
+/// `target` is a payload or a message.
+bool strike_at(const message_fault& f, const auto& target, time_ms now, random_source& random,
+               std::vector<time_ms>& delays) {
+  if (delays.empty() || random.below(1000) >= f.permille || !is_aimed_at(f, target)) return false;
+  if (f.what == sim::action_kind::loss)
+    delays.clear();
+  else if (f.what == sim::action_kind::duplicate)
+    delays.push_back(random.below(duplicate_within_ms));
+  else if (f.what == sim::action_kind::replay)
+    delays.push_back(random.below(f.late_ms + 1));
+  else
+    delays.front() += f.is_held ? f.until_ms - now : random.below(f.late_ms + 1);
+  return true;
 }
 
 /// Returns how many of `size` bytes are the share of the monitors in a payload. A node sets a monitor when an engine
@@ -54,21 +71,17 @@ std::vector<envelope> messages_in(byte_view payload) {
 
 bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
             std::vector<time_ms>& delays) {
-  if (delays.empty() || random.below(1000) >= f.permille || !is_aimed_at(f, payload)) return false;
-  if (f.what == sim::action_kind::loss)
-    delays.clear();
-  else if (f.what == sim::action_kind::duplicate)
-    delays.push_back(random.below(duplicate_within_ms));
-  else if (f.what == sim::action_kind::replay)
-    delays.push_back(random.below(f.late_ms + 1));
-  else
-    delays.front() += f.is_held ? f.until_ms - now : random.below(f.late_ms + 1);
-  return true;
+  return strike_at(f, payload, now, random, delays);
 }
 
 void cut_paths::set(const host_paths& paths, time_ms wall_ms) {
   for (auto& [path, until] : until_) until = std::min(until, wall_ms);
   for (const auto& path : paths) until_[path] = UINT64_MAX;
+}
+
+bool cut_paths::contains(const std::string& from, const std::string& to) const {
+  const auto cut = until_.empty() ? until_.end() : until_.find({from, to});
+  return cut != until_.end() && cut->second == UINT64_MAX;
 }
 
 bool cut_paths::loses(const std::string& from, const std::string& to, byte_view payload) {
@@ -200,6 +213,7 @@ void wiring::close(endpoint_id endpoint) {
 }
 
 void wiring::crash(const std::string& node) {
+  if (on_crash) on_crash(node);
   for (const auto end : network_.crash(node, now_)) ends_.erase(end);
   memory_.forget(node);
   ++crashes_[node];
@@ -207,6 +221,26 @@ void wiring::crash(const std::string& node) {
 }
 
 // --- frames ---
+
+template <class Target>
+std::vector<time_ms> wiring::draw_delays(const std::string& from, const std::string& to, const Target& target) {
+  std::erase_if(faults_, [this](const message_fault& f) { return f.until_ms <= now_; });
+  std::vector<time_ms> delays{0};
+  for (const auto& f : faults_) {
+    if ((!f.from.empty() && f.from != from) || (!f.to.empty() && f.to != to)) continue;
+    if (!strike_at(f, target, now_, random_, delays)) continue;
+    ++counts_.hits[f.what];
+    counts_.hit_aims.insert(sim::aim_name(to_string(f.what), f.protocol, f.handler));
+  }
+  return delays;
+}
+
+std::optional<time_ms> wiring::draw_delay(const std::string& from, const std::string& to, const envelope& message) {
+  if (faults_.empty()) return 0;
+  const auto delays = draw_delays(from, to, message);
+  counts_.lost += delays.empty();
+  return delays.empty() ? std::nullopt : std::optional{delays.front()};
+}
 
 void wiring::send(endpoint_id endpoint, byte_view data) {
   counts_.bytes += data.size();
@@ -279,7 +313,8 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
 void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out) {
   if (kind == frame_kind::data) ++counts_.payloads;
   if (kind != frame_kind::data || (faults_.empty() && cut_.empty())) return append_frame(out, kind, payload);
-  const auto delays = cut_.loses(end.here, end.there, payload) ? std::vector<time_ms>{} : draw_delays(end, payload);
+  const auto delays =
+      cut_.loses(end.here, end.there, payload) ? std::vector<time_ms>{} : draw_delays(end.here, end.there, payload);
   if (delays.empty()) ++counts_.lost;
   if (delays.empty() && on_loss) on_loss(end.here, end.there, payload);
   if (delays.size() > 1) ++counts_.repeated;
@@ -297,18 +332,6 @@ void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, byt
 }
 
 /// Returns the delay of each copy of a payload: {0} if nothing happens to it, and none if it is lost.
-std::vector<time_ms> wiring::draw_delays(const stream_end& end, byte_view payload) {
-  std::erase_if(faults_, [this](const message_fault& f) { return f.until_ms <= now_; });
-  std::vector<time_ms> delays{0};
-  for (const auto& f : faults_) {
-    if ((!f.from.empty() && f.from != end.here) || (!f.to.empty() && f.to != end.there)) continue;
-    if (!strike(f, payload, now_, random_, delays)) continue;
-    ++counts_.hits[f.what];
-    counts_.hit_aims.insert(sim::aim_name(to_string(f.what), f.protocol, f.handler));
-  }
-  return delays;
-}
-
 void wiring::inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload) {
   const auto after = open_.lower_bound({from, to, UINT64_MAX});
   if (after == open_.begin()) return;

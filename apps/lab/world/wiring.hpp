@@ -46,6 +46,7 @@ public:
   void set(const host_paths& paths, time_ms wall_ms);
 
   bool loses(const std::string& from, const std::string& to, byte_view payload);
+  bool contains(const std::string& from, const std::string& to) const; ///< whether that path is cut now
   bool empty() const noexcept { return until_.empty(); }
 
 private:
@@ -85,6 +86,15 @@ public:
 
   const wire_counts& counts() const noexcept { return counts_; }
 
+  // --- for a direct_network, whose messages are in no frames ---
+
+  bool is_cut(const std::string& from, const std::string& to) const { return cut_.contains(from, to); }
+
+  /// Applies the faults to one message. Returns how much later it arrives, or nothing if it is lost.
+  std::optional<time_ms> draw_delay(const std::string& from, const std::string& to, const envelope& message);
+
+  std::function<void(const std::string& node)> on_crash;
+
   // --- for the world ---
 
   time_ms next_event_time() const noexcept { return std::min(network_.next_event_time(), late_.next()); }
@@ -118,7 +128,8 @@ private:
   void answer_first_ping(endpoint_id endpoint, const stream_end& end, byte_view payload);
   void send_free(endpoint_id endpoint, byte_view data);
   void pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out);
-  std::vector<time_ms> draw_delays(const stream_end& end, byte_view payload);
+  template <class Target>
+  std::vector<time_ms> draw_delays(const std::string& from, const std::string& to, const Target& target);
   void send(endpoint_id endpoint, byte_view data);
   bool is_full(endpoint_id endpoint);
   void close(endpoint_id endpoint);

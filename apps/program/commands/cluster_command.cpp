@@ -109,6 +109,11 @@ void add_process_options(CLI::App& command, cluster_arguments& a) {
   add_host_options(command, a);
 }
 
+void add_fidelity_option(CLI::App& command, cluster_arguments& a) {
+  command.add_option("--fidelity", a.fidelity, "Simulate whole nodes, or only their engines, which is much quicker")
+      ->check(CLI::IsMember({"nodes", "engines"}));
+}
+
 void add_host_options(CLI::App& command, cluster_arguments& a) {
   command.add_option("--copy", a.copies, "One more file or folder that the scenario uses; hosts get a copy")
       ->type_name("PATH")
@@ -153,7 +158,8 @@ expected<scenario_variables> variables_of(const cluster_arguments& o) {
 
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& o, scenario_runner runner) {
   const auto variables = variables_of(o);
-  auto plan = variables ? load_scenario(o.scenario, runner, *variables, o.seed, o.nodes) : variables.error();
+  auto plan =
+      variables ? load_scenario(o.scenario, runner, *variables, o.seed, o.nodes, o.fidelity) : variables.error();
   if (plan) return *std::move(plan);
   const auto is_usage = !variables || plan.error().detail.starts_with("--nodes");
   is_usage ? c.usage_error(plan.error().detail) : c.fail("read the scenario", plan.error());

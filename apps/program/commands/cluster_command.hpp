@@ -8,7 +8,7 @@ namespace hanse::app {
 
 /// The command line of a run.
 struct cluster_arguments {
-  std::string scenario, report, junit, logs, file, hosts, trace, record;
+  std::string scenario, report, junit, logs, file, hosts, trace, record, fidelity;
   std::vector<std::string> set;
   std::optional<std::uint64_t> seed;
   std::uint32_t nodes = 0;         ///< replaces the number of nodes, unless it is 0
@@ -31,6 +31,9 @@ void add_host_options(CLI::App& command, cluster_arguments& a);
 
 /// Adds the options that all runs of processes have, beside the command's own option `--hosts`.
 void add_process_options(CLI::App& command, cluster_arguments& a);
+
+/// Adds the option `--fidelity`.
+void add_fidelity_option(CLI::App& command, cluster_arguments& a);
 
 /// Returns the variables of `--set` and `--file`. Error: `bad_value`.
 expected<scenario_variables> variables_of(const cluster_arguments& a);

@@ -22,8 +22,15 @@ struct runtime_config : system_config<> {
   runtime_config();
 };
 
+/// A node and its commands.
+class node_backend : public control_backend {
+public:
+  virtual node_life& life() noexcept = 0;
+  virtual node& own_node() noexcept = 0; ///< once it has started
+};
+
 /// A command takes locks in this order: that of node_life, of program_engines, of guarded_engines.
-class runtime_backend final : public control_backend {
+class runtime_backend final : public node_backend {
 public:
   /// Simulated nodes use a `shared` actor system. It and `simulated` must outlive the object.
   runtime_backend(node_config config, node_secrets secrets, end_handler on_end, caf::actor_system* shared = nullptr,
@@ -37,8 +44,8 @@ public:
   void clients_refused(const char* socket, const error& why) override;
   void stop() override;
 
-  node_life& life() noexcept { return life_; }
-  node& own_node() noexcept { return *node_; } ///< after `start`
+  node_life& life() noexcept override { return life_; }
+  node& own_node() noexcept override { return *node_; }
 
 private:
   void add_commands();

@@ -307,7 +307,8 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   r->add_option("SCENARIO.json", run->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
   r->add_option("--seed", run->seed, "The seed of all randomness; by default that of the file, or 1");
   r->add_option("--nodes", run->nodes, "How many nodes to run; groups keep their proportions")
-      ->check(CLI::Range(1U, sim::nodes_max));
+      ->check(CLI::Range(1U, sim::bare_nodes_max));
+  add_fidelity_option(*r, *run);
   r->add_option("--set", run->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
   r->add_option("--logs", run->logs, "Collect the nodes' logs in this directory")->type_name("DIR");
   r->add_option("--report", run->report, "Write a JSON report to this file");

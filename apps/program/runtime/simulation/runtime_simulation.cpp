@@ -22,6 +22,7 @@
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/runtime/agent/process_replica.hpp"
+#include "hanse/program/runtime/simulation/bare_nodes.hpp"
 #include "hanse/program/runtime/simulation/engine_watch.hpp"
 #include "hanse/program/runtime/simulation/picture_recorder.hpp"
 #include "hanse/program/runtime/simulation/sent_meter.hpp"
@@ -102,7 +103,9 @@ public:
              {switches(), plan.is_judged, plan.steps_begin_with_faults}) {
     network.kind = "simulated";
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
-    if (std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); }))
+    if (plan.has_bare_nodes)
+      bare_.emplace(world_, directory_);
+    else if (std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); }))
       real_values_.emplace();
     world_.wires().has_relays =
         std::ranges::any_of(plan.nodes, [](const auto& n) { return n.config.contains("relay"); });
@@ -152,6 +155,7 @@ public:
   }
 
   expected<unit> prepare(node_configs configs, step_scope&) override {
+    if (bare_) return bare_->prepare(std::move(configs));
     for (const auto& [name, config] : configs) {
       HANSE_CHECK(replace_file(directory_ / name / "config.json", to_line(config, 2) + "\n", 0600));
       note_progress();
@@ -262,8 +266,15 @@ public:
     run_.state().log = journal ? journal->log() : nullptr;
     engines_.reset();
     if (picture_) picture_->journal = journal;
+    if (bare_ && journal && journal->is_measured())
+      bare_->network.on_send = [this](const post& p) {
+        meter_.count_direct(p);
+        bytes_of_bare_ += p.message.body.size();
+      };
     if (!journal || !journal->is_traced) return;
-    world_.observe([this](const test::sighting& s) { note_message(s); });
+    const auto observer = [this](const test::sighting& s) { note_message(s); };
+    world_.observe(observer);
+    if (bare_) bare_->network.observer = observer;
     std::map<identity, std::string> nodes;
     for (const auto& [name, h] : hosts_) nodes.emplace(identity_of(name), name);
     if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes), picture_.get());
@@ -285,6 +296,7 @@ public:
   }
 
   traffic_sample sent() override {
+    if (bare_) return {0, 0, meter_.other_messages(), bytes_of_bare_, 0, meter_.own_messages()};
     auto bytes = bytes_of_ended_ + bytes_of_tls_;
     for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
     const auto& wires = world_.wires().counts();
@@ -373,9 +385,9 @@ private:
     std::string config_text; ///< from which `config` was parsed
     std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
     simulated_engines engines;
-    task_mutex changing;                      ///< held while the node starts or ends
-    std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
-    bool is_wanted = false;                   ///< by the steps; then it starts again after a fault
+    task_mutex changing;                   ///< held while the node starts or ends
+    std::shared_ptr<node_backend> backend; ///< null unless it runs; each request holds a copy
+    bool is_wanted = false;                ///< by the steps; then it starts again after a fault
     std::vector<program_launch> launches;
     std::list<simulated_program> programs; ///< they end before the backend
   };
@@ -410,7 +422,7 @@ private:
     shut_down(name, h, true);
   }
 
-  static std::uint64_t bytes_sent_by(runtime_backend& backend) {
+  static std::uint64_t bytes_sent_by(node_backend& backend) {
     return backend.own_node().services().counters.bytes_sent.value;
   }
 
@@ -443,8 +455,33 @@ private:
     return engine.empty() && h != hosts_.end() ? h->second.engines.starting : engine;
   }
 
+  /// Lets the run learn of engine events and failures from what a node logs.
+  void follow_log(const std::string& name, node_options& o) {
+    o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
+      if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
+      if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
+      if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
+      if (event == "needs_whole_node") fail_for_engine(could_not_run({errc::bad_config, fields.front().second}));
+      fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
+      write(level, event, fields);
+    };
+  }
+
+  expected<unit> boot_bare(const std::string& name, host& h) {
+    const auto simulate = [&](node_options& o) {
+      follow_log(name, o);
+      auto& observers = world_.power_on(name, o).environment.observers;
+      // The world's observer keeps a second copy of each engine event, which only such faults need.
+      if (std::ranges::none_of(plan_.scenario.faults, &sim::fault_rule::follows_events)) observers.clear();
+    };
+    HANSE_TRY(h.backend, bare_->start(name, h.engines, simulate));
+    ++h.starts;
+    return ok();
+  }
+
   expected<unit> boot(const std::string& name, host& h) {
     note_progress();
+    if (bare_) return boot_bare(name, h);
     HANSE_TRY(auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
     if (h.starts == 0 || text != h.config_text) {
       HANSE_TRY(h.config, simulated_config(text, directory_ / name));
@@ -453,13 +490,7 @@ private:
     auto backend = std::make_shared<runtime_backend>(
         h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
     const auto simulate = [this, name, &h](node_options& o) {
-      o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
-        if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
-        if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
-        if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
-        fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
-        write(level, event, fields);
-      };
+      follow_log(name, o);
       if (!plan_.stores_content) { // opening the databases of content would be a third of the start
         auto parts = std::make_shared<part_options>(*o.parts);
         parts->blocks.table = h.content;
@@ -492,8 +523,8 @@ private:
     HANSE_CHECK(backend->start(simulate));
     if (is_judged(name)) run_.node(h.index).board(backend->own_node());
     ++h.starts;
-    h.backend = std::move(backend);
-    for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h), launch);
+    h.backend = backend;
+    for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h, *backend), launch);
     return ok();
   }
 
@@ -535,7 +566,7 @@ private:
         failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, reason)}));
   }
 
-  program_place place_of_programs(const std::string& name, const host& h) {
+  program_place place_of_programs(const std::string& name, const host& h, runtime_backend& backend) {
     const auto reads_fields = [](const sim::action& a) {
       return intercepts(a.what) || a.what == sim::action_kind::adversary;
     };
@@ -543,7 +574,7 @@ private:
       if (!driver_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
     };
     return {.world = world_,
-            .backend = *h.backend,
+            .backend = backend,
             .node = name,
             .directory = directory_ / name,
             .wall_ms = [&clock = h.backend->own_node().services()] { return clock.now_ms(); },
@@ -727,12 +758,14 @@ private:
   const bool has_domain_ = plan_.scenario.domain || has_step(plan_.steps, "domain_create");
   shared_adverts adverts_;
   sent_meter meter_{std::bind_front(&simulation::note_sent, this)};
-  std::uint64_t bytes_of_tls_ = 0, bytes_of_ended_ = 0; ///< beside those that the running nodes have counted
+  std::uint64_t bytes_of_tls_ = 0, bytes_of_ended_ = 0,
+                bytes_of_bare_ = 0; ///< beside those that the running nodes have counted
   const crash_witness witness_{[this] { return world_.running_node(); }, [this] { return world_.now_ms(); },
                                [this] { return running_engine(); }};
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
   test::fault_driver& driver_ = run_.state().faults;
+  std::optional<bare_nodes> bare_; ///< with "fidelity": "engines"
   std::list<task> switches_;
   std::optional<engine_watch> engines_;
 };
@@ -745,7 +778,10 @@ void prepare_simulations() {
 
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
                                                           const std::filesystem::path& directory) {
-  for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
+  // Plug-ins are loaded before the actor system is made. The nodes of a group have the same ones.
+  for (std::size_t first = 0;
+       const auto& group : plan.nodes.empty() ? std::vector<sim::node_group>{} : plan.scenario.groups) {
+    const auto& n = plan.nodes[std::exchange(first, first + group.count)];
     HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
     HANSE_CHECK(register_types(config));
     note_progress();

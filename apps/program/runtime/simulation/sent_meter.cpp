@@ -67,6 +67,13 @@ void sent_meter::intercept(const router& machine, std::vector<post>& posts) {
   }
 }
 
+void sent_meter::count_direct(const post& p) {
+  const auto& m = p.message;
+  const bool is_own = p.count == 1 && is_own_message(m, m.body.view());
+  (is_own ? own_messages_ : other_messages_) += p.count;
+  count_for(is_own ? actors_protocol().name : m.protocol.name, m, p.count);
+}
+
 void sent_meter::count(const outbound& burst) {
   const auto& m = burst.message;
   const bool is_own = burst.count == 1 && is_own_message(m, m.body.view());

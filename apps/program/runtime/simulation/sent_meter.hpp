@@ -36,6 +36,9 @@ public:
   using node_observer::intercept;
   void intercept(const router& machine, std::vector<post>& posts) override;
 
+  /// Counts a message that leaves a bare node, which has no router to observe.
+  void count_direct(const post& p);
+
 private:
   void count_adverts(const std::vector<advert_news>& adverts);
   void count(const outbound& burst);
