@@ -519,7 +519,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       if (durable) durable->start();
       return next;
     };
-  if (how == hosting::waits)
+  if (how == hosting::waits && !core.is_bare)
     HANSE_CHECK(ask<unit>(core, core.router, add_engine_atom_v, std::move(e)));
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));

@@ -33,7 +33,7 @@ target_link_libraries(certificates PRIVATE hanse::protocols PkgConfig::sodium ha
 add_executable(simulation simulation.cpp)
 target_link_libraries(simulation PRIVATE hanse::sim benchmark::benchmark hanse_build_options)
 
-foreach(program catch_up lookup paths)
+foreach(program bare_gossip catch_up lookup paths)
   add_executable(${program} ${program}.cpp)
   target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR}/test)
   target_link_libraries(${program} PRIVATE hanse::actors hanse::test hanse_build_options)
@@ -59,7 +59,7 @@ if(HANSE_BUILD_PROGRAM)
 endif()
 
 # With another preset than release, benchmarks are only built to see that they compile.
-hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation catch_up lookup paths blocks children topics content durable overload scheduler values)
+hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation bare_gossip catch_up lookup paths blocks children topics content durable overload scheduler values)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
   add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,doubles,calls,many_calls,reliable,round_trip,local)

@@ -30,6 +30,7 @@ namespace {
 
 /// The hashes of what this process has recently verified or signed. Adverts, blocks and events reach a node from
 /// several neighbours, and hashing them takes a hundredth of the time that checking them takes.
+template <std::size_t Places>
 class good_hashes {
 public:
   bool contains(const digest& hash) noexcept {
@@ -50,31 +51,32 @@ private:
   }
 
   std::mutex mutex_;
-  std::array<digest, 16'384> hashes_{};
+  std::array<digest, Places> hashes_{};
 };
 
-constinit good_hashes known_good;
+constinit good_hashes<16'384> good_signatures;
+/// A simulation of 10,000 nodes uses some 30,000 keys in turn. A node with few keys touches few of these pages.
+constinit good_hashes<262'144> good_keys;
 
 /// Runs `check` unless the same bytes are known to be good.
-template <class Check>
-bool is_good(std::initializer_list<byte_view> checked, Check check) noexcept {
+bool is_good(auto& known, std::initializer_list<byte_view> checked, auto check) noexcept {
   const auto hash = blake2b_256(checked);
-  if (known_good.contains(hash)) return true;
+  if (known.contains(hash)) return true;
   if (!check()) return false;
-  known_good.add(hash);
+  known.add(hash);
   return true;
 }
 
 signature_bytes sign_ed25519(const std::uint8_t* secret, const identity& signer, byte_view message) {
   signature_bytes sig{};
   crypto_sign_detached(as_uint8(std::span{sig}), nullptr, as_uint8(message), message.size(), secret);
-  known_good.add(blake2b_256({signer.bytes(), sig, message})); // as below: simulated nodes share a process
+  good_signatures.add(blake2b_256({signer.bytes(), sig, message})); // as below: simulated nodes share a process
   return sig;
 }
 
 bool verify_ed25519(const identity& signer, byte_view message, const signature_bytes& sig) {
   internal::ensure_sodium();
-  return is_good({signer.bytes(), sig, message}, [&] { // the first two have a fixed length
+  return is_good(good_signatures, {signer.bytes(), sig, message}, [&] { // the first two have a fixed length
     return crypto_sign_verify_detached(as_uint8(byte_view{sig}), as_uint8(message), message.size(),
                                        as_uint8(byte_view{signer.bytes()})) == 0;
   });
@@ -104,7 +106,7 @@ const internal::signature_scheme* internal::exchange_signature_scheme(const sign
 expected<unit> check_public_key(std::span<const std::byte, 32> data) {
   internal::ensure_sodium();
   const auto is_point = [&] { return has_prime_order(as_uint8(byte_view{data})); };
-  if (!is_good({data}, is_point)) return errc::weak_key;
+  if (!is_good(good_keys, {data}, is_point)) return errc::weak_key;
   return ok();
 }
 
@@ -120,7 +122,7 @@ key_pair key_pair::generate(random_source& random) {
 
 key_pair key_pair::from_seed(std::span<const std::byte, 32> seed) {
   key_pair made{std::make_shared<const secret>(seed)};
-  is_good({made.identity().bytes()}, [] { return true; }); // spares check_public_key its work
+  is_good(good_keys, {made.identity().bytes()}, [] { return true; }); // spares check_public_key its work
   return made;
 }
 

@@ -46,20 +46,19 @@ node_counters::node_counters(caf::actor_system& system, const identity& node)
 
 void node_counters::drop(errc reason, std::uint64_t count) {
   if (count == 0) return;
-  const auto i = static_cast<std::size_t>(reason);
-  drops_[i].fetch_add(count, std::memory_order_relaxed);
-  auto* exported = exported_drops_[i].load();
-  if (!exported) {
+  const std::lock_guard guard{drops_mutex_};
+  auto& counter = drops_[reason];
+  if (!counter.exported) {
     const std::string text{to_string(reason)};
-    exported_drops_[i] = exported = &metrics_->counter("drops", "Messages refused, by reason.", {{"reason", text}});
+    counter.exported = &metrics_->counter("drops", "Messages refused, by reason.", {{"reason", text}});
   }
-  exported->inc(static_cast<int64_t>(count));
+  counter.inc(count);
 }
 
 std::map<std::string, std::uint64_t> node_counters::drops() const {
   std::map<std::string, std::uint64_t> result;
-  for (std::size_t i = 0; i < drops_.size(); ++i)
-    if (auto n = drops_[i].load(std::memory_order_relaxed)) result.emplace(to_string(static_cast<errc>(i)), n);
+  const std::lock_guard guard{drops_mutex_};
+  for (const auto& [reason, counter] : drops_) result.emplace(to_string(reason), counter.value);
   return result;
 }
 
@@ -98,6 +97,10 @@ caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms 
     if (const auto alive = receiver.lock())
       compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
   });
+  if (environment_.run_later) {
+    environment_.run_later(delay_ms, [tick]() mutable { tick.run(); });
+    return std::move(tick).as_disposable();
+  }
   auto& clock = ticker_->home_system->clock();
   auto set = caf::make_action([&clock, delay_ms, tick, ticker = caf::weak_actor_ptr{ticker_.get()}] {
     const auto due = clock.now() + std::chrono::milliseconds{delay_ms}; // a simulated caller may have another clock

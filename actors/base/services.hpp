@@ -69,6 +69,9 @@ struct node_environment {
   internal::capacity capacity = {};
   std::shared_ptr<internal::own_threads> threads = {}; ///< for the node's actors; null: they share CAF's workers
   std::function<std::int64_t()> boot_time_ms = {};     ///< for a node with its own `now_us`; see node_services
+  /// Runs an action after a delay, outside of any actor. If set, it replaces CAF's clock for `tick_later`.
+  std::function<void(time_ms delay_ms, std::function<void()> action)> run_later = {};
+  bool skips_audits = false; ///< a simulated node otherwise checks its tables after each input
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -96,8 +99,8 @@ public:
   internal::node_metrics& metrics() const noexcept { return *metrics_; }
 
 private:
-  std::array<std::atomic<std::uint64_t>, 256> drops_{};
-  std::array<std::atomic<caf::telemetry::int_counter*>, 256> exported_drops_{}; ///< null until the first drop
+  mutable std::mutex drops_mutex_; ///< guards the next member
+  std::map<errc, dual> drops_;
   std::shared_ptr<internal::node_metrics> metrics_;
 };
 
@@ -129,6 +132,8 @@ public:
   }
 
   bool is_simulated() const noexcept { return static_cast<bool>(environment_.run_actors); }
+
+  bool wants_audits() const noexcept { return is_simulated() && !environment_.skips_audits; }
 
   expected<unit> before_commit() const { return environment_.before_commit ? environment_.before_commit() : ok(); }
 

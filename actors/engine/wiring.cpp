@@ -59,6 +59,10 @@ expected<unit> start_handles(node_core& core, own_system own, std::size_t memory
   } else {
     context->channels = std::make_unique<post_factory>(*context);
   }
+  if (core.is_bare) { // its stand-in has done this when the call returns, and waiting would cost an actor
+    compat::anon_send(core.router, add_service_atom_v, actors_protocol().name, service);
+    return ok();
+  }
   return ask<unit>(core, core.router, add_service_atom_v, actors_protocol().name, service);
 }
 

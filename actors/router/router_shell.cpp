@@ -56,7 +56,7 @@ router_shell::router_shell(pointer self, services_ptr services, const key_pair& 
       store_(std::move(store)), core_(std::move(core)),
       router_(key, std::move(options), std::move(pool), services_->random(), *this, services_->now_us(),
               services_->capacity()) {
-  if (services_->is_simulated()) internal::start_audits();
+  if (services_->wants_audits()) internal::start_audits();
   compat::ignore_stray_errors(self_);
   router_.set_domains_loading(true);
   internal::supervise(services_, self_, "the router");

@@ -23,8 +23,9 @@ struct averager {
     std::uint32_t report_every = 1; ///< cycles
 
     friend bool inspect(auto& f, parameters& x) {
-      return f.object(x).fields(f.field("cycles", x.cycles).fallback(30U),
-                                f.field("report_every", x.report_every).fallback(1U).invariant([](auto n) { return n > 0; }));
+      return f.object(x).fields(
+          f.field("cycles", x.cycles).fallback(30U),
+          f.field("report_every", x.report_every).fallback(1U).invariant([](auto n) { return n > 0; }));
     }
   };
 

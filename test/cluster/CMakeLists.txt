@@ -116,6 +116,14 @@ if(HANSE_PYTHON3)
     $<TARGET_FILE:teller_plugin> $<TARGET_FILE:rumour_plugin>)
   set_tests_properties(cluster_research PROPERTIES LABELS cluster TIMEOUT 1200)
 endif()
+hanse_add_plugin(chatter_plugin SOURCES chatter_plugin.cpp)
+target_link_libraries(chatter_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(chatter_plugin)
+if(HANSE_PYTHON3)
+  add_test(NAME cluster_fidelity COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/fidelity.py $<TARGET_FILE:hanse_program>
+    $<TARGET_FILE:chatter_plugin> $<TARGET_FILE:averaging_plugin>)
+  set_tests_properties(cluster_fidelity PROPERTIES LABELS cluster TIMEOUT 1200)
+endif()
 if(HANSE_PYTHON3 AND NOT HANSE_SANITIZE) # its plug-ins bring their own sanitizer
   add_test(NAME cluster_debugging COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/debugging.py $<TARGET_FILE:hanse_program>
     $<TARGET_FILE:teller_plugin> $<TARGET_PROPERTY:teller_plugin,INCLUDE_DIRECTORIES> COMMAND_EXPAND_LISTS)

@@ -8,9 +8,14 @@
 namespace hanse::internal {
 namespace {
 
+struct listed_engine {
+  caf::weak_actor_ptr actor; ///< keeps its address from being used again
+  local_engine_info info;
+};
+
 struct {
   std::mutex mutex;
-  std::map<caf::weak_actor_ptr, local_engine_info> all;
+  std::unordered_map<const caf::actor_control_block*, listed_engine> all;
 } engines_here;
 
 } // namespace
@@ -18,19 +23,19 @@ struct {
 void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& info) {
   if (engine_watcher::current) engine_watcher::current->is_listed(info);
   const std::lock_guard guard{engines_here.mutex};
-  engines_here.all[caf::weak_actor_ptr{actor.get()}] = info;
+  engines_here.all[actor.get()] = {caf::weak_actor_ptr{actor.get()}, info};
 }
 
 void unlist_engine(const caf::strong_actor_ptr& actor, const identity& id) {
   const std::lock_guard guard{engines_here.mutex};
-  const auto i = engines_here.all.find(caf::weak_actor_ptr{actor.get()});
-  if (i != engines_here.all.end() && i->second.who.id == id) engines_here.all.erase(i);
+  const auto i = engines_here.all.find(actor.get());
+  if (i != engines_here.all.end() && i->second.info.who.id == id) engines_here.all.erase(i);
 }
 
 local_engine_info engine_info_of(const caf::strong_actor_ptr& actor) {
   const std::lock_guard guard{engines_here.mutex};
-  const auto i = engines_here.all.find(caf::weak_actor_ptr{actor.get()});
-  return i == engines_here.all.end() ? local_engine_info{} : i->second;
+  const auto i = engines_here.all.find(actor.get());
+  return i == engines_here.all.end() ? local_engine_info{} : i->second.info;
 }
 
 caller_info caller_of(const caf::strong_actor_ptr& sender, const caf::strong_actor_ptr& self) {

@@ -60,7 +60,8 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);
   world_.set_workers(s.workers);
-  if (run_.is_guest || std::ranges::count(schedule_, action_kind::clock_drift, &action::what) > 0)
+  if ((run_.is_guest && s.fidelity == fidelity_level::nodes) ||
+      std::ranges::count(schedule_, action_kind::clock_drift, &action::what) > 0)
     world_.use_own_clocks();
   if (s.limits == limit_sizes::tiny) world_.use_tiny_limits(run_.nodes.size());
   for (const auto& a : schedule_) {

@@ -155,8 +155,7 @@ struct world::host {
 
 world::world(std::uint64_t seed, const sim_path& path)
     : seed_(seed), random_(seed), net_(random_.next_u64(), path), memory_(make_mem_network()),
-      wires_(std::make_unique<wiring>(~seed, net_, *memory_)),
-      faulty_(std::make_unique<faulty_replicas>(*this)), spawned_{{0, 0}} {}
+      wires_(std::make_unique<wiring>(~seed, net_, *memory_)), faulty_(std::make_unique<faulty_replicas>(*this)) {}
 
 world::~world() {
   agenda_ = {};
@@ -370,7 +369,7 @@ bool world::is_paused(const std::string& name) const {
 }
 
 void world::boot(const std::string& name, host& h) {
-  const auto before = spawned_.back().second;
+  const auto before = spawning_life_;
   auto o = h.options;
   o.name = name;
   if (!o.key) o.key = key("node " + name);
@@ -489,7 +488,7 @@ void world::after(time_ms delay, std::function<void()> action) {
 /// Runs actors, timers and the network until `done` returns true or the time is `until`. Nodes that wait for something
 /// call this, too. Only the outermost call runs planned actions, because these may end the node that waits.
 bool world::run(time_ms until, const std::function<bool()>& done) {
-  const auto caller = spawned_.back().second;
+  const auto caller = spawning_life_;
   ++depth_;
   bool is_done = false;
   for (;;) {
@@ -610,18 +609,13 @@ bool world::lets_others_go_first(std::uint32_t number, caf::actor_id actor) cons
 
 /// Assigns the actors that are spawned from now on to a life of a node, and shows them its clock.
 void world::spawn_for(std::uint32_t life) {
-  if (spawned_.back().second == life) return;
+  if (spawning_life_ == life) return;
   system_.use_clock(lives_[life].clock);
-  const auto next = actors().latest_actor_id() + 1;
-  if (spawned_.back().first == next)
-    spawned_.back().second = life;
-  else
-    spawned_.emplace_back(next, life);
+  lives_of_actors_.resize(actors().latest_actor_id() + 1, std::exchange(spawning_life_, life));
 }
 
 std::uint32_t world::life_of(caf::actor_id actor) const {
-  const auto after = std::ranges::upper_bound(spawned_, actor, {}, &std::pair<caf::actor_id, std::uint32_t>::first);
-  return std::prev(after)->second;
+  return actor < lives_of_actors_.size() ? lives_of_actors_[actor] : spawning_life_;
 }
 
 bool world::is_dead(caf::actor_id actor) const {
@@ -757,12 +751,12 @@ void world::observe(std::function<void(const sighting&)> observer) {
 }
 
 std::string_view world::running_node() const noexcept {
-  const auto* of = lives_[spawned_.back().second].of;
+  const auto* of = lives_[spawning_life_].of;
   return of && of->observer ? std::string_view{of->observer->name()} : std::string_view{};
 }
 
 std::string world::running_engine() const {
-  const auto* of = lives_[spawned_.back().second].of;
+  const auto* of = lives_[spawning_life_].of;
   const auto is_running = [this](const receiver& r) {
     const auto actor = r.as<caf::strong_actor_ptr>();
     return actor && actor->id() == running_;

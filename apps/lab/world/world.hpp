@@ -330,7 +330,8 @@ private:
   std::map<std::string, host> hosts_;
   std::unique_ptr<faulty_replicas> faulty_;
   std::map<std::string, key_pair> keys_;
-  std::vector<std::pair<caf::actor_id, std::uint32_t>> spawned_; ///< life of a node by its first actor; 0: the test
+  std::vector<std::uint32_t> lives_of_actors_; ///< by their ids; later actors belong to `spawning_life_`
+  std::uint32_t spawning_life_ = 0;            ///< 0: the test
   std::vector<life> lives_{1};
   std::set<caf::actor_id> dead_engines_;
   std::map<caf::actor_id, slow_engine> slow_engines_;

@@ -53,7 +53,7 @@ private:
 
 /// Most nodes never have a warning, and then need no directory and no file.
 void append_to_log(const std::filesystem::path& directory, log_level level, std::string_view event,
-                    const log_fields& fields) {
+                   const log_fields& fields) {
   if (!make_private_directory(directory)) return;
   log_file file;
   if (const auto sink = file.open_for_each_line(directory / "node.log")) (*sink)(level, event, fields);
@@ -96,6 +96,9 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
   auto tuning = std::make_shared<node_tuning>();
   tuning->stand_in_router = [&](node_core& core) { return network.attach(name, core); };
   tuning->environment.shares_metrics = true;
+  tuning->environment.run_later = [&world = world_](time_ms delay_ms, std::function<void()> action) {
+    world.network().at_us(world.now_us() + 1000 * delay_ms, std::move(action));
+  };
   tuning->environment.capacity.nodes = standings_; // so the node opens no books, which would be a third of its memory
   node_options options{.name = name};
   options.key = world_.key(name);

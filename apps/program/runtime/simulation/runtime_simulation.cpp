@@ -434,8 +434,9 @@ private:
     machine.reads_blake3 = has_blake3();
   }
 
-  /// Makes a node count the bytes of a real one.
+  /// Prepares a node for an experiment, in which it counts the bytes of a real one.
   void measure(node_tuning& tuning) {
+    tuning.environment.skips_audits = true; // an experiment does not look for bugs in Hanse
     tuning.environment.observers.push_back(&meter_);
     tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
       const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
@@ -475,7 +476,7 @@ private:
       if (std::ranges::none_of(plan_.scenario.faults, &sim::fault_rule::follows_events)) observers.clear();
     };
     HANSE_TRY(h.backend, bare_->start(name, h.engines, simulate));
-    ++h.starts;
+    run_.state().record(sim::trace_kind::start, h.index, ++h.starts);
     return ok();
   }
 

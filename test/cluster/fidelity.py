@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""Engines behave alike with and without their nodes. Usage: fidelity.py HANSE CHATTER.so AVERAGING.so"""
+import csv
+import json
+import math
+import statistics
+import sys
+from pathlib import Path
+
+from scenario_kit import HANSE, ROOT, Case, for_each_seed, main
+
+CHATTER, AVERAGING = str(Path(sys.argv.pop(2)).resolve()), str(Path(sys.argv.pop(2)).resolve())
+FIDELITIES = "nodes", "engines"
+COMMIT_MAX_MS = 8  # a whole node waits for its disk before a reliable message, and before its first one
+
+
+def chatters(count, *steps, parameters=None, **keys):
+    engines = [{"name": "e", "type": "chatter", "peers": "${peers:node/e}", "parameters": parameters or {}}]
+    return {"network": "auto", "links": [{"latency_ms": 20}], "signatures": "cheap", "steps": steps,
+            "nodes": [{"name": "node", "count": count, "config": {"plugins": [CHATTER]}, "engines": engines}], **keys}
+
+
+def order(node, text, **more):
+    return {"do": "call", "from": "node1", "to": f"{node}/e", "protocol": "chatter/1.0", "body": [text], **more}
+
+
+def wait(seconds):
+    return {"do": "wait", "duration_ms": int(1000 * seconds)}
+
+
+class Simulation(Case):
+    def events(self, scenario, fidelity, *options, status=0):
+        self.report = self.run_scenario("sim", scenario, "--fidelity", fidelity, "--record", "run.json", *options, status=status)
+        return json.loads(Path("run.json").read_text())["events"]
+
+
+@for_each_seed(8)
+class Differential(Case):
+    REPEAT = 8
+    FAULTS = [{"do": "loss", "permille": 200}, {"do": "reorder", "permille": 300, "length_ms": 200},
+              {"do": "crash", "per_minute": 20, "length_ms": [300, 1500]}, {"do": "pause", "per_minute": 20, "length_ms": [300, 1500]},
+              {"do": "partition", "at_ms": [2000], "length_ms": 1500}, {"do": "clog", "per_minute": 120, "length_ms": [300, 1500]}]
+
+    def draws_a_protocol_and_faults_whose_figures_agree_within_their_confidence(self, draw):
+        parameters = {"period_ms": draw.choice([300, 500]), "hops": draw.choice([0, 0, 1, 3]), "reliable": draw.random() < 0.3}
+        fault = draw.choice(self.FAULTS)
+        # How soon a whole node repeats a lost reliable message depends on its other traffic.
+        parameters["reliable"] &= fault["do"] not in ("loss", "reorder")
+        counted = ["sent", "heard", "started"] + ([] if parameters["hops"] else ["answered", "recognised"])
+        figures = [{"name": name, "event": name} for name in counted] + [{"name": "posted", "protocol": "chatter"}]
+        figures.append({"name": "took_ms", "event": "heard", "field": "took_ms", "take": "p50"})
+        links = [{"latency_ms": draw.choice([[5, 15], [20, 80]]), "loss_permille": draw.choice([0, 20])}]
+        scenario = chatters(10, wait(6), parameters=parameters, links=links, faults=[fault], duration_ms=5000,
+                            steps_begin="with_faults", figures=figures, fidelity="nodes")
+        Path("s.json").write_text(json.dumps(scenario))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "fidelity=nodes,engines", "--repeat", str(self.REPEAT))
+        runs = list(csv.DictReader(Path("compare-runs.csv").read_text().splitlines()))
+        for name in (figure["name"] for figure in figures):
+            samples = [[float(run[name]) for run in runs if run["fidelity"] == fidelity] for fidelity in FIDELITIES]
+            error = math.sqrt(sum(statistics.variance(sample) for sample in samples) / self.REPEAT)
+            allowed = 4.5 * error + (2 * COMMIT_MAX_MS if name == "took_ms" and parameters["reliable"] else 0)
+            self.assertGreater(min(samples[1]), 0)
+            self.assertAlmostEqual(*map(statistics.mean, samples), delta=allowed, msg=f"{name} of {parameters}, {fault}, {links}")
+
+
+class Alike(Simulation):
+    def test_a_monitor_fires_when_an_engine_or_its_node_ends_and_not_before(self):
+        for end in order("node2", "quit"), {"do": "kill", "node": "node2"}, {"do": "restart", "node": "node2"}:
+            for fidelity in FIDELITIES:
+                with self.subTest(end=end, fidelity=fidelity):
+                    events = self.events(chatters(2, order("node1", "node2"), wait(8), end, wait(8)), fidelity)
+                    [down] = [event for event in events if event["event"] == "down"]
+                    self.assertTrue(8000 < down["at_us"] / 1000 < 12_500, down)
+
+    def test_an_engine_that_throws_fails_the_run(self):
+        for fidelity in FIDELITIES:
+            self.events(chatters(2, order("node2", "throw", expect_error="engine_error"), wait(1)), fidelity, status=1)
+            self.assertIn("node2/e has ended with an error", self.report["said"])
+
+    def test_a_call_is_refused_for_the_same_reasons(self):
+        scenario = chatters(3, order("node2", "quit", protocol="other/1.0", expect_error="unsupported_protocol"),
+                            order("node2", "quit", protocol="chatter/2.0", expect_error="unsupported_version"),
+                            order("node2", "quit", body=[1.5], expect_error="schema_mismatch"),
+                            order("node3", "quit", reliable=True))
+        for fidelity in FIDELITIES:
+            self.events(scenario, fidelity)
+
+    def test_an_engine_admits_only_its_callers(self):
+        scenario = chatters(2, order("node2", "quit", expect_error="permission_denied"), order("node2", "quit", **{"from": "node2"}))
+        scenario["nodes"][0]["engines"][0]["callers"] = {"identities": ["${identity:node2}"]}
+        for fidelity in FIDELITIES:
+            self.events(scenario, fidelity)
+
+    def test_a_reliable_call_waits_for_the_end_of_a_partition(self):
+        cut = {"do": "background", "name": "cut", "steps": [{"do": "partition", "node": "node2", "length_ms": 2000}]}
+        for fidelity in FIDELITIES:
+            self.events(chatters(2, cut, wait(0.1), order("node2", "quit", reliable=True)), fidelity)
+            [call] = [step for step in self.report["steps"] if step["do"] == "call"]
+            self.assertTrue(1900 < call["elapsed_us"] / 1000 < 4000, call)
+
+    def test_a_message_takes_the_latency_between_its_sites(self):
+        Path("sites.csv").write_text("from,a,b\na,1,75\nb,75,1\n")
+        scenario = chatters(2, wait(5), parameters={"period_ms": 500, "hops": 1}, links=[], sites={"one_way_ms": "sites.csv"})
+        self.assertEqual({event["fields"]["took_ms"] for event in self.events(scenario, "engines") if event["event"] == "heard"}, {"75"})
+
+
+class WithoutNodes(Simulation):
+    def test_a_seed_repeats_and_the_report_states_the_fidelity(self):
+        scenario = chatters(20, wait(3), parameters={"period_ms": 200}, links=[{"latency_ms": [1, 50]}], duration_ms=3000,
+                            faults=[{"do": "crash", "per_minute": 60}, {"do": "loss", "permille": 100}], steps_begin="with_faults")
+        first, again, other = (self.events(scenario, "engines", "--seed", seed) for seed in "112")
+        self.assertEqual(first, again)
+        self.assertNotEqual(first, other)
+        self.assertEqual(self.report["fidelity"], "engines")
+        self.assertIn("fidelity engines", self.report["said"])
+
+    def test_what_needs_a_node_is_refused_by_name(self):
+        for name, keys in {'"domain"': {"domain": {}}, '"workload"': {"workload": [{"do": "send"}]},
+                           'the fault "disk_error"': {"faults": [{"do": "disk_error", "at_ms": [1]}]},
+                           'the step "ping"': {"steps": [{"do": "ping", "from": "node1", "to": "node2"}]},
+                           '"peers"': {"defaults": {"config": {"peers": []}}}}.items():
+            self.refused(f"{name} needs whole nodes", {**chatters(2, wait(1), fidelity="engines"), **keys})
+
+    def test_an_engine_that_needs_its_node_keeps_the_run_from_passing(self):
+        durable = chatters(2, wait(1), defaults={"engines": [{"name": "k", "type": "keeper"}]})
+        for name, scenario in ("a durable engine", durable), ("discovering engines", chatters(2, order("node2", "discover"))):
+            report = self.run_scenario("sim", scenario, "--fidelity", "engines", status=None)
+            self.assertFalse(report["ok"])
+            self.assertIn(f"{name} needs a whole node", report["said"])
+
+    def test_more_than_ten_thousand_nodes_need_this_fidelity(self):
+        self.refused('need "fidelity": "engines"', chatters(10_001, wait(1)))
+        self.assertEqual(len(self.events(chatters(10_001, wait(1)), "engines")), 10_001)
+
+    def test_averaging_shrinks_the_variance_as_its_theory_says(self):
+        self.call(HANSE, "sim", "run", ROOT / "apps/examples/averaging.json", "--set", f"plugin={AVERAGING}", "--set", "n=2000",
+                  "--record", "run.json")
+        reports = [event["fields"] for event in json.loads(Path("run.json").read_text())["events"] if event["event"] == "estimate"]
+        first, last = (statistics.variance(float(r["value"]) for r in reports if r["cycle"] == cycle) for cycle in ("0", "10"))
+        self.assertAlmostEqual((last / first) ** (1 / 10), 1 / (2 * math.sqrt(math.e)), delta=0.015)
+
+
+if __name__ == "__main__":
+    main()
