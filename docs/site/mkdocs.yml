@@ -79,6 +79,7 @@ nav:
           - guide/experiments.md
           - guide/shards.md
           - guide/theory.md
+          - guide/large-simulations.md
   - Reference:
       - Programming:
           - reference/api.md

@@ -17,7 +17,7 @@ PAGES = Path(__file__).resolve().parents[2] / "docs/guide"
 # A guide continues where those before it in its row have ended.
 ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring", "backups", "group-domains", "keys"],
         ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"],
-        ["routing"], ["theory"]]
+        ["routing"], ["theory"], ["large-simulations"]]
 # tutorial.sh, test/sim/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hengine1", "urn:eris:", "hk1", "hg1"
