@@ -74,7 +74,8 @@ int main(int argc, char** argv) {
     std::puts("usage: bare_gossip NODES CYCLES");
     return 2;
   }
-  const auto nodes = static_cast<std::uint32_t>(std::stoul(argv[1])), cycles = static_cast<std::uint32_t>(std::stoul(argv[2]));
+  const auto nodes = static_cast<std::uint32_t>(std::stoul(argv[1])),
+             cycles = static_cast<std::uint32_t>(std::stoul(argv[2]));
   hanse::test::seeded_system system;
   network net;
   for (std::uint32_t i = 0; i < nodes; ++i) {

@@ -54,7 +54,8 @@ struct state {
   chatter_actor any_peer() const {
     const auto& names = context.peer_names();
     const auto& drawn = names[context.random().below(names.size() - 1)];
-    return *context.peer<chatter_actor>(drawn == context.node_name() ? names.back() : drawn, {.reliable = given.reliable});
+    return *context.peer<chatter_actor>(drawn == context.node_name() ? names.back() : drawn,
+                                        {.reliable = given.reliable});
   }
 
   void talk_later() {
@@ -69,8 +70,11 @@ struct state {
     context.event("sent");
     if (given.hops > 0) return hanse::compat::send(self, any_peer(), now_ms(), given.hops);
     hanse::compat::request(self, any_peer(), std::chrono::seconds{1}, now_ms(), context.node_name())
-        .then([this](std::int64_t sent_ms) { context.event("answered", {{"took_ms", now_ms() - sent_ms}}); },
-              [this](const caf::error&) { context.event("failed"); });
+        .then(
+            [this](std::int64_t sent_ms) {
+              context.event("answered", {{"took_ms", now_ms() - sent_ms}});
+            },
+            [this](const caf::error&) { context.event("failed"); });
   }
 
   void obey(const std::string& order) {

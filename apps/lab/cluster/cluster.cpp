@@ -193,9 +193,9 @@ expected<unit> cluster::make_keys(const node& n) {
 
 expected<unit> cluster::start_all(step_scope& scope) {
   return run_in_parallel(nodes_.size(), platform().starts_at_once, [&](std::size_t i) {
+    if (plan_.late_nodes.contains(nodes_[i].name)) return ok();
     step_scope alone{scope.deadline, scope.abort}; // only the logs of nodes that fail are shown
     auto started = start(nodes_[i].name, alone);
-    if (started) learn_engines(nodes_[i], alone);
     if (!started) scope.involve(nodes_[i].name);
     return started;
   });
@@ -208,7 +208,8 @@ void cluster::learn_engines(const node& n, step_scope& scope) {
       (void)identity_of({n.name, name}, scope); // the step that needs it reports the error
 }
 
-expected<unit> cluster::start(const std::string& name, step_scope& scope) {
+expected<unit> cluster::start(const std::string& name, step_scope& scope,
+                              const std::function<expected<unit>()>& set_up) {
   scope.involve(name);
   const auto& n = find(name);
   std::vector<program_launch> programs;
@@ -219,6 +220,22 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
   identities_.put(name, ready.at("identity"));
   tickets.put(name, ready.at("ticket"));
   for (const auto* kind : {"crash", "stop"}) journal.fault_ends(kind, name);
+  if (state_of(name).starts == 1) learn_engines(n, scope);
+  if (set_up) HANSE_CHECK(set_up());
+  return run_start_hooks(name, scope);
+}
+
+void cluster::after_each_start(start_hook hook) {
+  const std::lock_guard lock{hooks_mutex_};
+  start_hooks_.push_back(std::move(hook));
+  if (options_.simulation) options_.simulation->after_restart = std::bind_front(&cluster::run_start_hooks, this);
+}
+
+expected<unit> cluster::run_start_hooks(const std::string& name, step_scope& scope) {
+  std::unique_lock lock{hooks_mutex_};
+  const auto hooks = start_hooks_;
+  lock.unlock();
+  for (const auto& hook : hooks) HANSE_CHECK(hook(name, scope));
   return ok();
 }
 
@@ -353,7 +370,7 @@ std::uint64_t cluster::random_below(std::uint64_t bound) {
 
 node_paths cluster::partition_around(const std::string& name, sim::partition_mode mode) {
   const auto names = sim::node_names(plan_.scenario);
-  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
+  const auto index = number_of(name);
   node_paths paths;
   std::lock_guard lock{choices_mutex_};
   for (const auto& [from, to] : sim::partition_around(index, plan_.scenario.node_count(), mode, choices_))

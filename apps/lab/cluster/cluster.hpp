@@ -116,10 +116,16 @@ public:
   /// Creates the network and the directory, key and configuration of each node. Errors: `io_error`, …
   expected<unit> prepare(step_scope& scope);
 
-  /// Starts the nodes, many at once, and waits until they are ready. Errors: those of the first that is not ready in
-  /// time.
+  /// Starts the nodes but those that join late, many at once, and waits until they are ready. Errors: those of the
+  /// first that is not ready in time.
   expected<unit> start_all(step_scope& scope);
-  expected<unit> start(const std::string& node, step_scope& scope);
+
+  /// Starts one node. When it is ready, `set_up` runs, and then the hooks of `after_each_start`.
+  expected<unit> start(const std::string& node, step_scope& scope, const std::function<expected<unit>()>& set_up = {});
+
+  /// From now on, calls `hook` whenever a node has started, also after a fault. Its error is that of the start.
+  using start_hook = std::function<expected<unit>(const std::string& node, step_scope&)>;
+  void after_each_start(start_hook hook);
 
   /// Exchanges tickets between a process that is back and its peers, if both have restarted. Each has a new port then,
   /// so neither could find the other.
@@ -168,6 +174,10 @@ public:
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
   node_state state_of(const std::string& node) const { return platform().state_of(node); }
+  bool has_joined(const std::string& node) const {
+    return !plan_.late_nodes.contains(node) || state_of(node).starts > 0;
+  }
+  std::uint32_t number_of(const std::string& node) const { return static_cast<std::uint32_t>(numbers_.at(node)); }
   const scenario_file& plan() const noexcept { return plan_; }
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 
@@ -190,6 +200,7 @@ private:
   const node& find(const std::string& name) const;
   expected<unit> make_keys(const node& n);
   expected<unit> share_peers(step_scope& scope);
+  expected<unit> run_start_hooks(const std::string& name, step_scope& scope);
   void learn_engines(const node& n, step_scope& scope);
   expected<program_launch> launch_of(const node& n, const engine_program& program, step_scope& scope);
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
@@ -198,7 +209,9 @@ private:
   cluster_options options_;
   system_random random_;
   std::mutex choices_mutex_;
-  seeded_random choices_;                    ///< guarded by choices_mutex_
+  seeded_random choices_; ///< guarded by choices_mutex_
+  std::mutex hooks_mutex_;
+  std::vector<start_hook> start_hooks_;      ///< guarded by hooks_mutex_
   std::unique_ptr<app::platform> processes_; ///< null in a simulation
   std::vector<node> nodes_;
   std::map<std::string, std::size_t> numbers_;            ///< of the nodes, by name

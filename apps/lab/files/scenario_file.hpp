@@ -104,6 +104,7 @@ struct scenario_file {
   std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
   std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
+  std::set<std::string> late_nodes = {};     ///< they begin in a step `start_nodes`, and not with the others
   std::vector<declared_figure> figures = {};
   bool has_bare_nodes = false;          ///< it is simulated with "fidelity": "engines"
   std::filesystem::path site_file = {}; ///< where the file of `sites` was found

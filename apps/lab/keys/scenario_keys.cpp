@@ -134,6 +134,24 @@ private:
     check_nodes("to", f.to);
     if (f.what == fault_kind::faulty && problems_.empty())
       number("count", f.count, 0, nodes_of(scenario_, f.from).size());
+    if (type_of(f.what).name == churn_name && problems_.empty()) check_churn(f);
+  }
+
+  void check_churn(const fault_rule& f) {
+    constexpr std::uint32_t weibull_shape_min = 200; // below it, most sessions would be shorter than a millisecond
+    using enum session_distribution;
+    if (f.distribution == exponential && f.shape_permille != 0)
+      problem("shape_permille", R"(only the "distribution" "weibull" or "pareto" has a shape)");
+    if (f.distribution == weibull && f.shape_permille < weibull_shape_min)
+      problem("shape_permille",
+              "expected the shape in thousandths, from " + std::to_string(weibull_shape_min) + " on; 500 means 0.5");
+    if (f.distribution == pareto && f.shape_permille <= 1000)
+      problem("shape_permille", "expected the shape in thousandths, above 1000, because sessions need a mean");
+    const auto crashes =
+        nodes_of(scenario_, f.from).size() * scenario_.duration_ms / (f.session_ms + f.length_ms.max / 2);
+    if (crashes > actions_max)
+      problem("session_ms",
+              "about " + std::to_string(crashes) + " crashes, expected at most " + std::to_string(actions_max));
   }
 
   void check_nodes(const std::string& key, const std::string& name) {

@@ -56,7 +56,8 @@ std::string aim_name(const action& a);
 std::string_view missed_by(const fault_rule& rule, const counts& happened, const std::set<std::string>& hit_aims);
 
 inline constexpr std::string_view asynchrony_name = "asynchrony", clock_drift_name = "clock_drift",
-                                  crash_in_handler_name = "crash_in_handler", restore_name = "restore";
+                                  crash_in_handler_name = "crash_in_handler", restore_name = "restore",
+                                  churn_name = "churn";
 
 /// Returns the kind of the fault with this name, if there is one.
 std::optional<fault_kind> fault_called(std::string_view name);

@@ -62,6 +62,9 @@ public:
   virtual const std::optional<check_verdict>& engine_verdict() const = 0;
 
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
+
+  /// If set, it is called when a node is ready that the simulation itself has restarted, after a fault.
+  std::function<expected<unit>(const std::string& node, step_scope&)> after_restart;
 };
 
 /// Registers Hanse's message types. Call it before forking, so that no run repeats this work. Each run loads its own

@@ -8,11 +8,11 @@ namespace {
 using nlohmann::json;
 using word_set = std::set<std::string, std::less<>>;
 
-const word_set faults_of_bare_nodes{"crash", "power_cut", "pause",   "partition",  "block",
-                                    "clog",  "loss",      "reorder", "clock_jump", "clock_drift"};
-const word_set steps_of_bare_nodes{"add",        "background", "call",      "heal",          "join",    "kill",
-                                   "load",       "parallel",   "partition", "pause",         "restart", "resume",
-                                   "shape_link", "stop",       "wait",      "wait_for_event"};
+const word_set faults_of_bare_nodes{"crash", "power_cut", "pause",      "partition",   "block", "clog",
+                                    "loss",  "reorder",   "clock_jump", "clock_drift", "churn"};
+const word_set steps_of_bare_nodes{
+    "add",   "background", "call",   "heal",       "join", "kill", "load",           "parallel",      "partition",
+    "pause", "restart",    "resume", "shape_link", "stop", "wait", "wait_for_event", "start_engines", "start_nodes"};
 const word_set settings_of_bare_nodes{"engines", "plugins", "log"};
 const word_set settings_of_bare_engines{"name", "type", "parameters", "peers", "callers", "handler_callers"};
 

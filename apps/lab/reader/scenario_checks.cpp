@@ -37,6 +37,8 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
   const auto& type = type_of(f.what);
   if (type.name == sim::clock_drift_name && !given.contains("permille"))
     return "expected \"permille\", the greatest error of a clock's rate";
+  if (type.name == sim::churn_name && !given.contains("session_ms"))
+    return "expected \"session_ms\", the mean time for which a node runs";
   if (type.timing == fault_timing::period) return why_empty(f.when, s);
   if (type.timing == fault_timing::always)
     return f.what == fault_kind::byzantine && s.domain && nodes_of(s, f.from) == std::vector{domain_nodes(s).front()}

@@ -592,6 +592,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     link_peers(in, f, names);
   }
   f.used_engines = names.used_engines;
+  f.late_nodes = names.late_nodes;
   f.shapes_links = names.shapes_links;
   f.has_spikes = names.has_spikes;
   for (const auto& link : f.scenario.links) f.has_spikes |= link.path.spike_permille > 0;

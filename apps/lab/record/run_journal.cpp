@@ -51,22 +51,23 @@ void run_journal::load_ends(steady_time end) {
 
 void run_journal::fault_begins(const std::string& kind, const std::string& place, const std::string& detail) {
   std::lock_guard lock{mutex_};
+  open_faults_.emplace(std::pair{kind, place}, history_.faults.size());
   history_.faults.push_back({kind, place, now_us(), {}, detail});
   add_locked({now_us(), "fault", place, detail.empty() ? kind : kind + ": " + detail, "", kind});
 }
 
 void run_journal::fault_ends(const std::string& kind, const std::string& place) {
   std::lock_guard lock{mutex_};
-  for (auto& fault : history_.faults) {
-    if (fault.to_us || fault.kind != kind || fault.place != place) continue;
-    fault.to_us = now_us();
+  while (const auto open = open_faults_.extract({kind, place})) {
+    history_.faults[open.mapped()].to_us = now_us();
     add_locked({now_us(), "recovery", place, "end of " + kind, "", kind});
   }
 }
 
 void run_journal::keep_down(const std::string& node) {
   std::lock_guard lock{mutex_};
-  for (auto& fault : history_.faults) fault.stays |= !fault.to_us && fault.kind == "crash" && fault.place == node;
+  for (auto [open, end] = open_faults_.equal_range({"crash", node}); open != end; ++open)
+    history_.faults[open->second].stays = true;
 }
 
 std::vector<fault_span> run_journal::faults() const {
@@ -182,6 +183,7 @@ run_history run_journal::finish() {
   std::lock_guard lock{mutex_};
   history_.ended_us = now_us();
   latest_.clear();
+  open_faults_.clear();
   changes_kept_ = 0;
   return std::exchange(history_, {});
 }

@@ -222,6 +222,8 @@ private:
   std::size_t changes_kept_ = 0;                   ///< in all moments
   std::map<std::string, sim::call_history> calls_; ///< by protocol
   std::map<std::string, std::size_t> latest_;      ///< the index of the most recent event of each name
+  /// The indexes of the faults that have not ended, by kind and place. Churn leaves too many ended ones to search.
+  std::multimap<std::pair<std::string, std::string>, std::size_t> open_faults_;
 };
 
 } // namespace hanse::app

@@ -26,6 +26,10 @@ std::uint64_t micros(std::chrono::steady_clock::duration d) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(d).count());
 }
 
+std::size_t first_nodes_of(const scenario_file& plan) {
+  return plan.scenario.node_count() - plan.late_nodes.size();
+}
+
 /// Counts the faults that took effect, of each kind in the scenario. A fault of messages counts the payloads that it
 /// hit.
 sim::counts faults_that_happened(const sim::scenario& s, const run_report& report) {
@@ -314,7 +318,7 @@ std::uint64_t cluster_run::since_start() const {
 run_report cluster_run::run() {
   deadline_ = cluster_.journal.started + plan_.timeout;
   const auto real_start = std::chrono::steady_clock::now();
-  records_.push_back({"start " + std::to_string(plan_.scenario.node_count()) + " nodes", "start"});
+  records_.push_back({"start " + std::to_string(first_nodes_of(plan_)) + " nodes", "start"});
   for (const auto& step : plan_.steps) records_.push_back({step.name, step.kind, step.line});
 
   run_report report;
@@ -408,7 +412,7 @@ expected<unit> cluster_run::bring_up() {
                 (network.note.empty() ? "" : "; " + network.note));
   const bool is_hindered = !up && up.code() != errc::cancelled; // no engine has run yet, so none is to blame
   if (up) up = cluster_.start_all(scope);
-  auto outcome = up ? step_result{step_outcome{plan_.scenario.node_count(), "all ready"}} : up.error();
+  auto outcome = up ? step_result{step_outcome{first_nodes_of(plan_), "all ready"}} : up.error();
   if (is_hindered) outcome = could_not_run(up.error());
   finish(record, outcome, scope);
   return up;

@@ -198,6 +198,11 @@ template <>
 inline constexpr std::array<std::string_view, 6> words<misdeed_kind>{"twins",  "omit",   "delay",
                                                                      "repeat", "change", "forget"};
 
+/// How the lengths of the sessions of nodes are distributed under churn.
+enum class session_distribution : std::uint8_t { exponential, weibull, pareto };
+template <>
+inline constexpr std::array<std::string_view, 3> words<session_distribution>{"exponential", "weibull", "pareto"};
+
 /// One kind of fault. It occurs `per_minute` times at random, and at the exact times in `at_ms`.
 struct fault_rule {
   fault_kind what = fault_kind::loss;
@@ -221,6 +226,9 @@ struct fault_rule {
   time_ms each_ms = 100;                   ///< how long a slow engine takes for a message
   bool stays = false;                      ///< faulty nodes go on misbehaving after the faults have ended
   time_ms late_ms = 0;                     ///< the longest delay of a message after an asynchrony
+  time_ms session_ms = 60'000;             ///< how long a node runs between two crashes of churn, on average
+  session_distribution distribution = session_distribution::exponential;
+  std::uint32_t shape_permille = 0; ///< the shape of a Weibull or Pareto distribution
 
   /// Returns whether the events of engines decide where the fault happens, so that no schedule can have it.
   bool follows_events() const { return !on.empty() || from.starts_with(last_reporter_prefix); }

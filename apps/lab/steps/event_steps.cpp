@@ -19,7 +19,8 @@ step_action wait_for_event(step_reader& r) {
   const auto name = r.in.required_text("event");
   const auto count = r.count();
   const auto is_new = r.in.flag("new");
-  const auto nodes = r.nodes();
+  const auto named = r.nodes();
+  const std::set<std::string> nodes{named.begin(), named.end()};
   return [=](step_work& w) -> step_result {
     auto known = is_new ? w.nodes.journal.events_after(0).size() : 0;
     std::uint64_t seen = 0;
@@ -27,7 +28,7 @@ step_action wait_for_event(step_reader& r) {
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
       for (const auto& event : w.nodes.journal.events_after(known)) {
         ++known;
-        if (event.name != name || (!nodes.empty() && std::ranges::count(nodes, event.node) == 0)) continue;
+        if (event.name != name || (!nodes.empty() && !nodes.contains(event.node))) continue;
         ++seen;
         last = event.node;
       }

@@ -65,10 +65,13 @@ expected<unit> link_pairs(const node_pairs& pairs, step_work& w) {
 
 step_action add(step_reader& r) {
   const auto shape = r.in.choice("shape", {"mesh", "line", "star", "ring"});
-  auto nodes = r.nodes();
-  if (nodes.empty()) nodes = r.names.nodes;
+  const auto named = r.nodes();
   const auto awaits_links = r.in.flag("await_links", true);
   return [=](step_work& w) -> step_result {
+    auto nodes = named;
+    if (named.empty())
+      for (const auto& node : w.nodes.plan().nodes)
+        if (w.nodes.has_joined(node.name)) nodes.push_back(node.name);
     if (w.nodes.plan().has_bare_nodes) return step_outcome{nodes.size(), "all nodes reach each other without links"};
     const auto pairs = pairs_of(shape, nodes);
     HANSE_CHECK(awaits_links ? link_pairs(pairs, w) : pass_tickets(pairs, w));
@@ -244,6 +247,7 @@ scenario_step link_contacts(const scenario_file& f) {
     for (std::uint32_t i = 0; i < names.size(); ++i)
       for (const auto contact : sim::contacts_of(s, seed, i))
         if (s.contacts > 0 || i < contact) pairs.emplace_back(names[i], names[contact]);
+    std::erase_if(pairs, [&](const auto& p) { return !w.nodes.has_joined(p.first) || !w.nodes.has_joined(p.second); });
     HANSE_CHECK(link_pairs(pairs, w));
     const std::string shape = s.contacts == 0 ? "mesh" : "contacts";
     return step_outcome{pairs.size(), shape + " of " + std::to_string(names.size()) + " nodes, all links up"};

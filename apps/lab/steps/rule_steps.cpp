@@ -183,12 +183,14 @@ private:
     return steps && has_step(*steps, "add") && in_.has("steps_begin") && rules_.workload.empty() && !rules_.domain;
   }
 
-  /// Faults without work are there for the steps. By default they overlap if one of the steps is a load.
+  /// Faults without work are there for the steps. By default they overlap if one of the steps keeps engines busy.
   bool steps_begin_with_faults() {
     const auto* found = in_.find("steps");
     const auto steps = found ? *found : json{};
     const auto are_idle = has_faults(file_) && rules_.workload.empty() && !steps.empty() && !in_.has("steps_begin");
-    const auto is_beside = are_idle ? has_step(steps, "load") : in_.text("steps_begin") == "with_faults";
+    const auto has_activity =
+        has_step(steps, "load") || has_step(steps, "start_engines") || has_step(steps, "start_nodes");
+    const auto is_beside = are_idle ? has_activity : in_.text("steps_begin") == "with_faults";
     if (are_idle && !is_beside)
       file_.notes.emplace_back(
           "the faults end before the steps begin; with \"steps_begin\": \"with_faults\" they overlap");

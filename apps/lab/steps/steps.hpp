@@ -22,6 +22,7 @@ struct scenario_names {
   std::vector<std::string> nodes;
   std::vector<std::string> engines;                                ///< on any node
   std::set<std::string> used_engines;                              ///< those that a step has referred to
+  std::set<std::string> late_nodes;                                ///< those that a step starts for the first time
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   std::optional<milliseconds> schedule_timeout;                    ///< if the work and the faults run beside the steps
   milliseconds clock_ahead{0};                                     ///< the most that a fault may put a clock ahead

@@ -262,6 +262,10 @@ public:
   random_source& random() override { return world_.random(); }
 
   void record_to(run_journal* journal) override {
+    if (!journal) { // the cluster goes, and with it what `after_restart` uses
+      after_restart = nullptr;
+      wait([this] { return calls_after_restart_ == 0; });
+    }
     journal_ = journal;
     run_.state().log = journal ? journal->log() : nullptr;
     engines_.reset();
@@ -632,10 +636,25 @@ private:
     switches_.emplace_back([this, name, is_on] {
       switches_.remove_if([](const task& t) { return t.has_ended(); }); // here, so that no task waits for itself
       auto& h = hosts_.at(name);
-      std::lock_guard lock{h.changing};
+      std::unique_lock lock{h.changing};
       if (!is_on) return shut_down(name, h, true);
-      if (h.is_wanted && !h.backend && restarted_) restarted_ = boot(name, h);
+      if (!h.is_wanted || h.backend || !restarted_) return;
+      auto started = boot(name, h);
+      lock.unlock(); // the next fault may end the node while it is called
+      if (started && after_restart) started = finish_restart(name);
+      if (restarted_) restarted_ = std::move(started);
     });
+  }
+
+  expected<unit> finish_restart(const std::string& name) {
+    step_scope scope{now() + plan_.ready_timeout, *abort_};
+    HANSE_CHECK(await_programs(name, scope));
+    const auto call = after_restart; // the run may have ended meanwhile, or end during the call
+    if (!call) return ok();
+    ++calls_after_restart_;
+    auto done = call(name, scope);
+    --calls_after_restart_;
+    return done;
   }
 
   void note(const char* what, const std::string& node, std::string text) {
@@ -768,6 +787,7 @@ private:
   test::fault_driver& driver_ = run_.state().faults;
   std::optional<bare_nodes> bare_; ///< with "fidelity": "engines"
   std::list<task> switches_;
+  std::size_t calls_after_restart_ = 0; ///< under way
   std::optional<engine_watch> engines_;
 };
 
