@@ -124,6 +124,14 @@ if(HANSE_PYTHON3)
     $<TARGET_FILE:chatter_plugin> $<TARGET_FILE:averaging_plugin>)
   set_tests_properties(cluster_fidelity PROPERTIES LABELS cluster TIMEOUT 1200)
 endif()
+hanse_add_plugin(averager_plugin SOURCES averager_plugin.cpp)
+target_link_libraries(averager_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(averager_plugin)
+if(HANSE_PYTHON3)
+  add_test(NAME cluster_declared_figures COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/declared_figures.py
+    $<TARGET_FILE:hanse_program> $<TARGET_FILE:averager_plugin>)
+  set_tests_properties(cluster_declared_figures PROPERTIES LABELS cluster TIMEOUT 600)
+endif()
 if(HANSE_PYTHON3 AND NOT HANSE_SANITIZE) # its plug-ins bring their own sanitizer
   add_test(NAME cluster_debugging COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/debugging.py $<TARGET_FILE:hanse_program>
     $<TARGET_FILE:teller_plugin> $<TARGET_PROPERTY:teller_plugin,INCLUDE_DIRECTORIES> COMMAND_EXPAND_LISTS)

@@ -1,16 +1,16 @@
 #include "hanse/lab/figures/comparison.hpp"
 
 #include "hanse/common/base/quoting.hpp"
+#include "hanse/lab/figures/cells.hpp"
+#include "hanse/lab/figures/curves.hpp"
 #include "hanse/lab/figures/plots.hpp"
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <numeric>
 #include <set>
-#include <sstream>
 
 namespace hanse::app {
 namespace {
@@ -23,93 +23,6 @@ constexpr std::array main_figures{
     "bytes",         "advert_bytes", "dials",          "settled_ms"};
 constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
                                  "p99_ms",           "messages_per_second", "bytes_per_second"};
-
-/// A mean, and half the width of its 95 % confidence interval (Student's t).
-struct mean_estimate {
-  double mean = 0, half = 0;
-  bool is_significant = false; ///< the interval excludes 0
-  bool has_interval = false;   ///< one value says nothing about the spread
-};
-
-/// Leaves out the values that are not numbers.
-mean_estimate estimate_mean(std::vector<double> values) {
-  static constexpr std::array quantiles{12.71, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228,
-                                        2.201, 2.179, 2.160, 2.145, 2.131, 2.120, 2.110, 2.101, 2.093, 2.086};
-  std::erase_if(values, [](double v) { return std::isnan(v); });
-  if (values.empty()) return {NAN};
-  mean_estimate e;
-  const auto count = static_cast<double>(values.size());
-  for (const auto v : values) e.mean += v / count;
-  if (values.size() < 2) return e;
-  double squares = 0;
-  for (const auto v : values) squares += (v - e.mean) * (v - e.mean);
-  const auto freedom = values.size() - 1;
-  const auto t = freedom <= quantiles.size() ? quantiles[freedom - 1] : 1.96 + 2.5 / static_cast<double>(freedom);
-  e.half = t * std::sqrt(squares / static_cast<double>(freedom) / count);
-  e.has_interval = true;
-  e.is_significant = std::abs(e.mean) > e.half;
-  return e;
-}
-
-/// A declared figure may be far below 1, so it keeps three significant digits.
-std::string figure_text(double value, bool is_declared = false) {
-  if (std::isnan(value)) return "";
-  const auto size = std::abs(value);
-  if (!is_declared || size == 0 || size >= 10) return decimal_text(value, size >= 1000 ? 0 : 1);
-  return decimal_text(value, std::min(12, 2 - static_cast<int>(std::floor(std::log10(size)))));
-}
-
-std::string estimate_text(const mean_estimate& e, bool is_declared) {
-  if (std::isnan(e.mean)) return "-";
-  const auto half = e.half > 1e-9 * std::abs(e.mean) ? e.half : 0; // equal values leave an error of rounding
-  return figure_text(e.mean, is_declared) + (e.has_interval ? " ± " + figure_text(half, is_declared) : "");
-}
-
-std::string precise_number(double value) {
-  std::ostringstream text;
-  text.precision(12);
-  if (!std::isnan(value)) text << value;
-  return std::move(text).str();
-}
-
-std::string csv_number(double value) {
-  return std::isnan(value) ? "" : decimal_text(value, value == std::floor(value) ? 0 : 3);
-}
-
-std::optional<double> number_in(const std::string& text) {
-  double value = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const bool is_number = problem == std::errc{} && end == text.data() + text.size() && std::isfinite(value);
-  return is_number ? std::optional{value} : std::nullopt;
-}
-
-/// Returns a cell with a text. An apostrophe keeps a spreadsheet from taking the text for a formula.
-std::string csv_text(const std::string& text) {
-  const auto first = text.find_first_not_of(" \t\r\n");
-  const bool is_formula = first != text.npos && std::string_view{"=+-@"}.find(text[first]) != text.npos;
-  return csv_field(is_formula ? '\'' + text : text);
-}
-
-/// Returns the headings of the parameters. One that is `taken` gets an underscore at its end.
-std::string parameter_headings(const comparison& c, std::set<std::string> taken) {
-  taken.insert({"variant", "seed", "ok", "figure", "value", "time_s", "fault", "place", "from_s", "to_s"});
-  std::string cells;
-  for (const auto& p : c.parameters) {
-    auto name = p.name;
-    while (!taken.insert(name).second) name += '_';
-    cells += ',' + csv_text(name);
-  }
-  return cells;
-}
-
-std::string parameter_cells(const comparison& c, const compared_variant& variant) {
-  std::string cells;
-  for (const auto& p : c.parameters) {
-    const auto& value = p.values[static_cast<std::size_t>(&variant - c.variants.data())];
-    cells += ',' + (value.empty() || number_in(value) ? value : csv_text(value));
-  }
-  return cells;
-}
 
 double figure_of(const measured_run& run, const std::string& name) {
   if (run.figures.empty()) return NAN;
@@ -326,6 +239,19 @@ std::string plot_of_series(const comparison& c) {
   return to_svg(p);
 }
 
+/// Returns the cells of the means, and of their differences from the first variant.
+std::vector<std::string> cells_of_row(const compared_row& row, bool is_declared) {
+  std::vector<std::string> cells{row.name};
+  for (const auto& values : row.values) cells.push_back(estimate_text(estimate_mean(values), is_declared));
+  for (std::size_t i = 1; i < row.values.size(); ++i) { // seed by seed, as both had the same network and faults
+    auto differences = row.values[i];
+    for (std::size_t j = 0; j < differences.size(); ++j) differences[j] -= row.values[0][j];
+    const auto e = estimate_mean(differences);
+    cells.push_back(estimate_text(e, is_declared) + (e.is_significant ? " *" : "  "));
+  }
+  return cells;
+}
+
 } // namespace
 
 text_table comparison::table() const {
@@ -334,17 +260,11 @@ text_table comparison::table() const {
   for (std::size_t i = 1; i < variants.size(); ++i) headings.push_back(">difference of " + variants[i].name);
   text_table all{headings};
   const auto declared = declared_names(*this);
+  for (const auto& row : curve_rows(*this)) all.add(cells_of_row(row, true));
   for (const auto& name : figures_to_show(*this)) {
-    const bool is_declared = std::ranges::count(declared, name) > 0;
-    std::vector<std::string> row{name};
-    for (const auto& v : variants) row.push_back(estimate_text(estimate_mean(figures_of(v, name)), is_declared));
-    for (std::size_t i = 1; i < variants.size(); ++i) { // seed by seed, as both had the same network and faults
-      auto differences = figures_of(variants[i], name);
-      for (std::size_t j = 0; j < differences.size(); ++j) differences[j] -= figure_of(variants[0].runs[j], name);
-      const auto e = estimate_mean(differences);
-      row.push_back(estimate_text(e, is_declared) + (e.is_significant ? " *" : "  "));
-    }
-    all.add(std::move(row));
+    compared_row row{name};
+    for (const auto& v : variants) row.values.push_back(figures_of(v, name));
+    all.add(cells_of_row(row, std::ranges::count(declared, name) > 0));
   }
   return all;
 }
@@ -413,6 +333,7 @@ std::map<std::string, std::string> comparison::files() const {
     }
   std::map<std::string, std::string> all{
       {"compare.csv", values + '\n'}, {"compare-runs.csv", runs + '\n'}, {"compare.svg", plot_of_figures(*this)}};
+  all.merge(curve_files(*this, caption_of(*this)));
   if (series.empty()) return all;
   all["compare-series.csv"] = over_time + '\n';
   all["compare-faults.csv"] = faults + '\n';

@@ -21,6 +21,14 @@ inline std::string theory_figure(const std::string& name) {
 /// Returns a percentile by nearest rank, as the step `load` does. Returns NaN if there are no values.
 double percentile_of(std::vector<double> values, double part);
 
+/// The values of a declared figure that runs along a field of its events.
+struct measured_curve {
+  figure_style style;
+  std::string along;
+  std::map<double, double> values = {}, theory = {}; ///< by the value of the field
+  bool is_zero_elsewhere = false;                    ///< a count or a sum is 0 where only other runs have events
+};
+
 /// A latency is not a number if no call was answered. A figure that a run does not list is 0. A run without any figures
 /// has died, and counts in no mean.
 struct measured_run {
@@ -31,13 +39,15 @@ struct measured_run {
   std::vector<fault_span> faults = {};                    ///< in times since the work began
   verdict_kind kind = verdict_kind::passed;
   std::vector<std::string> notes = {};     ///< those of the run's report
-  std::vector<figure_style> declared = {}; ///< the figures of its scenario, in their order
+  std::vector<figure_style> declared = {}; ///< the figures of its scenario that have one value, in their order
+  std::vector<measured_curve> curves = {}; ///< the others
 };
 
 /// Computes the figures of a run with steps, from the beginning of its work to its end.
 measured_run measure_run(const run_history& history, std::uint32_t interval_ms);
 
-/// Adds the figures that the scenario declares, and a note for each that has no value.
+/// Adds the figures that the scenario declares, and a note for each that has no value. Their formulas may name the
+/// figures that `run` has already.
 void add_declared_figures(const scenario_file& plan, const run_history& history, measured_run& run);
 
 struct compared_variant {

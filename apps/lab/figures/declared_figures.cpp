@@ -1,116 +1,144 @@
-// Computes the figures that a scenario declares, from the journal of a run.
+// Gives a run the figures that its scenario declares, with their formulas, their theories and their notes.
 #include "hanse/lab/figures/comparison.hpp"
 
+#include "hanse/lab/figures/cells.hpp"
+#include "hanse/lab/figures/journal_figures.hpp"
+#include "hanse/lab/files/formula.hpp"
+
 #include <algorithm>
-#include <charconv>
 #include <cmath>
-#include <numeric>
 
 namespace hanse::app {
 namespace {
 
-using figure_summary = declared_figure::summary;
+class figure_adder {
+public:
+  figure_adder(const declared_figure& f, double nodes, const run_history& history, measured_run& run)
+      : f_(f), nodes_(nodes), history_(history), run_(run) {}
 
-/// Returns the time from which a figure counts, in microseconds. Error: `not_found`.
-expected<std::int64_t> start_of_figure(const std::string& since, const run_history& history) {
-  if (since == "start") return std::int64_t{0};
-  if (since == "work") return history.work_began_us.value_or(history.set_up_ended_us.value_or(0));
-  const auto name = since.substr(since.find(':') + 1);
-  auto first_us = INT64_MAX;
-  for (const auto& event : history.events)
-    if (since.starts_with("event:") && event.name == name) first_us = std::min(first_us, event.at_us);
-  for (const auto& fault : history.faults)
-    if (since.starts_with("fault:") && fault.kind == name) first_us = std::min(first_us, fault.from_us);
-  if (first_us == INT64_MAX) return error{errc::not_found, "its start, " + printable(since) + ", has not happened"};
-  return first_us;
-}
-
-/// A process reports its traffic at intervals. Of the interval in which the figure begins, the later part counts.
-double traffic_of_figure(const declared_figure& f, const run_history& history, std::int64_t start_us) {
-  double total = 0;
-  for (const auto& sample : history.protocols) {
-    if (sample.protocol != f.protocol || sample.to_us < start_us) continue;
-    const auto part = sample.from_us >= start_us ? 1
-                                                 : static_cast<double>(sample.to_us - start_us) /
-                                                       static_cast<double>(sample.to_us - sample.from_us);
-    total += part * static_cast<double>(f.take == figure_summary::bytes ? sample.bytes : sample.messages);
+  void add_single_value() {
+    const auto& name = run_.declared.emplace_back(f_.style).name;
+    const auto value = f_.formula.empty() ? measure_figure(f_, history_) : computed(f_.formula, 0);
+    run_.figures[name] = value && std::isfinite(*value) ? per_node(*value) : NAN;
+    if (!value)
+      note("has no value: " + value.error().detail);
+    else if (!std::isfinite(*value))
+      note("has no value: " + why_undefined());
+    else if (!has_source())
+      note_missing_source();
+    else if (*value <= 0 && f_.style.log.ends_with('y'))
+      note("is not above 0, which its logarithmic axis cannot show");
+    if (f_.theory.empty()) return;
+    const auto theory = computed(f_.theory, 0);
+    run_.figures[theory_figure(name)] = theory ? *theory : NAN;
+    if (!theory || std::isnan(*theory)) note("has no theory: " + (theory ? undefined_formula : theory.error().detail));
   }
-  return std::round(total);
-}
 
-/// Returns the field of a report, or its time in milliseconds. Error: `bad_value`.
-expected<double> value_of_report(const declared_figure& f, const reported_event& event, std::int64_t start_us) {
-  if (f.field.empty()) return static_cast<double>(event.at_us - start_us) / 1000;
-  const auto report = "a report of \"" + printable(f.event) + "\" at " + event.node;
-  const auto found = event.fields.find(f.field);
-  if (found == event.fields.end())
-    return error{errc::bad_value, report + " has no field \"" + printable(f.field) + '"'};
-  const auto& text = found->second;
-  double value = 0;
-  const auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (problem == std::errc{} && end == text.data() + text.size() && std::isfinite(value)) return value;
-  return error{errc::bad_value,
-               report + " has no number in \"" + printable(f.field) + "\", but " + printable(text, 40)};
-}
-
-bool is_report_of(const declared_figure& f, const reported_event& event) {
-  return event.name == f.event && std::ranges::all_of(f.where, [&event](const auto& wanted) {
-           const auto found = event.fields.find(wanted.first);
-           return found != event.fields.end() ? found->second == wanted.second
-                                              : wanted.first == "node" && event.node == wanted.second;
-         });
-}
-
-/// A field of `where` that no report has is misspelt, and would make the figure 0. Error: `bad_value`.
-expected<unit> check_where(const declared_figure& f, const run_history& history) {
-  if (std::ranges::count(history.events, f.event, &reported_event::name) == 0) return ok();
-  for (const auto& wanted : f.where) {
-    const auto has_it = [&](const reported_event& e) { return e.name == f.event && e.fields.contains(wanted.first); };
-    if (wanted.first != "node" && std::ranges::none_of(history.events, has_it))
-      return error{errc::bad_value,
-                   "no report of \"" + printable(f.event) + "\" has a field \"" + printable(wanted.first) + '"'};
+  void add_curve() {
+    const auto values = f_.formula.empty() ? measure_curve(f_, history_) : computed_curve();
+    auto& curve = run_.curves.emplace_back(measured_curve{f_.style, f_.along});
+    if (!values) return note("has no value: " + values.error().detail);
+    using enum declared_figure::summary;
+    curve.is_zero_elsewhere = f_.formula.empty() && (f_.take == count || f_.take == sum);
+    for (const auto& [at, value] : *values)
+      if (std::isfinite(value)) curve.values[at] = per_node(value);
+    const auto undefined =
+        std::ranges::find_if(*values, [](const auto& point) { return !std::isfinite(point.second); });
+    if (undefined != values->end())
+      note("lacks values, first where " + printable(f_.along) + " is " + precise_number(undefined->first) + ": " +
+           why_undefined());
+    if (!has_source()) note_missing_source();
+    if (f_.style.log.ends_with('y') &&
+        std::ranges::any_of(curve.values, [](const auto& point) { return point.second <= 0; }))
+      note("has values that are not above 0, which its logarithmic axis cannot show");
+    if (f_.theory.empty() || values->empty()) return;
+    for (const auto& point : *values)
+      if (const auto theory = computed(f_.theory, point.first); theory && !std::isnan(*theory))
+        curve.theory[point.first] = *theory;
+    if (curve.theory.empty()) note("has no theory: its formula is undefined for each " + printable(f_.along));
   }
-  return ok();
-}
 
-expected<double> value_of_figure(const declared_figure& f, const run_history& history) {
-  HANSE_TRY(const auto start_us, start_of_figure(f.since, history));
-  if (!f.protocol.empty()) return traffic_of_figure(f, history, start_us);
-  HANSE_CHECK(check_where(f, history));
-  std::vector<double> values;
-  for (const auto& event : history.events) {
-    if (event.at_us < start_us || !is_report_of(f, event)) continue;
-    HANSE_TRY(values.emplace_back(), value_of_report(f, event, start_us));
+private:
+  static constexpr const char* undefined_formula = "its formula is undefined, as after a division by 0";
+
+  void note(const std::string& text) { run_.notes.push_back("the figure " + f_.style.name + ' ' + text); }
+  void note_missing_source() { note("is 0: the run has no \"" + printable(f_.event + f_.protocol) + '"'); }
+  double per_node(double value) const { return f_.is_per_node ? value / nodes_ : value; }
+
+  std::string why_undefined() const {
+    if (!f_.formula.empty()) return undefined_formula;
+    return f_.take == declared_figure::summary::variance ? "a variance needs two reports, and values below 1e154"
+                                                         : "the sum of its values is too large";
   }
-  const auto count = static_cast<double>(values.size()), sum = std::accumulate(values.begin(), values.end(), 0.0);
-  if (f.take == figure_summary::count) return count;
-  if (f.take == figure_summary::sum) return sum;
-  if (values.empty()) return error{errc::not_found, "no report of \"" + printable(f.event) + "\" fits"};
-  if (f.take == figure_summary::mean) return sum / count;
-  if (f.take == figure_summary::min) return std::ranges::min(values);
-  return percentile_of(std::move(values), f.take == figure_summary::max ? 1 : f.quantile);
-}
 
-/// Returns whether the run has the event or the protocol at all. If not, a count of 0 may come from a wrong name.
-bool has_source_of(const declared_figure& f, const run_history& history) {
-  return std::ranges::count(history.events, f.event, &reported_event::name) > 0 ||
-         std::ranges::count(history.protocols, f.protocol, &protocol_sample::protocol) > 0;
-}
+  /// Returns whether the run has the event or the protocol at all. If not, a count of 0 may come from a wrong name.
+  bool has_source() const {
+    return !f_.formula.empty() ||
+           std::ranges::find(history_.events, f_.event, &reported_event::name) != history_.events.end() ||
+           std::ranges::count(history_.protocols, f_.protocol, &protocol_sample::protocol) > 0;
+  }
+
+  const measured_curve* curve_named(const std::string& name) const {
+    const auto found = std::ranges::find_if(run_.curves, [&](const measured_curve& c) { return c.style.name == name; });
+    return found == run_.curves.end() ? nullptr : &*found;
+  }
+
+  /// Error: `not_found`.
+  expected<double> value_named(const std::string& name, double at) const {
+    if (const auto* curve = curve_named(name)) {
+      const auto rounding = 1e-15 * std::abs(at); // 0.3 - 0.1 is slightly below 0.2
+      const auto found = curve->values.lower_bound(at - rounding);
+      if (found != curve->values.end() && found->first <= at + rounding) return found->second;
+      if (curve->is_zero_elsewhere) return 0.0;
+      return error{errc::not_found, name + '(' + precise_number(at) + ") has none"};
+    }
+    const auto found = run_.figures.find(name);
+    if (found == run_.figures.end() && !name.ends_with("_ms"))
+      return 0.0; // a run without calls lists no counts of them
+    if (found != run_.figures.end() && !std::isnan(found->second)) return found->second;
+    return error{errc::not_found, name + " has none"};
+  }
+
+  /// Computes a formula where the field `along` is `at`. Error: `not_found` if a figure in it has no value.
+  expected<double> computed(const std::string& formula, double at) const {
+    return value_of_formula(formula, nodes_,
+                            [&](const std::string& name, std::optional<double> argument) -> expected<double> {
+                              if (name == f_.along && !argument) return at;
+                              return value_named(name, argument.value_or(at));
+                            });
+  }
+
+  /// Leaves out the points for which a figure in the formula has no value, such as the first for `variance(cycle - 1)`.
+  expected<std::map<double, double>> computed_curve() const {
+    std::map<double, double> values;
+    error why{errc::not_found, f_.sources.front() + " has none"};
+    for (const auto& source : f_.sources)
+      for (const auto& point : curve_named(source)->values) {
+        if (values.contains(point.first)) continue;
+        if (const auto value = computed(f_.formula, point.first))
+          values[point.first] = *value;
+        else
+          why = value.error();
+      }
+    if (values.empty()) return why;
+    return values;
+  }
+
+  const declared_figure& f_;
+  const double nodes_;
+  const run_history& history_;
+  measured_run& run_;
+};
 
 } // namespace
 
 void add_declared_figures(const scenario_file& plan, const run_history& history, measured_run& run) {
   for (const auto& f : plan.figures) {
-    const auto& name = run.declared.emplace_back(f.style).name;
-    const auto value = value_of_figure(f, history);
-    run.figures[name] = value ? *value / (f.is_per_node ? plan.scenario.node_count() : 1) : NAN;
-    if (f.theory) run.figures[theory_figure(name)] = *f.theory;
-    if (!value)
-      run.notes.push_back("the figure " + name + " has no value: " + value.error().detail);
-    else if (!has_source_of(f, history))
-      run.notes.push_back("the figure " + name + " is 0: the run has no \"" + printable(f.event + f.protocol) + '"');
-    else if (*value <= 0 && f.style.log.ends_with('y'))
-      run.notes.push_back("the figure " + name + " is not above 0, which its logarithmic axis cannot show");
+    figure_adder adder{f, static_cast<double>(plan.scenario.node_count()), history, run};
+    if (f.along.empty())
+      adder.add_single_value();
+    else
+      adder.add_curve();
   }
 }
 

@@ -13,13 +13,14 @@ struct plot_line {
   std::vector<double> margins = {};              ///< of each point, half the height of its confidence interval
 };
 
-/// One pair of axes. They begin at 0, unless they are logarithmic.
+/// One pair of axes. They include 0, unless they are logarithmic.
 struct plot_panel {
   std::string y_name;
   std::vector<plot_line> lines;
-  std::string unit = {};  ///< of the y axis
-  bool has_log_x = false; ///< only with few points
-  bool has_log_y = false; ///< then a value that is not positive leaves a gap
+  std::string unit = {};   ///< of the y axis
+  bool has_log_x = false;  ///< only with few points, or with `x_name`
+  bool has_log_y = false;  ///< then a value that is not positive leaves a gap
+  std::string x_name = {}; ///< if given, the panel has an x axis of its own, and room for whole intervals
 };
 
 /// A stretch of the x axis that is shaded in all panels.

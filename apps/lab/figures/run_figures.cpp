@@ -88,9 +88,10 @@ private:
 
 double percentile_of(std::vector<double> values, double part) {
   if (values.empty()) return NAN;
-  std::ranges::sort(values);
   const auto rank = std::ceil(part * static_cast<double>(values.size()) - 1e-9); // 0.07 * 100 is slightly above 7
-  return values[static_cast<std::size_t>(std::max(rank, 1.0)) - 1];
+  const auto ranked = values.begin() + static_cast<std::ptrdiff_t>(std::max(rank, 1.0)) - 1;
+  std::ranges::nth_element(values, ranked);
+  return *ranked;
 }
 
 measured_run measure_run(const run_history& history, std::uint32_t interval_ms) {

@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/text.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <cmath>
 
@@ -19,7 +20,8 @@ constexpr std::pair<std::string_view, double (*)(double)> formula_functions[] = 
 
 class formula_reader {
 public:
-  formula_reader(std::string_view text, double nodes) : rest_(text), nodes_(nodes) {}
+  formula_reader(std::string_view text, double nodes, const formula_names& others)
+      : rest_(text), nodes_(nodes), others_(others) {}
 
   expected<double> whole() {
     HANSE_TRY(const auto value, sum());
@@ -70,19 +72,37 @@ private:
   }
 
   expected<double> operand() {
-    if (take("nodes")) return nodes_;
     if (take("(")) return rest_of_parentheses();
-    for (const auto& [name, function] : formula_functions) {
-      if (!take(name)) continue;
-      if (!take("(")) return lacks("\"(\"");
-      HANSE_TRY(const auto argument, rest_of_parentheses());
-      return function(argument);
-    }
+    if (const auto name = take_name(); !name.empty()) return value_of(name);
     double number = 0;
     const auto [end, problem] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), number);
-    if (problem != std::errc{}) return lacks("a number, nodes, ln, log2, log10, exp, sqrt, floor or ceil");
+    if (problem != std::errc{}) return lacks("a number or a name");
     rest_.remove_prefix(static_cast<std::size_t>(end - rest_.data()));
     return number;
+  }
+
+  /// Returns an empty text unless a name comes next.
+  std::string take_name() {
+    const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_'; };
+    if (rest_.empty() || !is_letter(rest_.front())) return "";
+    const std::string name{
+        rest_.begin(), std::ranges::find_if_not(rest_, [&](char c) { return is_letter(c) || (c >= '0' && c <= '9'); })};
+    rest_.remove_prefix(name.size());
+    return name;
+  }
+
+  expected<double> value_of(const std::string& name) {
+    if (name == "nodes") return nodes_;
+    std::optional<double> argument;
+    if (take("(")) {
+      HANSE_TRY(argument, rest_of_parentheses());
+    }
+    for (const auto& [known, function] : formula_functions) {
+      if (known != name) continue;
+      if (!argument) return lacks("\"(\"");
+      return function(*argument);
+    }
+    return others_(name, argument);
   }
 
   expected<double> rest_of_parentheses() {
@@ -93,14 +113,15 @@ private:
 
   std::string_view rest_;
   const double nodes_;
+  const formula_names& others_;
 };
 
 } // namespace
 
-expected<double> value_of_formula(std::string_view formula, double nodes) {
+expected<double> value_of_formula(std::string_view formula, double nodes, const formula_names& others) {
   if (formula.size() > formula_size_max)
     return error{errc::bad_value, "expected at most " + std::to_string(formula_size_max) + " characters"};
-  HANSE_TRY(const auto value, formula_reader(formula, nodes).whole());
+  HANSE_TRY(const auto value, formula_reader(formula, nodes, others).whole());
   return std::isfinite(value) ? value : NAN;
 }
 

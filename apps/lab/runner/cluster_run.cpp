@@ -374,6 +374,7 @@ void cluster_run::conclude(run_report& report) {
   }
   if (!report.simulated && !report.interrupted) blame_machine(cluster_.platform(), records_, report);
   report.history = cluster_.journal.finish();
+  if (steps_ended_us_ >= 0) report.steps_ended_us = steps_ended_us_.load();
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
   note_missing_links(plan_, report);
@@ -448,6 +449,9 @@ expected<unit> cluster_run::run_steps() {
     if (!doubt && !kind.starts_with("check_") && kind != "join" && kind != "wait") break;
     HANSE_CHECK(check_backgrounds());
     if (!is_set_up_step(kind)) cluster_.journal.set_up_ends();
+    const auto awaits_faults =
+        kind == "join" && plan_.steps[i].path.empty() && !backgrounds_.front().worker->has_ended();
+    if (awaits_faults && measure_every_ > 0ms) note_end_of_steps();
     const auto done = run_step(plan_.steps[i], records_[i + 1]);
     if (!done && records_[i + 1].why.kind != verdict_kind::no_evidence) return done;
     if (!done) doubt = done;
@@ -489,6 +493,12 @@ expected<unit> cluster_run::run_step(const scenario_step& step, step_record& rec
   return ok();
 }
 
+/// Takes a sample of the traffic first, so that the figures need not estimate it.
+void cluster_run::note_end_of_steps() {
+  cluster_.journal.before_work();
+  steps_ended_us_ = cluster_.journal.now_us();
+}
+
 void cluster_run::start_background(const scenario_step& step, step_record& record) {
   auto& b = backgrounds_.emplace_back();
   b.step = &step;
@@ -504,6 +514,7 @@ step_result cluster_run::work(background& b) {
   step_result outcome{all};
   std::uint64_t rounds = 0;
   do {
+    const auto is_measured = !b.step->path.empty() && (rounds == 0 || steps_ended_us_ < 0);
     std::string detail;
     for (const auto& step : b.step->steps) {
       outcome = perform(step, work);
@@ -514,6 +525,7 @@ step_result cluster_run::work(background& b) {
     }
     all.detail = std::move(detail);
     ++rounds;
+    if (is_measured && steps_ended_us_ >= 0) note_end_of_steps(); // this round has outlasted the other steps
   } while (outcome && b.step->repeat && !b.join_wanted && !abort_.wait_until(steady_now() + round_pause));
   if (rounds > 1) all.detail = std::to_string(rounds) + " rounds, each: " + all.detail;
   return outcome ? step_result{all} : outcome;

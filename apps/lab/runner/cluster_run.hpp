@@ -34,6 +34,7 @@ struct run_report {
   std::set<std::string> hit_aims;     ///< see sim::aim_name
   std::set<std::string> early_checks; ///< the names of the steps that have passed, but would fail at the end
   run_history history;
+  std::optional<std::int64_t> steps_ended_us; ///< only if a measured run has waited for faults after the file's steps
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;
   std::vector<log_excerpt> logs; ///< of the nodes that the failed step used
@@ -83,6 +84,7 @@ private:
   step_result join(const std::vector<std::string>& names, step_scope& scope);
   judged<unit> join_one(background& b, step_scope& scope);
   expected<unit> check_backgrounds();
+  void note_end_of_steps();
   void finish(step_record& record, const step_result& outcome, const step_scope& scope);
   std::uint64_t since_start() const;
   void conclude(run_report& report);
@@ -95,6 +97,7 @@ private:
   cluster cluster_;
   steady_time deadline_;
   std::set<std::string> early_checks_;
+  std::atomic<std::int64_t> steps_ended_us_ = -1; ///< see run_report; negative before that
   std::vector<step_record> records_;  ///< one for starting the nodes, one for each step; not resized during the run
   std::list<background> backgrounds_; ///< used only by the thread in run(), except for what their members say
 };

@@ -4,6 +4,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/common/json/json_field.hpp"
+#include "hanse/lab/figures/measured_time.hpp"
 #include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/program/commands/sim/compare_summary.hpp"
 #include "hanse/program/commands/sim/shards.hpp"
@@ -26,6 +27,7 @@ struct compare_arguments : shard_arguments {
   std::uint32_t seeds = 10;
   std::uint64_t from_seed = 1;
   std::uint32_t interval_ms = 500;
+  std::optional<std::uint32_t> jobs; ///< one by default, because a large run takes gigabytes
   bool processes = false;
 
   /// With shards, the hosts do a shard each. Otherwise they share the nodes of each run.
@@ -217,7 +219,7 @@ void link_alike(const compare_arguments& a, std::vector<scenario_variant>& varia
 /// Makes a run in this process. Returns nothing after it has reported why the comparison cannot go on.
 std::optional<measured_run> measure(command_context& c, const compare_arguments& a, const scenario_file& plan,
                                     stop_event& abort) {
-  const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.is_plain ? 0 : a.interval_ms});
+  auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.is_plain ? 0 : a.interval_ms});
   if (!report) return std::nullopt;
   if (report->has_lost_host) {
     c.fail("finish the comparison", {errc::unreachable, report->problem});
@@ -227,6 +229,7 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
   const auto verdict = verdict_of(*report);
   const bool has_started = report->ok || report->interrupted || report->steps.front().problem.empty();
   const bool has_figures = has_started && verdict.kind != verdict_kind::could_not_run;
+  if (has_figures && !plan.is_plain) end_measuring(plan, *report);
   auto run = has_figures && !plan.is_plain ? measure_run(report->history, a.interval_ms) : measured_run{};
   if (has_figures && plan.is_plain) { // without calls to measure, the figures are those of the work
     for (const auto& [name, value] : report->simulated->counters) run.figures[name] = static_cast<double>(value);
@@ -261,26 +264,6 @@ std::optional<measured_run> measure_processes(command_context& c, const compare_
   auto run = measure(c, a, plan, abort);
   ended.set();
   return run;
-}
-
-/// Does the same in a new process, so that no run sees what another has left, and an engine ends only its own run.
-/// Also returns nothing after an interruption.
-std::optional<measured_run> measure_simulation(command_context& c, const compare_arguments& a,
-                                               const scenario_file& plan, const json& record,
-                                               const stop_event& interrupted) {
-  trial_runs runs{c, a, 1, interrupted, [] {}};
-  runs.expect_scenario(plan);
-  runs.set_hang_timeout(trial_runs::hang_timeout::generous);
-  const auto ended = runs.run_work([&] {
-    stop_event abort;
-    const auto run = measure(c, a, plan, abort);
-    return run ? stored_form_of(*run, 0, record) : json{};
-  });
-  if (!ended) return std::nullopt;
-  if (!*ended) return measured_run{.problem = ended->error().detail, .kind = verdict_of_death(ended->error())};
-  if (!(*ended)->is_null()) return run_from_stored(**ended);
-  c.exit_code = exit_failed;
-  return std::nullopt;
 }
 
 /// Returns each parameter with its value in each variant, in the order of the command line.
@@ -331,58 +314,152 @@ std::optional<shared_work> work_of(command_context& c, const compare_arguments& 
   return work;
 }
 
-/// Returns the runs of the shard, or all runs, and performs those that the store lacks. Returns nothing after it has
-/// reported why the comparison cannot go on.
-std::optional<compared_runs> run_variants(command_context& c, const compare_arguments& a,
-                                          const std::vector<scenario_variant>& variants, const json& record,
-                                          shard_store& store) {
-  const auto fail = [&](std::string_view doing, const error& why) {
-    c.fail(doing, why);
-    return std::nullopt;
-  };
-  compared_runs runs;
-  store.read_runs([&](const json& line) { add_stored_run(runs, line); });
-  if (const auto watched = store.watch_reads(); !watched) return fail("write the results", watched.error());
-  const bool is_simulated = a.runner() == scenario_runner::simulator;
-  for (const auto& v : variants)
-    if (const auto plan = plan_of_variant(a, v, a.from_seed); plan && is_simulated) share_interpreters(*plan);
-  interrupt_watch interrupts;
-  // The variants of a seed follow each other, so that a slow minute or a slow machine hits them alike.
-  const auto first_of = [&](std::uint64_t shard) { return shard * a.seeds * variants.size() / std::max(a.shards, 1U); };
-  for (auto number = first_of(a.shard.value_or(0)); number < first_of(a.shard.value_or(0) + 1); ++number) {
-    const compared_runs::key_type key{a.from_seed + number / variants.size(), number % variants.size()};
-    const auto& v = variants[key.second];
-    const auto say = [&](const std::string& problem, const std::string& more) {
-      c.err << v.name << ", seed " << key.first << ": " << (problem.empty() ? "ok" : printable(problem)) << more
-            << std::endl;
-    };
-    if (const auto stored = runs.find(key); stored != runs.end()) {
-      say(stored->second.problem, " (from " + store.runs_file().filename().string() + ")");
-      continue;
+/// Performs the runs of the shard, or all runs, that the store lacks. It takes their results in the order of their
+/// numbers, so nothing depends on how many run at once.
+class experiment_runner {
+public:
+  experiment_runner(command_context& c, const compare_arguments& a, const std::vector<scenario_variant>& variants,
+                    const json& record, shard_store& store)
+      : c_(c), a_(a), variants_(variants), record_(record), store_(store) {}
+
+  /// Returns the stored runs and the new ones. Returns nothing after it has reported why the comparison cannot go on.
+  std::optional<compared_runs> run() {
+    store_.read_runs([&](const json& line) { add_stored_run(runs_, line); });
+    if (const auto watched = store_.watch_reads(); !watched) {
+      c_.fail("write the results", watched.error());
+      return std::nullopt;
     }
-    const auto plan = plan_of_variant(a, v, key.first);
-    if (!plan) return fail("change the scenario", plan.error());
-    store.expect_reads(files_in_parameters(*plan));
-    auto run = is_simulated ? measure_simulation(c, a, *plan, record, interrupts.abort)
-                            : measure_processes(c, a, *plan, interrupts.abort);
-    if (!run && c.exit_code == exit_failed) return std::nullopt;
-    if (!run || interrupts.abort.is_set())
-      return fail("finish the comparison",
-                  {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
-    run->seed = key.first;
-    const auto kept =
-        run->kind == verdict_kind::could_not_run ? ok() : store.add(stored_form_of(*run, key.second, record));
-    if (!kept) return fail("write the results", kept.error());
-    if (!run->problem.empty() || (!plan->is_plain && shows_progress())) say(run->problem, "");
-    runs[key] = *std::move(run);
+    find_missing_runs();
+    if (a_.runner() == scenario_runner::simulator)
+      simulate();
+    else
+      run_processes();
+    if (finished_ == missing_.size()) return std::move(runs_);
+    if (wrong_plan_)
+      c_.fail("change the scenario", *wrong_plan_);
+    else if (c_.exit_code != exit_failed)
+      c_.fail("finish the comparison",
+              {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
+    return std::nullopt;
   }
-  return runs;
-}
+
+private:
+  using run_key = compared_runs::key_type;
+
+  static constexpr milliseconds progress_every{1000}; // shorter: quick runs flood the terminal
+
+  /// The variants of a seed follow each other, so that a slow minute or a slow machine hits them alike.
+  void find_missing_runs() {
+    const auto first_of = [&](std::uint64_t shard) {
+      return shard * a_.seeds * variants_.size() / std::max(a_.shards, 1U);
+    };
+    for (auto number = first_of(a_.shard.value_or(0)); number < first_of(a_.shard.value_or(0) + 1); ++number) {
+      const run_key key{a_.from_seed + number / variants_.size(), number % variants_.size()};
+      if (const auto stored = runs_.find(key); stored != runs_.end())
+        say(key, stored->second.problem, " (from " + store_.runs_file().filename().string() + ")");
+      else
+        missing_.push_back(key);
+    }
+  }
+
+  /// Returns the scenario of the next run, or null if no more may begin.
+  std::shared_ptr<const scenario_file> next_plan() {
+    if (begun_ == missing_.size() || wrong_plan_) return nullptr;
+    auto plan = plan_of_variant(a_, variants_[missing_[begun_].second], missing_[begun_].first);
+    if (!plan) {
+      wrong_plan_ = plan.error();
+      return nullptr;
+    }
+    ++begun_;
+    store_.expect_reads(files_in_parameters(*plan));
+    return std::make_shared<const scenario_file>(*std::move(plan));
+  }
+
+  /// Gives each run a new process, so that no run sees what another has left, and an engine ends only its own run.
+  void simulate() {
+    for (const auto& v : variants_)
+      if (const auto plan = plan_of_variant(a_, v, a_.from_seed)) share_interpreters(*plan);
+    interrupt_watch interrupts;
+    trial_runs runs{c_, a_, a_.jobs.value_or(1), interrupts.abort, [] {}};
+    const auto next = [&]() -> forked_runs::work {
+      const auto plan = next_plan();
+      if (!plan) return {};
+      runs.expect_scenario(*plan);
+      runs.set_hang_timeout(trial_runs::hang_timeout::generous);
+      return [this, plan] {
+        stop_event abort;
+        const auto run = measure(c_, a_, *plan, abort);
+        return run ? stored_form_of(*run, 0, record_) : json{};
+      };
+    };
+    runs.run_works(next, [&](const forked_runs::result& ended) {
+      if (interrupts.abort.is_set()) return false;
+      if (!ended) return take({.problem = ended.error().detail, .kind = verdict_of_death(ended.error())});
+      if (!ended->is_null()) return take(run_from_stored(*ended));
+      c_.exit_code = exit_failed; // the run has said why
+      return false;
+    });
+  }
+
+  void run_processes() {
+    interrupt_watch interrupts;
+    while (const auto plan = next_plan()) {
+      auto run = measure_processes(c_, a_, *plan, interrupts.abort);
+      if (!run || interrupts.abort.is_set() || !take(*std::move(run))) return;
+    }
+  }
+
+  /// Stores the result of the oldest run under way. Returns false after it has reported that it cannot.
+  bool take(measured_run run) {
+    const auto key = missing_[finished_];
+    run.seed = key.first;
+    const auto kept =
+        run.kind == verdict_kind::could_not_run ? ok() : store_.add(stored_form_of(run, key.second, record_));
+    if (!kept) {
+      c_.fail("write the results", kept.error());
+      return false;
+    }
+    ++finished_;
+    show_progress(key, run.problem);
+    runs_[key] = std::move(run);
+    return true;
+  }
+
+  /// Names each run that has a problem, and now and then one that has none.
+  void show_progress(const run_key& key, const std::string& problem) {
+    const auto now = steady_now();
+    const bool is_wanted = a_.jobs || shows_progress();
+    const bool is_due = finished_ == 1 || finished_ == missing_.size() || now >= shown_ + progress_every;
+    if (problem.empty() && !(is_wanted && is_due)) return;
+    shown_ = now;
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now - began_).count();
+    const auto progress = std::to_string(finished_) + " of " + std::to_string(missing_.size()) + " runs in " +
+                          std::to_string(seconds) + " s";
+    say(key, problem, is_wanted ? " (" + progress + ')' : "");
+  }
+
+  void say(const run_key& key, const std::string& problem, const std::string& more) {
+    c_.err << variants_[key.second].name << ", seed " << key.first << ": "
+           << (problem.empty() ? "ok" : printable(problem)) << more << std::endl;
+  }
+
+  command_context& c_;
+  const compare_arguments& a_;
+  const std::vector<scenario_variant>& variants_;
+  const json& record_;
+  shard_store& store_;
+  compared_runs runs_;
+  std::vector<run_key> missing_;
+  std::size_t begun_ = 0, finished_ = 0; ///< of `missing_`
+  std::optional<error> wrong_plan_;      ///< it is reported when the earlier runs have ended
+  const steady_time began_ = steady_now();
+  steady_time shown_ = began_;
+};
 
 std::optional<json> compare_shard(command_context& c, const compare_arguments& a,
                                   const std::vector<scenario_variant>& variants, const json& record,
                                   shard_store& store) {
-  const auto runs = run_variants(c, a, variants, record, store);
+  const auto runs = experiment_runner{c, a, variants, record, store}.run();
   if (!runs) return std::nullopt;
   const auto summary = judge_runs(a.scenario, record, *runs);
   json result{{"verdict", summary.at("verdict")},
@@ -400,7 +477,7 @@ void compare_whole(command_context& c, const compare_arguments& a, const std::ve
   if (!hash) return c.fail("read the files of the experiment", hash.error());
   auto store = shard_store::open(a, work.command, *hash);
   if (!store) return c.fail("write the results", store.error());
-  auto runs = run_variants(c, a, variants, record, *store);
+  auto runs = experiment_runner{c, a, variants, record, *store}.run();
   if (!runs) return;
   const bool goes_on =
       std::ranges::any_of(*runs, [](const auto& r) { return r.second.kind == verdict_kind::could_not_run; });
@@ -416,6 +493,9 @@ void compare_variants(command_context& c, const CLI::App& command, compare_argum
   begin_shards(command);
   if (!choose_shard(c, a)) return;
   if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
+  if (a.jobs > 1U && a.runner() == scenario_runner::processes)
+    return c.usage_error(
+        "--jobs is only for simulations, because real processes would disturb each other's timing; leave it out");
   a.quiet = true;
   if (a.scenario.empty()) {
     a.scenario = a.variants.front();
@@ -451,6 +531,8 @@ void add_compare_command(CLI::App& sim, command_context& context) {
       ->check(CLI::Range(1U, 100'000U))
       ->capture_default_str();
   s->add_option("--from-seed", a->from_seed, "The first seed")->capture_default_str();
+  s->add_option("--jobs", a->jobs, "How many simulated runs at once, by default one; also shows the progress in a log")
+      ->check(CLI::Range(1U, 1024U));
   s->add_flag("--processes", a->processes, "Run real processes on this machine, as `hanse cluster run` does");
   s->add_option("--hosts", a->hosts,
                 "Run real processes, or else the --shards, on the machines in this file, or in this job with \"slurm\"")

@@ -2,6 +2,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/lab/figures/curves.hpp"
 #include "hanse/program/commands/sim/summary_report.hpp"
 
 #include <cmath>
@@ -85,6 +86,14 @@ json stored_form_of(const measured_run& run, std::size_t variant, const json& re
         {{"kind", f.kind}, {"place", f.place}, {"from_us", f.from_us}, {"to_us", *f.to_us}, {"detail", f.detail}});
   for (const auto& style : run.declared)
     line["declared"].push_back({{"name", style.name}, {"unit", style.unit}, {"log", style.log}});
+  for (const auto& curve : run.curves)
+    line["curves"].push_back({{"name", curve.style.name},
+                              {"unit", curve.style.unit},
+                              {"log", curve.style.log},
+                              {"along", curve.along},
+                              {"values", curve.values},
+                              {"theory", curve.theory},
+                              {"zero_elsewhere", curve.is_zero_elsewhere}});
   return line;
 }
 
@@ -104,6 +113,13 @@ measured_run run_from_stored(const json& stored) {
   run.notes = stored.value("notes", std::vector<std::string>{});
   for (const auto& style : stored.value("declared", json::array()))
     run.declared.push_back({field(style, "name"), field(style, "unit"), field(style, "log")});
+  for (const auto& curve : stored.value("curves", json::array())) {
+    auto& read = run.curves.emplace_back(
+        measured_curve{{field(curve, "name"), field(curve, "unit"), field(curve, "log")}, field(curve, "along")});
+    curve.at("values").get_to(read.values);
+    curve.at("theory").get_to(read.theory);
+    curve.at("zero_elsewhere").get_to(read.is_zero_elsewhere);
+  }
   return run;
 }
 
@@ -159,6 +175,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   for (const auto& [name, text] : files)
     HANSE_CHECK(replace_file(std::filesystem::path{out} / names.emplace_back(name), text));
   summary["figures"] = all.means();
+  for (const auto& note : curve_notes(all)) summary["notes"].push_back(note);
   std::string notes;
   for (const auto& note : summary.at("notes")) notes += "Note: " + printable(note.get<std::string>()) + '\n';
   summary["table"] = joined(all.table().lines(), "\n") +

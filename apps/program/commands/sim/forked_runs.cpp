@@ -127,7 +127,7 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job, bool is
     ::rmdir(directory.c_str());
     return why;
   }
-  runs_.push_back({number, pid, std::move(reading), directory, steady_now(), job, is_repeated});
+  runs_.push_back({number, pid, std::move(reading), directory, steady_now(), job, is_repeated, blocking_max});
   return ok();
 }
 
@@ -168,7 +168,7 @@ expected<unit> forked_runs::check_times(run& r) const {
   const auto hang = [](const std::string& what, milliseconds limit) {
     return error{errc::timed_out, "the run did not end: " + what + std::to_string(limit.count() / 1000) + " s"};
   };
-  if (r.blocked_for >= blocking_max) return hang("it was blocked for ", blocking_max);
+  if (r.blocked_for >= r.blocking_max) return hang("it was blocked for ", r.blocking_max);
   if (processor_time_of(r.pid) >= computing_max) return hang("it computed for ", computing_max);
   return ok();
 }

@@ -24,7 +24,8 @@ public:
   forked_runs& operator=(const forked_runs&) = delete;
 
   /// A run is killed when it has used so much processor time, or has been blocked for so long. The time in which it
-  /// waits for a processor counts for neither, so a loaded machine makes no run hang.
+  /// waits for a processor counts for neither, so a loaded machine makes no run hang. A run keeps the `blocking_max`
+  /// of its start, because the next run may have another scenario.
   milliseconds computing_max = std::chrono::hours{24}, blocking_max = std::chrono::hours{24};
 
   /// Whether a run keeps its temporary files, and calls the exit handlers, which write profiles and coverage.
@@ -55,7 +56,7 @@ private:
     steady_time looked_at;
     work job;
     bool is_repeated = false;
-    milliseconds blocked_for{0};
+    milliseconds blocking_max, blocked_for{0};
     std::string text = {};
   };
 

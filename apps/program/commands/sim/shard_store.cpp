@@ -35,8 +35,9 @@ expected<unique_fd> take_standard_output() {
 
 /// Returns whether a file is a JUnit report, or one of the results that an experiment writes to `out`.
 bool is_result(const fs::path& file, const fs::path& out) {
-  constexpr std::array<std::string_view, 5> stems{"compare", "compare-runs", "compare-series", "compare-faults",
-                                                  "compare-record"};
+  constexpr std::array<std::string_view, 7> stems{"compare",           "compare-runs",   "compare-series",
+                                                  "compare-faults",    "compare-record", "compare-along",
+                                                  "compare-along-runs"};
   if (file.extension() == ".xml") {
     const auto end = read_text_tail(file, 64);
     return end && end->ends_with("</testsuites>\n");

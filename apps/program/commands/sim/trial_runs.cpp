@@ -217,21 +217,30 @@ std::optional<trial> trial_runs::run_one(const nlohmann::json& document, std::st
 }
 
 std::optional<forked_runs::result> trial_runs::run_work(const forked_runs::work& simulation) {
-  forked_runs::work waiting = [&] {
-    limit_steps();
-    auto made = simulation();
-    c_.out.flush();
-    c_.err.flush();
-    return made;
-  };
+  auto waiting = simulation;
   std::optional<forked_runs::result> ended;
-  const auto done = runs_.run_all([&] { return std::exchange(waiting, nullptr); },
-                                  [&](forked_runs::result r) {
-                                    ended.emplace(std::move(r));
-                                    return false;
-                                  });
-  if (!done) c_.fail("start a run", done.error());
+  run_works([&] { return std::exchange(waiting, nullptr); },
+            [&](forked_runs::result r) {
+              ended.emplace(std::move(r));
+              return false;
+            });
   return ended;
+}
+
+void trial_runs::run_works(const std::function<forked_runs::work()>& next,
+                           const std::function<bool(forked_runs::result)>& take) {
+  const auto next_work = [&]() -> forked_runs::work {
+    auto simulation = next();
+    if (!simulation) return {};
+    return [this, simulation = std::move(simulation)] {
+      limit_steps();
+      auto made = simulation();
+      c_.out.flush();
+      c_.err.flush();
+      return made;
+    };
+  };
+  if (const auto done = runs_.run_all(next_work, take); !done) c_.fail("start a run", done.error());
 }
 
 /// Runs in the new process.

@@ -86,6 +86,9 @@ public:
   /// it could not start, or after Ctrl-C.
   std::optional<forked_runs::result> run_work(const forked_runs::work& simulation);
 
+  /// Does the same for each simulation that `next` returns, side by side. `take` is that of forked_runs::run_all.
+  void run_works(const std::function<forked_runs::work()>& next, const std::function<bool(forked_runs::result)>& take);
+
 private:
   void limit_steps() const;
   trial simulate(const nlohmann::json& document);

@@ -1,0 +1,167 @@
+#include "hanse/lab/figures/curves.hpp"
+
+#include "hanse/lab/figures/cells.hpp"
+#include "hanse/lab/figures/plots.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace hanse::app {
+namespace {
+
+constexpr std::size_t curve_steps_in_table = 4; // with more, the rows of other figures scroll away
+
+bool is_same_curve(const measured_curve& a, const measured_curve& b) {
+  return a.style.name == b.style.name && a.along == b.along;
+}
+
+/// Returns one example of each figure that any variant has.
+std::vector<const measured_curve*> distinct_curves(const comparison& c) {
+  std::vector<const measured_curve*> all;
+  for (const auto& variant : c.variants)
+    for (const auto& run : variant.runs)
+      for (const auto& curve : run.curves)
+        if (std::ranges::none_of(all, [&](const auto* known) { return is_same_curve(*known, curve); }))
+          all.push_back(&curve);
+  return all;
+}
+
+/// One figure in the runs of one variant.
+class variant_curves {
+public:
+  variant_curves(const compared_variant& variant, const measured_curve& example) {
+    for (const auto& run : variant.runs) {
+      const auto found =
+          std::ranges::find_if(run.curves, [&](const auto& curve) { return is_same_curve(curve, example); });
+      curves_.push_back(found == run.curves.end() ? nullptr : &*found);
+      if (!curves_.back()) continue;
+      for (const auto& point : found->values) points.insert(point.first);
+    }
+  }
+
+  std::set<double> points; ///< at which any run has a value
+
+  /// These return one value for each seed, which is not a number if that run has none.
+  std::vector<double> values_at(double at) const { return collect(&measured_curve::values, at, true); }
+  std::vector<double> theories_at(double at) const { return collect(&measured_curve::theory, at, false); }
+
+  std::ptrdiff_t seeds_at(double at) const {
+    return std::ranges::count_if(values_at(at), [](double value) { return !std::isnan(value); });
+  }
+
+private:
+  std::vector<double> collect(std::map<double, double> measured_curve::*member, double at, bool may_be_zero) const {
+    std::vector<double> all;
+    for (const auto* curve : curves_) {
+      all.push_back(curve && may_be_zero && curve->is_zero_elsewhere ? 0 : NAN);
+      if (curve && (curve->*member).contains(at)) all.back() = (curve->*member).at(at);
+    }
+    return all;
+  }
+
+  std::vector<const measured_curve*> curves_; ///< by seed; null for a run without the figure
+};
+
+/// Returns the first point, the last one, and a few at equal steps between them.
+std::set<double> points_for_table(const std::vector<variant_curves>& variants) {
+  std::set<double> all, chosen;
+  for (const auto& v : variants) all.insert(v.points.begin(), v.points.end());
+  const auto step = std::max<std::size_t>(1, (all.size() + curve_steps_in_table - 2) / curve_steps_in_table);
+  std::size_t index = 0;
+  for (const auto at : all)
+    if (index++ % step == 0 || index == all.size()) chosen.insert(at);
+  return chosen;
+}
+
+/// Draws a theory only once if it is the same in all variants.
+plot_panel panel_of_curve(const comparison& c, const measured_curve& example) {
+  plot_panel panel{
+      example.style.name, {}, example.style.unit, example.style.log.starts_with('x'), example.style.log.ends_with('y'),
+      example.along};
+  std::vector<plot_line> theories;
+  for (const auto& variant : c.variants) {
+    const variant_curves runs{variant, example};
+    plot_line measured{c.variants.size() > 1 ? variant.name : "measured", {}}, theory{"theory " + variant.name, {}};
+    for (const auto at : runs.points) {
+      const auto e = estimate_mean(runs.values_at(at));
+      measured.points.emplace_back(at, e.mean);
+      measured.margins.push_back(e.half);
+      if (const auto value = estimate_mean(runs.theories_at(at)).mean; !std::isnan(value))
+        theory.points.emplace_back(at, value);
+    }
+    panel.lines.push_back(std::move(measured));
+    if (!theory.points.empty()) theories.push_back(std::move(theory));
+  }
+  if (theories.size() == c.variants.size() &&
+      std::ranges::all_of(theories, [&](const plot_line& line) { return line.points == theories.front().points; })) {
+    theories.resize(1);
+    theories.front().name = "theory";
+  }
+  panel.lines.insert(panel.lines.end(), theories.begin(), theories.end());
+  return panel;
+}
+
+} // namespace
+
+std::vector<compared_row> curve_rows(const comparison& c) {
+  std::vector<compared_row> rows;
+  for (const auto* example : distinct_curves(c)) {
+    std::vector<variant_curves> variants;
+    for (const auto& variant : c.variants) variants.emplace_back(variant, *example);
+    for (const auto at : points_for_table(variants)) {
+      compared_row measured{example->style.name + '(' + precise_number(at) + ')'}, theory{theory_figure(measured.name)};
+      bool has_theory = false;
+      for (const auto& v : variants) {
+        measured.values.push_back(v.values_at(at));
+        has_theory |= !std::isnan(estimate_mean(theory.values.emplace_back(v.theories_at(at))).mean);
+      }
+      rows.push_back(std::move(measured));
+      if (has_theory) rows.push_back(std::move(theory));
+    }
+  }
+  return rows;
+}
+
+std::vector<std::string> curve_notes(const comparison& c) {
+  std::vector<std::string> notes;
+  for (const auto* example : distinct_curves(c)) {
+    const auto has_unequal_seeds = [&](const compared_variant& variant) {
+      const variant_curves runs{variant, *example};
+      return std::ranges::any_of(runs.points,
+                                 [&](double at) { return runs.seeds_at(at) != runs.seeds_at(*runs.points.begin()); });
+    };
+    if (std::ranges::any_of(c.variants, has_unequal_seeds))
+      notes.push_back("some means of the figure " + example->style.name +
+                      " have fewer seeds than others, because not every run has each " + printable(example->along) +
+                      R"(; see the column "seeds" of compare-along.csv)");
+  }
+  return notes;
+}
+
+std::map<std::string, std::string> curve_files(const comparison& c, const std::string& caption) {
+  const auto headings = parameter_headings(c, {"along", "at", "mean", "half_width", "seeds", "theory"});
+  auto means = "variant,figure,along,at,mean,half_width,seeds,theory" + headings + '\n';
+  auto values = "variant,seed,figure,along,at,value,theory" + headings + '\n';
+  plot p{.title = c.title, .x_name = "", .panels = {}, .caption = caption};
+  for (const auto* example : distinct_curves(c)) {
+    p.panels.push_back(panel_of_curve(c, *example));
+    for (const auto& variant : c.variants) {
+      const variant_curves runs{variant, *example};
+      const auto first = csv_text(variant.name) + ',', last = parameter_cells(c, variant) + '\n';
+      for (const auto at : runs.points) {
+        const auto point = example->style.name + ',' + csv_text(example->along) + ',' + precise_number(at) + ',';
+        const auto measured = runs.values_at(at), theories = runs.theories_at(at);
+        const auto e = estimate_mean(measured);
+        means += first + point + precise_number(e.mean) + ',' + precise_number(e.has_interval ? e.half : NAN) + ',' +
+                 std::to_string(runs.seeds_at(at)) + ',' + precise_number(estimate_mean(theories).mean) + last;
+        for (std::size_t i = 0; i < measured.size(); ++i)
+          values += first + std::to_string(variant.runs[i].seed) + ',' + point + precise_number(measured[i]) + ',' +
+                    precise_number(theories[i]) + last;
+      }
+    }
+  }
+  if (p.panels.empty()) return {};
+  return {{"compare-along.csv", means}, {"compare-along-runs.csv", values}, {"compare-along.svg", to_svg(p)}};
+}
+
+} // namespace hanse::app
