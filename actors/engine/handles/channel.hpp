@@ -89,6 +89,10 @@ public:
   /// The connection that carries its messages, if any. Once it has one, that never changes.
   virtual connection* connected() const noexcept { return nullptr; }
 
+  /// Whether it waits for a peer to tell it the way to the receiver. That wait needs no time limit of its own, because
+  /// the connection with that peer ends if it makes no progress.
+  virtual bool awaits_way() const noexcept { return false; }
+
   /// Returns the error of a receiver as the users of this channel expect it.
   virtual caf::error translate(remote_actor& /* to */, caf::error why, request_outcome) const { return why; }
 

@@ -496,6 +496,10 @@ handle_table::handles handle_table::select(const identity& at, Predicate is_sele
   return selected;
 }
 
+bool handle_table::awaits_way_to(const identity& at) {
+  return !select(at, [](entry&, const auto& handle) { return as_remote(handle).own_channel().awaits_way(); }).empty();
+}
+
 void handle_table::down(const actor_address& address, const caf::error& reason, compat::host_type* host) {
   handles ending;
   {
@@ -514,7 +518,9 @@ void handle_table::gone(const std::vector<engine_gone>& ends, compat::host_type*
   for (const auto& end : ends) {
     watches_.erase(end.engine);
     // The connections have seen this report first. So this one is a later one, or goes through another node.
-    if (context_.channels->connection_to(end.engine)) {
+    // The router knows only the direct link, so a peer may still know another way.
+    if (context_.channels->connection_to(end.engine) ||
+        (end.why.code == errc::unreachable && awaits_way_to(end.engine))) {
       ending.emplace_back();
       continue;
     }
@@ -704,7 +710,7 @@ void handle_table::sweep_watches(time_ms now, sweep_result& swept) {
       w.unreached_since_ms = 0;
       continue;
     }
-    if (w.unreached_since_ms == 0) w.unreached_since_ms = now;
+    if (w.unreached_since_ms == 0 || awaits_way_to(at)) w.unreached_since_ms = now;
     compat::anon_send(router_, watch_engine_atom_v, at); // the router answers if it is reached
     const bool is_over = w.unreached_since_ms != 0 && now >= w.unreached_since_ms + unreached_after_ms;
     if (is_over && rules_.ends_at_loss) w.unreached_since_ms = 0; // a new handle gets its own time

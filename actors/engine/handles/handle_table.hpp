@@ -26,7 +26,8 @@ struct engine_gone;
 
 namespace hanse::internal {
 
-/// A monitored actor whose node was never reached is down after this time.
+/// A monitored actor whose node was never reached is down after this time. The wait for a peer that may know the way to
+/// the actor does not count.
 inline constexpr time_ms unreached_after_ms = 4000;
 inline constexpr std::size_t references_per_message_max = 4096;
 
@@ -205,6 +206,7 @@ private:
   watch& watch_of(const identity& at);
   template <class Predicate>
   handles select(const identity& at, Predicate is_selected);
+  bool awaits_way_to(const identity& at);
   void tell(call_kind kind, const references_by_node& refs);
   bool drop_unused(entry& e, handles& dropped);
   void sweep_entries(time_ms now, sweep_result& swept);

@@ -109,6 +109,7 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
   std::vector<outgoing> lost;
   {
     const std::lock_guard guard{mutex_};
+    if (!has_ended_) logs_next_drop_ = ends_at_loss && reason == errc::unreachable && !channel_->connected();
     has_ended_ = true;
     for (auto i = pending_.begin(); why && i != pending_.end();) {
       const auto entry = i++;
@@ -253,12 +254,19 @@ void remote_actor::when(progress point, caf::strong_actor_ptr sender, std::funct
 
 bool remote_actor::drops_if_gone(outgoing& message, compat::host_type* host) {
   if (!is_gone() || message.number_in_stream != 0) return false; // a reader has to learn that its stream has ended
-  if (!message.request && !message.done)
+  if (!message.request && !message.done) {
+    note_dropped(message);
     return where.ref || ends_at_loss || message.kind != call_kind::call; // only an engine can come back
+  }
   // A handle for which the table was full has ended at once, although its receiver may be well.
   const auto why = exit_reason();
   fail(std::move(message), why == errc::table_full ? why : caf::make_error(caf::sec::request_receiver_down), host);
   return true;
+}
+
+void remote_actor::note_dropped(const outgoing& message) {
+  if (message.kind == call_kind::call && logs_next_drop_.exchange(false))
+    context_->warn("message_lost", where.at, "the handle is down, because its node could not be reached");
 }
 
 expected<bytes> remote_actor::encode_arguments(const outgoing& message) {
@@ -483,6 +491,7 @@ void remote_actor::fail(outgoing message, caf::error why, compat::host_type* hos
   const bool is_call = message.kind == call_kind::call;
   if (!is_call && (why == errc::engine_down || why == errc::cancelled)) return; // it has ended anyway
   if (ends_at_loss && is_call && where.at && outcome != request_outcome::failed) report_loss(why, host);
+  if (is_call) logs_next_drop_ = false; // this loss is reported below
   const bool is_refused_exit = message.kind == call_kind::exit && why == errc::permission_denied;
   if (message.sender && (options.reports_failures || is_refused_exit))
     compat::deliver(message.sender, handle(), caf::make_message_id(), caf::make_message(std::move(why)), host);

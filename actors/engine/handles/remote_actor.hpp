@@ -128,6 +128,10 @@ public:
   void take_answer(const answer& a, compat::host_type* host);
 
   void finish(pending&& request, const answer& a, compat::host_type* host);
+  /// Notes that a message without an outcome is dropped, because this handle has ended. If the handle has ended without
+  /// finding its way, the node logs the first such call, because the program need not have a monitor.
+  void note_dropped(const outgoing& message);
+
   /// The response to a request comes from `responder`. Null stands for this proxy.
   void fail(outgoing message, caf::error why, compat::host_type* host,
             request_outcome outcome = request_outcome::unhandled, caf::strong_actor_ptr responder = nullptr);
@@ -168,6 +172,7 @@ private:
   const std::shared_ptr<proxy_context> context_;
   std::unique_ptr<channel> channel_;
   std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
+  std::atomic<bool> logs_next_drop_{false}; ///< see `note_dropped`
   std::atomic<bool> is_probing_loss_ = false, hides_responders_ = false;
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals

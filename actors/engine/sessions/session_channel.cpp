@@ -113,8 +113,10 @@ void session_channel::send_later(remote_actor& to, outgoing message, compat::hos
     lock.unlock();
     if (!why)
       send_now(to, std::move(*held), later);
-    else if (!to.has_ended() || held->request || held->done) // after the first loss, the monitors have said it all
+    else if (!to.has_ended() || held->request || held->done)
       to.fail(std::move(*held), why, later);
+    else
+      to.note_dropped(*held);
   };
   auto first_step = [this, last_step = std::move(last_step)](compat::host_type* later) mutable {
     own_queue_.run_in_order(std::move(last_step), later);
@@ -147,9 +149,11 @@ bool session_channel::offer(const table_lock&, std::shared_ptr<session> found) {
 }
 
 void session_channel::seek(remote_actor& to, compat::host_type* host) {
+  bool is_first_search = false;
   {
     const auto lock = to.context().handles.lock();
     if (state_ != state::unknown) return;
+    is_first_search = !failure_;
     node_queue_->block();
     own_queue_.block();
     blocks_node_queue_ = true;
@@ -161,6 +165,7 @@ void session_channel::seek(remote_actor& to, compat::host_type* host) {
   if (to.where.ref && has_own_introducer()) asked = introducer_.lock();
   if (!asked) return probe(to, host);
   auto done = [this, &to, asked, alive = to.handle()](const answer& a, compat::host_type* later) {
+    awaits_way_ = false;
     const auto& [at, ref] = to.where;
     if (!a.fault && !a.body.empty() && ref) return decide(to, factory_.sessions.open(at, asked), later);
     if (!a.fault && !a.body.empty() && asked->has_signed(at)) return decide(to, asked, later);
@@ -170,7 +175,12 @@ void session_channel::seek(remote_actor& to, compat::host_type* host) {
     }
     probe(to, later);
   };
-  if (!asked->ask({.is = session_frame::kind::find, .to = to.where.at}, {}, std::move(done), host)) probe(to, host);
+  // A monitored handle seeks again after each failure. On a slow line, those searches would put off its `down` for
+  // ever.
+  awaits_way_ = is_first_search;
+  if (asked->ask({.is = session_frame::kind::find, .to = to.where.at}, {}, std::move(done), host)) return;
+  awaits_way_ = false;
+  probe(to, host);
 }
 
 /// Asks the receiver, through the router, whether a session can reach it. An empty answer says yes.

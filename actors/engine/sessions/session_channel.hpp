@@ -33,6 +33,7 @@ public:
 
   bool send(remote_actor& to, outgoing&& message, compat::host_type* host) override;
   session* connected() const noexcept override { return state_ == state::bound ? session_.get() : nullptr; }
+  bool awaits_way() const noexcept override { return awaits_way_; }
   caf::error translate(remote_actor& to, caf::error why, request_outcome outcome) const override;
   void receiver_has_called() noexcept override { posts_.receiver_has_called(); }
   void receiver_may_have_changed() noexcept override { posts_.receiver_may_have_changed(); }
@@ -66,6 +67,7 @@ private:
   const std::shared_ptr<hold_back_queue> node_queue_;
   hold_back_queue own_queue_;
   bool blocks_node_queue_ = false; ///< belongs to the thread that seeks
+  std::atomic<bool> awaits_way_{false};
 
   // The lock of the handle_table guards the steps away from `unknown`, and `failure_`.
   std::atomic<state> state_{state::unknown};

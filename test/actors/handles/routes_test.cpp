@@ -6,6 +6,12 @@
 namespace handles_test {
 namespace {
 
+/// Breaks the link between the workers at once, and lets no new one come up.
+void separate_workers(test::world& w) {
+  w.network().partition({"a"}, {"b"}, false, w.now_ms());
+  for (endpoint_id end = 1; end < 1000; ++end) w.network().reset(end, w.now_ms());
+}
+
 /// Each worker monitors the other one, whose handle it has from the hub.
 struct introduced_workers : crew {
   introduced_workers(std::uint64_t seed, bool can_dial) : crew{seed, {.adjust = share_secret}}, random{seed} {
@@ -24,11 +30,7 @@ struct introduced_workers : crew {
     sent = 1;
   }
 
-  /// Breaks the link between the workers at once, and lets no new one come up.
-  void separate() {
-    w.network().partition({"a"}, {"b"}, false, w.now_ms());
-    for (endpoint_id end = 1; end < 1000; ++end) w.network().reset(end, w.now_ms());
-  }
+  void separate() { separate_workers(w); }
 
   /// Lets the workers send to each other for about so long.
   void talk_for(time_ms duration) {
@@ -71,7 +73,187 @@ struct introduced_workers : crew {
   std::size_t sent = 0; ///< by each worker
 };
 
+/// Worker "a" gets a handle from the hub, and uses it for the first time.
+struct first_contact : crew {
+  using lines = std::vector<std::string>;
+
+  explicit first_contact(const std::shared_ptr<lines>& warnings = std::make_shared<lines>())
+      : crew{test::seed(),
+             {.adjust =
+                  [warnings](const std::string& name, node_options& options, node_tuning& tuning) {
+                    share_secret(name, options, tuning);
+                    options.log = log_level::warning;
+                    options.sink = [warnings](log_level, std::string_view event, const log_fields&) {
+                      warnings->emplace_back(event);
+                    };
+                  }}},
+        warnings(warnings) {}
+
+  /// Lets the workers find out that they cannot dial each other.
+  void separate() {
+    separate_workers(w);
+    w.run_for(10'000);
+  }
+
+  void introduce() {
+    in("a", [](hand& self) {
+      compat::request(&self, self.known["hub"], caf::infinite, caf::resolve_atom_v, std::string{"b"})
+          .then([&self](const caf::actor& got) { self.known["b"] = got; });
+    });
+    REQUIRE(w.run_until([this] { return at("a").known.contains("b"); }));
+  }
+
+  /// The hub passes on a handle of "b" after it has lost that worker.
+  void introduce_lost_worker() {
+    const auto kept = at("hub").known["b"];
+    w.crash("b");
+    REQUIRE(w.run_until([this] { return saw("hub from b", "down"); }));
+    at("hub").known["b"] = kept;
+    introduce();
+  }
+
+  /// The hub sends to "a" for about so long.
+  void download_for(std::int32_t seconds) {
+    w.network().set_path("hub", "a", {.latency_min = 20, .latency_max = 20, .bytes_per_second = 125'000});
+    in("hub", [seconds](hand& self) { self.put(self.known["a"], seconds * 125'000); });
+    w.run_for(300);
+  }
+
+  void send_ten(bool monitors) {
+    in("a", [monitors](hand& self) {
+      if (monitors) self.meet("b", self.known["b"]);
+      for (int i = 0; i < 10; ++i) self.put(self.known["b"], 100);
+    });
+  }
+
+  std::size_t arrived() { return (*seen)["b from a"].size(); }
+  auto losses_logged() const { return std::ranges::count(*warnings, "message_lost"); }
+
+  std::shared_ptr<lines> warnings;
+};
+
 } // namespace
+
+TEST_CASE("a first contact with an introduced worker waits behind a download from the hub") {
+  for (const bool monitors : {true, false})
+    for (const std::int32_t seconds : {6, 12, 50}) {
+      INFO("monitors ", monitors, ", seconds ", seconds);
+      first_contact c;
+      c.separate();
+      c.introduce();
+      c.download_for(seconds);
+      c.send_ten(monitors);
+      c.w.run_for(70'000);
+      CHECK(c.arrived() == 10);
+      CHECK_FALSE(c.saw("a from b", "down"));
+    }
+}
+
+TEST_CASE("a first contact with an introduced worker outlives the loss of a direct link during a download") {
+  first_contact c;
+  c.w.network().partition({"a"}, {"b"}, false, c.w.now_ms());
+  c.introduce();
+  c.download_for(50);
+  c.send_ten(true);
+  c.w.run_for(70'000);
+  CHECK(c.arrived() == 10);
+  CHECK_FALSE(c.saw("a from b", "down"));
+}
+
+TEST_CASE("a first contact with an engine waits behind a download if the hub forwards the session with its node") {
+  first_contact c;
+  c.separate();
+  c.introduce();
+  c.send_ten(false);
+  c.w.work_for("b");
+  const auto engine = c.hands["engine"] = c.w.actors().spawn<hand>("engine", c.seen);
+  const auto hosted = c.w["b"].host(caf::actor_cast<hand_actor>(engine));
+  REQUIRE(hosted);
+  c.w.run_for(2000);
+  c.at("a").known["b"] = caf::actor_cast<caf::actor>(*c.w["a"].connect<hand_actor>(*c.w["b"].address_of(hosted->id)));
+  c.download_for(12);
+  c.send_ten(true);
+  c.w.run_for(30'000);
+  CHECK((*c.seen)["engine from a"].size() == 10);
+  CHECK_FALSE(c.saw("a from b", "down"));
+}
+
+TEST_CASE("a first contact with an introduced worker outlives a pause of the hub") {
+  first_contact c;
+  c.separate();
+  c.introduce();
+  c.w.pause("hub", true);
+  c.send_ten(true);
+  c.w.run_for(10'000);
+  c.w.pause("hub", false);
+  c.w.run_for(10'000);
+  CHECK(c.arrived() == 10);
+  CHECK_FALSE(c.saw("a from b", "down"));
+}
+
+TEST_CASE("the handle of an introduced worker still works after it has been idle") {
+  first_contact c;
+  c.separate();
+  c.introduce();
+  c.w.run_for(100'000);
+  c.send_ten(true);
+  c.w.run_for(10'000);
+  CHECK(c.arrived() == 10);
+}
+
+TEST_CASE("an introduced worker that is gone is reported after four seconds, or as soon after a download") {
+  for (const std::int32_t seconds : {0, 12}) {
+    CAPTURE(seconds);
+    first_contact c;
+    c.separate();
+    c.introduce_lost_worker();
+    c.download_for(seconds);
+    c.send_ten(true);
+    const time_ms limit_ms = seconds == 0 ? 5000 : 18'000;
+    CHECK(c.w.run_until([&c] { return c.saw("a from b", "down"); }, limit_ms));
+  }
+}
+
+TEST_CASE("an introduced worker that is gone is reported although each answer of the hub takes seconds") {
+  first_contact c;
+  c.separate();
+  c.introduce_lost_worker();
+  c.w.network().set_path("hub", "a", {.latency_min = 2500, .latency_max = 2500});
+  c.in("a", [](hand& self) { self.meet("b", self.known["b"]); });
+  CHECK(c.w.run_until([&c] { return c.saw("a from b", "down"); }, 10'000));
+}
+
+TEST_CASE("messages that have waited for a first contact are not lost without a line in the log") {
+  for (const bool monitors : {true, false}) {
+    CAPTURE(monitors);
+    first_contact c;
+    c.separate();
+    c.introduce();
+    c.download_for(12);
+    c.send_ten(monitors);
+    c.w.run_for(6000);
+    c.w.crash("hub");
+    c.w.run_for(120'000);
+    CHECK(c.arrived() == 0);
+    CHECK(c.saw("a from b", "down") == monitors);
+    CHECK(c.losses_logged() == 1);
+  }
+}
+
+TEST_CASE("a handle whose node was never reached logs the first message that it drops") {
+  for (const time_ms idle_ms : {0, 10'000}) {
+    CAPTURE(idle_ms);
+    first_contact c;
+    c.separate();
+    c.introduce_lost_worker();
+    c.w.run_for(idle_ms);
+    c.send_ten(false);
+    c.w.run_for(60'000);
+    c.send_ten(false);
+    c.w.run_for(60'000);
+    CHECK(c.losses_logged() == 1);
+  }
+}
 
 TEST_CASE("workers that can dial each other lose nothing when the hub that has introduced them ends") {
   for (std::uint64_t seed = test::seed(); seed < test::seed() + 8; ++seed) {
