@@ -425,7 +425,9 @@ expected<identity> node::add(std::string_view ticket) {
 
 expected<std::string> node::address_of(const identity& engine) const {
   const auto& addresses = advert().addresses;
-  if (addresses.empty()) return error{errc::not_found, "this node has no address that others could dial"};
+  if (addresses.empty())
+    return error{errc::not_found, "this node has no address that others could dial; give it one with the option "
+                                  "--hanse.listen or with node_options::listen"};
   return to_text(engine_address{engine, id(), internal::address_for_strangers(addresses)});
 }
 

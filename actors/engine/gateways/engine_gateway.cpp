@@ -377,7 +377,9 @@ void engine_gateway::take_supervision(const addressing& to, byte_view payload, c
     // CAF names the receiver as the source of an anonymous exit. That of a stranger must not look local.
     const bool is_anonymous = to.is_anonymous || (!sender.where.at && sender.node() == to.receiver->node());
     const auto source = is_anonymous ? to.receiver->address() : sender.address();
-    compat::deliver(to.receiver, nullptr, caf::make_message_id(),
+    // With hanse::remoting, programs take a message without a sender for one of their own.
+    const bool names_sender = !is_anonymous && context_->channels->accepts_connections();
+    compat::deliver(to.receiver, names_sender ? to.sender : nullptr, caf::make_message_id(),
                     caf::make_message(caf::exit_msg{source, decode_error(payload)}), host);
   }
 }

@@ -261,4 +261,41 @@ TEST_CASE("a stranger's message looks neither anonymous, nor local, nor like tha
   }
 }
 
+TEST_CASE("a node that has only published a port names the option that gives its engines an address") {
+  caf::actor_system_config config;
+  config.load<remoting>().set("hanse.own-peers", std::vector<std::string>{"secret:known to the whole crew"});
+  caf::actor_system system{config};
+  REQUIRE(middleman(system).open(0, "127.0.0.1"));
+  const auto* own = *middleman(system).own_node();
+  const auto address = own->address_of(own->id());
+  REQUIRE(!address);
+  CHECK(address.error().detail.find("--hanse.listen") != std::string::npos);
+}
+
+TEST_CASE("a stranger's exit message to an ordinary actor has a sender that is not local") {
+  process server, stranger{false};
+  const auto guarded = server.spawned.emplace_back(
+      server.system.spawn([log = caf::actor{server.self}](caf::event_based_actor* self) -> caf::behavior {
+        self->set_exit_handler([self, log](const caf::exit_msg& exit) {
+          compat::anon_send(log, self->current_sender(), to_string(exit.source.node()), true);
+        });
+        return {[](caf::ping_atom) {}};
+      }));
+  const auto there = stranger.get<caf::actor>(stranger.connect(server.host(server.new_door(guarded))));
+  const auto check_next_exit = [&server] {
+    const auto got = server.next_knock();
+    CHECK((got.sender && got.sender->node() != server.system.node()));
+    CHECK(got.caller != to_string(server.system.node()));
+  };
+  caf::anon_send_exit(there, caf::exit_reason::user_shutdown);
+  check_next_exit();
+  stranger.self->send_exit(there, caf::exit_reason::user_shutdown);
+  check_next_exit();
+  stranger.system.spawn([there](caf::event_based_actor* self) {
+    self->link_to(there);
+    self->quit(caf::exit_reason::user_shutdown);
+  });
+  check_next_exit();
+}
+
 } // namespace handles_test
