@@ -4,12 +4,13 @@
 #include <hanse/actors/plugin.hpp>
 
 CAF_BEGIN_TYPE_ID_BLOCK(averaging_types, caf::first_custom_type_id + 5200)
+CAF_ADD_ATOM(averaging_types, averaging, start_atom)
 CAF_ADD_ATOM(averaging_types, averaging, exchange_atom)
 CAF_END_TYPE_ID_BLOCK(averaging_types)
 
 namespace averaging {
 
-using averager_actor = caf::typed_actor<caf::result<double>(exchange_atom, double)>;
+using averager_actor = caf::typed_actor<caf::result<void>(start_atom), caf::result<double>(exchange_atom, double)>;
 
 } // namespace averaging
 
@@ -36,18 +37,16 @@ struct averager {
         value(static_cast<double>(this->context.random().below(1'000'000)) / 1e6) {}
 
   averager_actor::behavior_type make_behavior() {
-    begin_cycle_at(cycle_ms - context.now_ms() % cycle_ms);
-    return {[this](exchange_atom, double theirs) { return std::exchange(value, (value + theirs) / 2); }};
+    return {[this](start_atom) { begin_cycle(); },
+            [this](exchange_atom, double theirs) { return std::exchange(value, (value + theirs) / 2); }};
   }
 
   /// All nodes begin a cycle at the same instant, and each has its exchange at a random time within the cycle.
-  void begin_cycle_at(std::uint64_t delay_ms) {
-    self->run_delayed(std::chrono::milliseconds{delay_ms}, [this] {
-      if (cycle % settings.report_every == 0) context.event("estimate", {{"cycle", cycle}, {"value", value}});
-      if (cycle++ == settings.cycles) return context.event("done");
-      self->run_delayed(std::chrono::milliseconds{context.random().below(cycle_ms * 9 / 10)}, [this] { exchange(); });
-      begin_cycle_at(cycle_ms);
-    });
+  void begin_cycle() {
+    if (cycle % settings.report_every == 0) context.event("estimate", {{"cycle", cycle}, {"value", value}});
+    if (cycle++ == settings.cycles) return context.event("done");
+    self->run_delayed(std::chrono::milliseconds{context.random().below(cycle_ms * 9 / 10)}, [this] { exchange(); });
+    self->run_delayed(std::chrono::milliseconds{cycle_ms}, [this] { begin_cycle(); });
   }
 
   void exchange() {

@@ -79,6 +79,7 @@ struct state {
 
   void obey(const std::string& order) {
     if (order == "throw") throw std::runtime_error{"as ordered"};
+    if (order == "go") return context.event("going");
     if (order == "quit") return self->quit();
     if (order == "discover") return static_cast<void>(context.discover(self, "chatter/1", [](const auto&) {}));
     const auto other = caf::actor_cast<caf::strong_actor_ptr>(*context.peer<chatter_actor>(order));

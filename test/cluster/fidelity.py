@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Engines behave alike with and without their nodes. Usage: fidelity.py HANSE CHATTER.so AVERAGING.so"""
+import collections
 import csv
 import json
 import math
@@ -39,7 +40,8 @@ class Differential(Case):
     REPEAT = 8
     FAULTS = [{"do": "loss", "permille": 200}, {"do": "reorder", "permille": 300, "length_ms": 200},
               {"do": "crash", "per_minute": 20, "length_ms": [300, 1500]}, {"do": "pause", "per_minute": 20, "length_ms": [300, 1500]},
-              {"do": "partition", "at_ms": [2000], "length_ms": 1500}, {"do": "clog", "per_minute": 120, "length_ms": [300, 1500]}]
+              {"do": "partition", "at_ms": [2000], "length_ms": 1500}, {"do": "clog", "per_minute": 120, "length_ms": [300, 1500]},
+              {"do": "churn", "session_ms": 20_000, "length_ms": [300, 1500]}]
 
     def draws_a_protocol_and_faults_whose_figures_agree_within_their_confidence(self, draw):
         parameters = {"period_ms": draw.choice([300, 500]), "hops": draw.choice([0, 0, 1, 3]), "reliable": draw.random() < 0.3}
@@ -51,7 +53,7 @@ class Differential(Case):
         figures.append({"name": "took_ms", "event": "heard", "field": "took_ms", "take": "p50"})
         links = [{"latency_ms": draw.choice([[5, 15], [20, 80]]), "loss_permille": draw.choice([0, 20])}]
         scenario = chatters(10, wait(6), parameters=parameters, links=links, faults=[fault], duration_ms=5000,
-                            steps_begin="with_faults", figures=figures, fidelity="nodes")
+                            steps_begin="with_faults", figures=figures)
         Path("s.json").write_text(json.dumps(scenario))
         self.call(HANSE, "sim", "compare", "s.json", "--vary", "fidelity=nodes,engines", "--repeat", str(self.REPEAT))
         runs = list(csv.DictReader(Path("compare-runs.csv").read_text().splitlines()))
@@ -104,7 +106,95 @@ class Alike(Simulation):
         self.assertEqual({event["fields"]["took_ms"] for event in self.events(scenario, "engines") if event["event"] == "heard"}, {"75"})
 
 
+class Starts(Simulation):
+    GO = {"do": "start_engines", "engine": "e", "protocol": "chatter/1.0", "body": ["go"]}
+
+    def times(self, scenario, fidelity, name="going"):
+        """Returns the times of an event in milliseconds, by node."""
+        times = collections.defaultdict(list)
+        for event in self.events(scenario, fidelity):
+            if event["event"] == name:
+                times[event["node"]].append(event["at_us"] / 1000)
+        return times
+
+    def with_late_nodes(self, *steps, **keys):
+        scenario = chatters(3, *steps, **keys)
+        scenario["nodes"].append({**scenario["nodes"][0], "name": "late"})
+        scenario["nodes"][0]["engines"][0]["peers"] = "${peers:*/e}"
+        return scenario
+
+    def test_all_engines_start_at_one_instant(self):
+        for fidelity, count in ("nodes", 300), ("engines", 3000):
+            times = self.times(chatters(count, self.GO), fidelity)
+            self.assertEqual(list(times.values()), count * [times["node1"][:1]])
+
+    def test_an_engine_that_refuses_its_start_fails_the_step(self):
+        for fidelity in FIDELITIES:
+            self.events(chatters(2, {**self.GO, "body": [1.5]}), fidelity, status=1)
+            self.assertIn("cannot start node", self.report["said"])
+
+    def test_a_node_that_returns_starts_its_engine_again(self):
+        scenario = chatters(3, {"do": "kill", "node": "node3"}, self.GO, wait(2), {"do": "restart", "node": "node3"},
+                            faults=[{"do": "crash", "from": "node2", "at_ms": [500], "length_ms": 500}])
+        for fidelity in FIDELITIES:
+            self.assertEqual({node: len(times) for node, times in self.times(scenario, fidelity).items()}, {"node1": 1, "node2": 2, "node3": 1})
+        self.assertEqual(sorted(event["node"] for event in self.events_of_processes(scenario) if event["event"] == "going"),
+                         ["node1", "node2", "node2", "node3"])
+
+    def events_of_processes(self, scenario):
+        self.run_scenario("cluster", {**scenario, "links": [], "network": "loopback"}, "--record", "run.json")
+        return json.loads(Path("run.json").read_text())["events"]
+
+    def test_late_nodes_do_not_run_before_their_step_and_are_reached_after_it(self):
+        scenario = self.with_late_nodes(self.GO, wait(1), {"do": "start_nodes", "node": "late", "over_ms": 2000},
+                                        order("late2", "go"), order("node3", "go", **{"from": "late3"}))
+        for fidelity, keys in ("nodes", {}), ("nodes", {"contacts": 2}), ("engines", {}):
+            times = self.times({**scenario, **keys}, fidelity, "started")
+            late = {times[f"late{i}"][0] - times["node1"][0] for i in (1, 2, 3)}
+            self.assertTrue(len(late) == 3 and all(900 < ms < 3300 for ms in late), times)
+        going = collections.Counter(event["node"] for event in self.events_of_processes(scenario) if event["event"] == "going")
+        self.assertEqual(going, {"node1": 1, "node2": 1, "node3": 2, "late1": 1, "late2": 2, "late3": 1})
+
+    def test_sessions_under_churn_have_their_distribution(self):
+        mean = 2000
+        for keys, survival in (({}, lambda ms: math.exp(-ms / mean)),
+                               ({"distribution": "weibull", "shape_permille": 500}, lambda ms: math.exp(-math.sqrt(2 * ms / mean))),
+                               ({"distribution": "pareto", "shape_permille": 2000}, lambda ms: min(1, (mean / 2 / ms) ** 2))):
+            churn = {"do": "churn", "session_ms": mean, "length_ms": 10_000, **keys}
+            times = self.times(chatters(2000, self.GO, wait(15), faults=[churn], duration_ms=5000), "engines", "started")
+            begin = max(starts[0] for starts in times.values())
+            sessions = [starts[1] - begin - 10_060 if starts[1:] else math.inf for starts in times.values()]
+            for ms in 500, 1500, 4000:
+                self.assertAlmostEqual(sum(session > ms for session in sessions) / 2000, survival(ms), delta=0.04, msg=keys)
+
+    def test_wrong_churn_and_wrong_late_nodes_are_refused(self):
+        for text, keys in {'expected "session_ms"': {}, "sessions need a mean": {"session_ms": 9, "distribution": "pareto"},
+                           "has a shape": {"session_ms": 9, "shape_permille": 500}}.items():
+            self.refused(text, chatters(2, wait(1), faults=[{"do": "churn", **keys}]))
+        join = {"do": "start_nodes", "node": "late"}
+        self.refused("late1 can join only once", self.with_late_nodes(join, join))
+        self.refused("need all nodes from the start", self.with_late_nodes(join, domain={}))
+
+
 class WithoutNodes(Simulation):
+    def test_tables_and_plots_state_the_fidelity(self):
+        Path("s.json").write_text(json.dumps(chatters(3, wait(1), figures=[{"name": "started", "event": "started"}])))
+        for fidelity in FIDELITIES:
+            said = self.call(HANSE, "sim", "compare", "s.json", "--repeat", "2", "--fidelity", fidelity)
+            self.assertIn(f"simulator, fidelity {fidelity};", Path("compare.svg").read_text())
+        self.assertIn("simulator, fidelity engines", said)
+        self.assertEqual({run["fidelity"] for run in csv.DictReader(Path("compare-runs.csv").read_text().splitlines())}, {"engines"})
+
+    def test_a_search_adds_only_faults_that_need_no_nodes_and_its_failure_repeats(self):
+        heard = {"do": "check_events", "event": "heard", "same": ["engine"]}
+        scenario = chatters(3, wait(3), heard, parameters={"period_ms": 200})
+        Path("s.json").write_text(json.dumps(scenario))
+        self.call(HANSE, "sim", "search", "s.json", "--fidelity", "engines", "--seeds", "60")
+        Path("s.json").write_text(json.dumps({**scenario, "steps": [wait(3), {**heard, "same": ["took_ms"]}]}))
+        self.call(HANSE, "sim", "search", "s.json", "--fidelity", "engines", "--seeds", "60", status=1)
+        [failure] = Path().glob("sim-failure-*.json")
+        self.assertIn("fidelity engines", self.call(HANSE, "sim", "run", failure, status=1))
+
     def test_a_seed_repeats_and_the_report_states_the_fidelity(self):
         scenario = chatters(20, wait(3), parameters={"period_ms": 200}, links=[{"latency_ms": [1, 50]}], duration_ms=3000,
                             faults=[{"do": "crash", "per_minute": 60}, {"do": "loss", "permille": 100}], steps_begin="with_faults")

@@ -143,8 +143,10 @@ std::string unit_of_figure(std::string_view name) {
   return counted == "ms" ? counted : counted + (is_rate ? " / s" : " / run");
 }
 
-/// Returns the name of a parameter, and the unit with which that name ends.
-std::string axis_name_of(const std::string& parameter) {
+/// Returns the name of a parameter, and the unit with which that name ends. A variable goes by its own name.
+std::string axis_name_of(std::string parameter) {
+  if (constexpr std::string_view variables = "set."; parameter.starts_with(variables))
+    parameter.erase(0, variables.size());
   for (const std::string unit : {"us", "ms", "s", "bytes"})
     if (parameter.ends_with('_' + unit)) return parameter + " (" + unit + ')';
   return parameter;
@@ -189,6 +191,18 @@ std::vector<plot_line> dots_of(const comparison& c, const std::string& figure) {
   return lines;
 }
 
+/// Returns one line without a name if the lines agree wherever they have the same x, and each has such an x.
+std::vector<plot_line> merged_if_equal(std::vector<plot_line> lines) {
+  std::map<double, double> points;
+  for (const auto& line : lines) {
+    const auto before = points.size();
+    for (const auto& [x, y] : line.points)
+      if (points.try_emplace(x, y).first->second != y) return lines;
+    if (before > 0 && points.size() == before + line.points.size()) return lines;
+  }
+  return {{"", {points.begin(), points.end()}}};
+}
+
 std::string plot_of_figures(const comparison& c) {
   const auto* x = x_parameter_of(c);
   plot p{.title = c.title, .x_name = x ? axis_name_of(x->name) : "", .panels = {}, .caption = caption_of(c)};
@@ -205,7 +219,7 @@ std::string plot_of_figures(const comparison& c) {
     for (auto& line : panel.lines)
       if (line.name.empty() && names.size() > declared.size()) line.name = "measured";
     if (std::ranges::count(names, theory_figure(style.name)) == 0) continue;
-    for (auto& line : lines_of(theory_figure(style.name)))
+    for (auto& line : x ? merged_if_equal(lines_of(theory_figure(style.name))) : lines_of(theory_figure(style.name)))
       panel.lines.push_back({"theory" + (x && !line.name.empty() ? ' ' + line.name : ""), std::move(line.points)});
   }
   if (declared.empty())

@@ -41,6 +41,7 @@ struct measured_run {
   std::vector<std::string> notes = {};     ///< those of the run's report
   std::vector<figure_style> declared = {}; ///< the figures of its scenario that have one value, in their order
   std::vector<measured_curve> curves = {}; ///< the others
+  std::string fidelity = {};               ///< empty with processes, and if the run has died
 };
 
 /// Computes the figures of a run with steps, from the beginning of its work to its end.

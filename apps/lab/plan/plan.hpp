@@ -155,6 +155,13 @@ constexpr bool needs_simulator(action_kind k) noexcept {
          k == action_kind::restore || hits_engines(k);
 }
 
+/// Returns whether a simulation with fidelity_level::engines can perform this kind of fault.
+constexpr bool works_without_nodes(action_kind k) noexcept {
+  using enum action_kind;
+  return k == loss || k == reorder || k == clog || k == block || k == pause || k == clock_jump || k == crash ||
+         k == clock_drift;
+}
+
 /// The name of the engine that shows whether a node still answers. No fault of engines hits it.
 inline constexpr std::string_view spared_engine = "hanse-idle";
 

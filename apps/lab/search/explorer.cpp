@@ -26,6 +26,7 @@ bool has_liars(const scenario& s) {
 explorer::explorer(scenario s, std::uint64_t first_seed, search_setup known)
     : scenario_(std::move(s)), first_seed_(first_seed), known_(std::move(known)), random_(first_seed) {
   storms_.learn(known_.coverage);
+  known_.has_engine_messages &= scenario_.fidelity == fidelity_level::nodes; // an adversary sits at the routers
 }
 
 std::optional<attempt> explorer::next() {
@@ -37,9 +38,11 @@ std::optional<attempt> explorer::next() {
   const auto seed = first_seed_ + attempts_;
   // No feature shows whether a lie was believed, so faulty replicas gain less from varied runs.
   const auto varied_every = has_liars(scenario_) ? 4U : 3U;
-  if (++attempts_ % varied_every != 0 || places_.empty()) return attempt{seed, fresh_faults(seed)};
-  const auto& from = rare_place();
-  return attempt{from.run->seed, {vary(from), {}}};
+  const auto* from = ++attempts_ % varied_every != 0 || places_.empty() ? nullptr : &rare_place();
+  auto next = from ? attempt{from->run->seed, {vary(*from), {}}} : attempt{seed, fresh_faults(seed)};
+  if (scenario_.fidelity == fidelity_level::engines)
+    std::erase_if(next.faults.schedule, [](const action& a) { return !works_without_nodes(a.what); });
+  return next;
 }
 
 fault_plan explorer::fresh_faults(std::uint64_t seed) {

@@ -111,7 +111,8 @@ step_action start_nodes(step_reader& r) {
   const milliseconds period{r.in.number("over_ms", 0, sim::duration_max_ms, 0)};
   if (!r.in.has("timeout_s")) r.step.timeout += period;
   if (const auto* s = r.names.scenario; s && (s->domain || !s->workload.empty()))
-    r.in.problem("do", R"("workload" and "domain" need all nodes from the start; "domain.enter_ms" lets them join late)");
+    r.in.problem("do",
+                 R"("workload" and "domain" need all nodes from the start; "domain.enter_ms" lets them join late)");
   const auto twice = std::ranges::find_if(nodes, [&](const auto& n) { return !r.names.late_nodes.insert(n).second; });
   if (twice != nodes.end()) r.in.problem("", *twice + R"( can join only once; the step "restart" starts it again)");
   return [=](step_work& w) -> step_result {

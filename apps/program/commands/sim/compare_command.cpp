@@ -141,7 +141,9 @@ expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) 
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
-  const auto unchanged = to_line(original.root());
+  auto root = original.root();
+  if (!a.fidelity.empty() && root.is_object()) root["fidelity"] = a.fidelity;
+  const auto unchanged = to_line(root);
   std::vector<scenario_variant> all;
   for (const auto& change : a.variants) {
     all.push_back({change, unchanged, variables, parameters_of(change)});
@@ -236,6 +238,7 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     run.figures["settled_ms"] = static_cast<double>(report->simulated->converged_ms);
   }
   if (has_figures) add_declared_figures(plan, report->history, run);
+  if (report->simulated) run.fidelity = to_string(plan.scenario.fidelity);
   run.kind = verdict.kind;
   run.problem = verdict.detail;
   std::ranges::copy_if(report->notes, std::back_inserter(run.notes), [&](const std::string& note) {
@@ -527,6 +530,7 @@ void add_compare_command(CLI::App& sim, command_context& context) {
   s->add_option("--vary", a->vary, "NAME=VALUE,VALUE…: a variant for each value of a variable or key of the scenario")
       ->allow_extra_args(false);
   s->add_option("--set", a->set, "NAME=VALUE: set a variable of the scenario in all variants")->allow_extra_args(false);
+  add_fidelity_option(*s, *a);
   s->add_option("--repeat,--seeds", a->seeds, "How many seeds to run")
       ->check(CLI::Range(1U, 100'000U))
       ->capture_default_str();

@@ -73,6 +73,14 @@ void add_undeclared_figures(compared_runs& runs) {
       if (!run.figures.empty()) run.figures.try_emplace(name, NAN);
 }
 
+/// Returns the fidelity of each variant, as a parameter. Its value is empty if no run of the variant has said it.
+compared_parameter fidelity_of(const json& record, const compared_runs& runs) {
+  compared_parameter fidelity{"fidelity", std::vector<std::string>(record.at("variants").size())};
+  for (const auto& [key, run] : runs)
+    if (key.second < fidelity.values.size() && !run.fidelity.empty()) fidelity.values[key.second] = run.fidelity;
+  return fidelity;
+}
+
 } // namespace
 
 json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
@@ -80,7 +88,7 @@ json stored_form_of(const measured_run& run, std::size_t variant, const json& re
             {"seed", run.seed},        {"problem", run.problem},
             {"figures", run.figures},  {"series", run.series},
             {"faults", json::array()}, {"verdict", verdict_form_of(run.kind).name},
-            {"notes", run.notes}};
+            {"notes", run.notes},      {"fidelity", run.fidelity}};
   for (const auto& f : run.faults)
     line["faults"].push_back(
         {{"kind", f.kind}, {"place", f.place}, {"from_us", f.from_us}, {"to_us", *f.to_us}, {"detail", f.detail}});
@@ -110,6 +118,7 @@ measured_run run_from_stored(const json& stored) {
                           f.at("detail").get<std::string>()});
   const auto as_in_release_0_6 = run.problem.empty() ? verdict_kind::passed : verdict_kind::failed;
   run.kind = stored.contains("verdict") ? verdict_in(stored) : as_in_release_0_6;
+  run.fidelity = stored.value("fidelity", "");
   run.notes = stored.value("notes", std::vector<std::string>{});
   for (const auto& style : stored.value("declared", json::array()))
     run.declared.push_back({field(style, "name"), field(style, "unit"), field(style, "log")});
@@ -147,7 +156,12 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   runs = with_silence_as_result(std::move(runs));
   add_undeclared_figures(runs);
   auto summary = judge_runs(scenario, record, runs);
-  const auto origin = field(record, "runner") + "; Hanse " + field(record, "version");
+  auto fidelity = fidelity_of(record, runs);
+  std::set<std::string> levels{fidelity.values.begin(), fidelity.values.end()};
+  levels.erase("");
+  const auto runner =
+      field(record, "runner") + (levels.empty() ? "" : ", fidelity " + joined({levels.begin(), levels.end()}, " and "));
+  const auto origin = runner + "; Hanse " + field(record, "version");
   comparison all{title_of(scenario, record), lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
                  record.at("interval_ms").get<std::uint32_t>()};
   for (std::size_t i = 0; i < record.at("variants").size(); ++i) all.variants.push_back({variant_name(record, i)});
@@ -155,6 +169,9 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
     all.parameters.push_back({p.at("name").get<std::string>(), p.at("values").get<std::vector<std::string>>()});
     all.parameters.back().values.resize(all.variants.size());
   }
+  // Scripts read the columns of earlier releases, which knew only whole nodes. So only other runs get this one.
+  if (levels.contains("engines") && std::ranges::count(all.parameters, fidelity.name, &compared_parameter::name) == 0)
+    all.parameters.push_back(std::move(fidelity));
   std::map<std::uint64_t, std::size_t> variants_by_seed;
   for (const auto& [key, run] : runs) ++variants_by_seed[key.first];
   for (auto& [key, run] : runs)
@@ -181,7 +198,8 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   summary["table"] = joined(all.table().lines(), "\n") +
                      (seeds > 1 ? "\n± is the 95 % confidence interval; * marks a significant difference\n"
                                 : "\nOne seed gives no confidence interval; use more with --repeat\n") +
-                     notes + "Written to " + out + ": " + joined(names) + '\n';
+                     (levels.contains("engines") ? "Measured in the " + runner + '\n' : "") + notes + "Written to " +
+                     out + ": " + joined(names) + '\n';
   return summary;
 }
 

@@ -475,13 +475,14 @@ private:
   bool has_judged_faults_ = false; ///< a run with faults has had a verdict
 };
 
-/// Returns the scenario with the variables of the command line in its "set". Precondition: it has been read once.
+/// Returns the scenario with the variables and the fidelity of the command line. Precondition: it has been read once.
 expected<json> document_with_variables(const search_arguments& a) {
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
   auto document = original.root();
   for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
+  if (!a.fidelity.empty()) document["fidelity"] = a.fidelity;
   return document;
 }
 
@@ -546,6 +547,7 @@ void add_search_command(CLI::App& sim, command_context& context) {
   auto a = std::make_shared<search_arguments>();
   s->add_option("SCENARIO.json", a->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
   s->add_option("--set", a->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
+  add_fidelity_option(*s, *a);
   s->add_option("--seeds", a->seeds,
                 "How many runs at most, in each shard; without any limit, 1000 and at least two minutes")
       ->check(CLI::Range(std::uint64_t{1}, seeds_of_a_shard));
