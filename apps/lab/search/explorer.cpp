@@ -26,7 +26,6 @@ bool has_liars(const scenario& s) {
 explorer::explorer(scenario s, std::uint64_t first_seed, search_setup known)
     : scenario_(std::move(s)), first_seed_(first_seed), known_(std::move(known)), random_(first_seed) {
   storms_.learn(known_.coverage);
-  known_.has_engine_messages &= scenario_.fidelity == fidelity_level::nodes; // an adversary sits at the routers
 }
 
 std::optional<attempt> explorer::next() {

@@ -63,7 +63,10 @@ private:
       network_.add_engine(*at, std::move(content.get_mutable_as<engine_entry>(1)));
     } else if (content.match_elements<add_service_atom, std::string, caf::strong_actor_ptr>() &&
                content.get_as<std::string>(1) == actors_protocol().name) {
-      network_.add_engine(*at, {.id = at->id, .gateway = content.get_as<caf::strong_actor_ptr>(2)});
+      engine_entry own;
+      own.id = at->id;
+      own.gateway = content.get_as<caf::strong_actor_ptr>(2);
+      network_.add_engine(*at, std::move(own));
     } else if (content.match_elements<stop_atom>()) {
       network_.go_down(*at);
     } else if (!content.match_elements<handle_sent_atom, identity>()) {
@@ -118,7 +121,10 @@ void direct_network::take_queue(station& from) {
   for (const auto& [delivery, result] : results) {
     const auto call = from.open.find(delivery.seq);
     if (call == from.open.end() || (call->second.wants_answer && result == errc::none)) continue;
-    const envelope request{.source = delivery.source, .id = delivery.seq, .kind = message_kind::ask};
+    envelope request;
+    request.source = delivery.source;
+    request.id = delivery.seq;
+    request.kind = message_kind::ask;
     auto outcome = result == errc::none ? reply_to(delivery.destination, request, {})
                                         : failure_of(delivery.destination, request, fault_of(result));
     send_outcome(from, delivery.seq, std::move(outcome.message));
@@ -311,7 +317,10 @@ void direct_network::arrive(station& from, station& to, flight& f) {
   show(sighting::kind::received, to, from, f);
   if (f.to) return deliver(from, to, f);
   if (f.end) return to.core->handles->gone({*f.end}, nullptr);
-  answer a{.token = f.of.token, .acknowledged = f.of.is_reliable, .id = f.message.in_reply_to};
+  answer a;
+  a.token = f.of.token;
+  a.acknowledged = f.of.is_reliable;
+  a.id = f.message.in_reply_to;
   a.from = f.message.source;
   a.node = from.id;
   if (f.message.kind == message_kind::fault) a.fault = *decode_fault(f.message.body.view());
@@ -335,7 +344,10 @@ void direct_network::deliver(station& from, station& to, flight& f) {
     m.kind = message_kind::ask; // so that a reliable one-way message can have a fault, too
     return send_outcome(to, m.id, refusal_of(m.destination, m, why).message);
   }
-  inbound in{.peer = from.id, .count = f.count, .needs_outcome = f.of.is_reliable};
+  inbound in;
+  in.peer = from.id;
+  in.count = f.count;
+  in.needs_outcome = f.of.is_reliable;
   if (f.has_deadline) in.deadline_ms = to.core->services->now_ms() + m.ttl_ms;
   if (f.of.is_reliable) {
     m.stream = stream_position{1, m.id, {}};
@@ -349,7 +361,9 @@ void direct_network::deliver(station& from, station& to, flight& f) {
 void direct_network::answer_later(caller who, time_ms at_ms, const error& why) {
   if (!who.reply_to) return;
   later(at_ms - std::min(at_ms, world_.now_ms()), [who = std::move(who), why] {
-    tell(who, why.code == errc::none ? answer{.token = who.token} : failed(who.token, fault_of(why)));
+    auto outcome = why.code == errc::none ? answer{} : failed(who.token, fault_of(why));
+    outcome.token = who.token;
+    tell(who, std::move(outcome));
   });
 }
 

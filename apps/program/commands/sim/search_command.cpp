@@ -233,9 +233,10 @@ private:
       document_.emplace("undone_turns", "fail");
     if (!t->has_hung) runs_.expect_time(own_seconds());
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
+    const bool allows_adversary = t->has_engine_messages && !plan_.has_bare_nodes; // it sits at the routers
     explorer_.emplace(plan_.scenario, a_.from_seed,
-                      sim::search_setup{events_, t->coverage, t->usual_handlers, t->has_engine_messages,
-                                        judges_progress, script(), has_programs(plan_)});
+                      sim::search_setup{events_, t->coverage, t->usual_handlers, allows_adversary, judges_progress,
+                                        script(), has_programs(plan_)});
     return true;
   }
 
