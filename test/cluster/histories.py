@@ -27,6 +27,45 @@ def under(fault, node, *steps):
     return {"nodes": NODES, "faults": [{"do": fault, "from": node, "at_ms": [450], "length_ms": 700}], "steps": steps}
 
 
+def jepsen_log(*events):
+    return "".join(f"INFO [2026-03-04 10:00:00,123] jepsen worker 0 - jepsen.{line}\n"
+                   for line in ("core Relative time begins now", *(f"util {event}" for event in events)))
+
+
+def jepsen_maps(*events, index=True):
+    words = (event.split(maxsplit=3) for event in events)
+    return "".join(f"{{{f':index {i} ' if index else ''}:process {p} :type {t} :f {f} :value {v}}}\n" for i, (p, t, f, v) in enumerate(words))
+
+
+def write_and_read(written, read):
+    return "0 :invoke :read nil", "0 :ok :read nil", f"0 :invoke :write {written}", f"0 :ok :write {written}", "0 :invoke :read nil", f"0 :ok :read {read}"
+
+
+class JepsenFiles(Case):
+    def check(self, text, *options, status):
+        Path("h").write_text(text)
+        return self.call(HANSE, "sim", "check", "h", "--model", "register", *options, status=status)
+
+    def test_each_test_of_a_file_begins_with_a_new_database(self):
+        good, bad = (*write_and_read(3, 3), "1 :invoke :write 4"), write_and_read(3, 4)
+        for form in jepsen_log, jepsen_maps, lambda *events: f"[{jepsen_maps(*events, index=False)}]":
+            self.assertIn("test 2 of 2: linearizable: 4 calls", self.check(form(*good) + form(*good), status=0))
+            self.assertIn("test 2 of 3: not linearizable", self.check(form(*good) + form(*bad) + form(*good), status=1))
+        self.assertIn("has 2 tests", self.check(jepsen_log(*good) * 2, "--jepsen", "out.edn", status=2))
+
+    def test_a_test_without_an_answer_neither_passes_nor_hides_a_later_failure(self):
+        for read, verdict in (3, "inconclusive"), (4, "not linearizable"):
+            Path("h").write_text(jepsen_log("0 :invoke :read nil") + jepsen_log(*write_and_read(3, read)))
+            result = json.loads(self.call(HANSE, "--json", "sim", "check", "h", "--model", "register", status=1))
+            self.assertEqual((result["verdict"], len(result["tests"])), (verdict, 2))
+
+    def test_equal_values_may_be_spelt_differently(self):
+        for written, read in ("3", "3N"), ("-3N", "-3"), ("30", "30.0M"), ("1.5M", "1.50M"), ("#{1 2N}", "#{2 1}"), ("{1 2, 3 4}", "{3 4, 1 2}"), ("##Inf", "##Inf"):
+            self.check(jepsen_log(*write_and_read(written, read)), status=0)
+        for written, read in ("3", "4N"), ("3", "30M"), ("[1 2]", "[2 1]"), ('"3"', '"3N"'), ("{1 2}", "{2 1}"):
+            self.assertIn("not linearizable", self.check(jepsen_log(*write_and_read(written, read)), status=1))
+
+
 class Histories(Case):
     def test_calls_that_a_pause_delays_are_of_unknown_outcome_and_linearizable(self):
         report = self.run_scenario("sim", under("pause", "server", load(), {**CHECK, "jepsen": "h.edn"}))

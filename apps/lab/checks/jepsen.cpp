@@ -1,10 +1,13 @@
 #include "hanse/lab/checks/jepsen.hpp"
 
+#include "hanse/lab/checks/internal/jepsen_tests.hpp"
+
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <span>
 #include <tuple>
+#include <utility>
 
 namespace hanse::sim {
 
@@ -40,6 +43,17 @@ std::size_t quoted_length(std::string_view text) {
   return text.npos;
 }
 
+/// Returns one spelling for equal numbers. A database's driver may return the BigInt 3N or the BigDecimal 3.00M for 3.
+std::string plain_edn_number(std::string word) {
+  if (word.front() == '+') word.erase(0, 1);
+  const bool is_decimal = word.back() == 'M';
+  if (is_decimal || word.back() == 'N') word.pop_back();
+  if (!is_decimal || word.find('.') == word.npos || word.find_first_of("eE") != word.npos) return word;
+  word.erase(word.find_last_not_of('0') + 1);
+  if (word.back() == '.') word.pop_back();
+  return word;
+}
+
 class edn_reader {
 public:
   edn_reader(std::string_view text, std::size_t line) : rest_(text), line_(line) {}
@@ -64,9 +78,11 @@ public:
       return collection("])}"[kind], kind == 2 && !is_set, depth);
     const auto word = take(rest_.find_first_of(" \t\r\n,;\"[](){}"));
     if (word.empty()) return history_error(line_, "a bracket closes nothing");
-    if (word.front() == '#') return next(depth + 1); // a tag
+    if (word.front() == '#' && !word.starts_with("##")) return next(depth + 1); // a tag, unlike ##Inf
     if (word == "nil") return edn_value{"null", {}, line_};
-    const bool is_json = word == "true" || word == "false" || word.find_first_of("0123456789") == (word.front() == '-');
+    if (word.find_first_of("0123456789") == (word.front() == '-' || word.front() == '+'))
+      return edn_value{plain_edn_number(word), {}, line_};
+    const bool is_json = word == "true" || word == "false";
     return edn_value{is_json ? word : '"' + word.substr(word.front() == ':') + '"', {}, line_};
   }
 
@@ -80,13 +96,18 @@ private:
 
   expected<edn_value> collection(char closing, bool is_map, std::size_t depth) {
     edn_value all{is_map ? "{" : "[", {}, line_};
+    std::vector<std::string> entries;
     for (take(1); at_end() || rest_.front() != closing;) {
       HANSE_TRY(auto item, next(depth + 1));
-      if (!all.items.empty()) all.json += is_map && all.items.size() % 2 == 1 ? ':' : ',';
-      all.json += item.json;
+      if (is_map && all.items.size() % 2 == 1)
+        entries.back() += ':' + item.json;
+      else
+        entries.push_back(item.json);
       all.items.push_back(std::move(item));
     }
     take(1);
+    if (closing == '}') std::ranges::sort(entries); // equal sets and maps may be printed in any order
+    for (const auto& entry : entries) all.json += (all.json.size() > 1 ? "," : "") + entry;
     all.json += is_map ? '}' : ']';
     return all;
   }
@@ -104,6 +125,7 @@ public:
     const auto *process = event.find("process"), *type = event.find("type"), *operation = event.find("f");
     if (!event.is_map() || !process || !type || !operation)
       return history_error(event.line, "an event is a map with :process, :type and :f");
+    if (const auto* index = event.find("index"); index && index->json == "0") begin_test();
     const auto* value = event.find("value");
     return add(*process, type->text(), operation->text(), value ? *value : edn_value{}, event);
   }
@@ -143,6 +165,14 @@ public:
     return ok();
   }
 
+  /// The calls that are still under way keep their unknown outcome.
+  void begin_test() {
+    if (!history.empty()) earlier_tests.push_back(std::exchange(history, {}));
+    open_.clear();
+    time_ = 0;
+  }
+
+  std::vector<call_history> earlier_tests;
   call_history history;
 
 private:
@@ -155,6 +185,7 @@ expected<unit> read_event_maps(std::string_view text, event_pairing& events) {
   for (edn_reader in{text, 1}; !in.at_end();) {
     HANSE_TRY(const auto value, in.next());
     if (!value.is_map() && value.json.front() != '[') return history_error(value.line, "expected an event");
+    if (!value.is_map() && !value.items.empty() && !value.items.front().find("index")) events.begin_test();
     for (const auto& event : value.is_map() ? std::span{&value, 1} : std::span{value.items}) {
       HANSE_CHECK(events.add_map(event));
     }
@@ -179,15 +210,26 @@ bool begins_like_event(std::string_view text) {
   return number_end > 0 && keyword != text.npos && text[keyword] == ':';
 }
 
+/// Returns whether Jepsen writes this line before the first event of a test, or after its last one.
+bool separates_tests(std::string_view line) {
+  for (const std::string logger : {" jepsen.core", " jepsen.util"})
+    for (const auto* separator : {" - ", ": ", " "})
+      for (const auto* text : {"Running test", "Relative time begins now", "Run complete"})
+        if (line.find(logger + separator + text) != line.npos) return true;
+  return false;
+}
+
 expected<unit> read_event_lines(std::string_view text, event_pairing& events) {
   const bool is_log = logged_operation(text).has_value(); // then it also has results and stack traces
   for (std::size_t number = 1; !text.empty(); ++number) {
     auto line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), line.size() + 1));
-    if (const auto logged = logged_operation(line); logged && begins_like_event(*logged))
+    if (const auto logged = logged_operation(line); logged && begins_like_event(*logged)) {
       line = *logged;
-    else if (is_log || line.find(" jepsen.") != line.npos)
+    } else if (is_log || line.find(" jepsen.") != line.npos) {
+      if (separates_tests(line)) events.begin_test();
       continue;
+    }
     edn_reader in{line, number};
     if (in.at_end()) continue;
     HANSE_TRY(const auto process, in.next());
@@ -233,12 +275,21 @@ std::string event_value(const recorded_call& call, bool with_result, history_key
 
 } // namespace
 
-expected<call_history> read_jepsen(std::string_view text, history_keys keys) {
+expected<std::vector<call_history>> read_jepsen_tests(std::string_view text, history_keys keys) {
   event_pairing events{keys};
   const auto first = text.find_first_not_of(" \t\r\n");
   const bool has_maps = first != text.npos && std::string_view{"{[(#;"}.find(text[first]) != text.npos;
   HANSE_CHECK(has_maps ? read_event_maps(text, events) : read_event_lines(text, events));
-  return std::move(events.history);
+  events.begin_test();
+  if (events.earlier_tests.empty()) events.earlier_tests.emplace_back();
+  return std::move(events.earlier_tests);
+}
+
+expected<call_history> read_jepsen(std::string_view text, history_keys keys) {
+  HANSE_TRY(auto tests, read_jepsen_tests(text, keys));
+  if (tests.size() == 1) return std::move(tests.front());
+  return error{errc::bad_value, "this text has " + std::to_string(tests.size()) +
+                                    " tests, and each has a history of its own; split it, or use `hanse sim check`"};
 }
 
 std::string write_jepsen(const call_history& history, history_keys keys) {

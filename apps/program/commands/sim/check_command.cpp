@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/lab/checks/internal/jepsen_tests.hpp"
 #include "hanse/lab/record/history_check.hpp"
 
 #include <CLI/CLI.hpp>
@@ -34,34 +35,72 @@ expected<sim::call_history> read_call_lines(const std::string& text) {
   return history;
 }
 
-expected<sim::call_history> read_call_history(const check_arguments& a) try {
+/// Returns a history for each test in the file.
+expected<std::vector<sim::call_history>> read_call_histories(const check_arguments& a) try {
   HANSE_TRY(const auto text, read_text_file(a.file, history_bytes_max));
   const auto first_key = text.find_first_not_of("{ \t\r\n");
-  const bool is_json = first_key != text.npos && text[first_key] == '"';
-  return is_json ? read_call_lines(text) : sim::read_jepsen(text, a.keys());
+  if (first_key == text.npos || text[first_key] != '"') return sim::read_jepsen_tests(text, a.keys());
+  std::vector<sim::call_history> one(1);
+  HANSE_TRY(one.front(), read_call_lines(text));
+  return one;
 } catch (const std::bad_alloc&) {
   return error{errc::too_long, a.file + ": too large for the memory of this process"};
 }
 
-void print_verdict(command_context& c, const sim::call_history& history, const sim::linearizability_report& report,
-                   const history_check& check) {
-  const bool holds = report.verdict == sim::linearizable::yes, broken = report.verdict == sim::linearizable::no;
-  const std::string verdict = holds ? "linearizable" : broken ? "not linearizable" : "unknown";
-  nlohmann::json result{{"verdict", verdict},
-                        {"answered", count_calls(history, sim::call_outcome::ok)},
-                        {"failed", count_calls(history, sim::call_outcome::failed)},
-                        {"unknown", count_calls(history, sim::call_outcome::unknown)}};
-  if (broken) result["culprit"] = report.culprit + 1;
-  c.print(result, [&] {
-    c.out << verdict << ": " << outcomes_in_words(history) << "\n";
-    if (broken)
-      c.out << "No order explains call " << report.culprit + 1 << ", by "
-            << printable(call_in_words(history[report.culprit])) << "\n"
-            << contradiction_in_words(check.contradiction(history, report.culprit));
-    else if (!holds)
-      c.out << "The search ran out of time or memory. Give it more --seconds, or record fewer calls at once.\n";
-  });
-  if (!holds) c.exit_code = exit_failed;
+/// The verdict on a history, for programs and for people.
+struct history_verdict {
+  nlohmann::json result;
+  std::string text;
+};
+
+/// If tests differ, the verdict that comes later in this list counts.
+constexpr std::array history_verdicts{"linearizable", "inconclusive", "unknown", "not linearizable"};
+
+history_verdict verdict_with_counts(const std::string& verdict, const sim::call_history& history) {
+  return {{{"verdict", verdict},
+           {"answered", count_calls(history, sim::call_outcome::ok)},
+           {"failed", count_calls(history, sim::call_outcome::failed)},
+           {"unknown", count_calls(history, sim::call_outcome::unknown)}},
+          verdict + ": " + outcomes_in_words(history) + '\n'};
+}
+
+judged<history_verdict> judge_history(sim::call_history& history, const history_check& check) {
+  HANSE_CHECK(check.prepare(history));
+  HANSE_TRY(const auto report, check.judge(history));
+  if (report.verdict == sim::linearizable::yes) return verdict_with_counts("linearizable", history);
+  if (report.verdict != sim::linearizable::no) {
+    auto unknown = verdict_with_counts("unknown", history);
+    unknown.text += "The search ran out of time or memory. Give it more --seconds, or record fewer calls at once.\n";
+    return unknown;
+  }
+  auto broken = verdict_with_counts("not linearizable", history);
+  broken.result["culprit"] = report.culprit + 1;
+  broken.text += "No order explains call " + std::to_string(report.culprit + 1) + ", by " +
+                 printable(call_in_words(history[report.culprit])) + '\n' +
+                 contradiction_in_words(check.contradiction(history, report.culprit));
+  return broken;
+}
+
+/// Judges each test by itself. A test without evidence must not hide the failure of a later one.
+judged<history_verdict> judge_tests(std::vector<sim::call_history>& tests, const history_check& check) {
+  auto all = verdict_with_counts("linearizable", {});
+  all.text.clear();
+  const auto rank = [](const history_verdict& v) {
+    return std::ranges::find(history_verdicts, v.result.at("verdict").get<std::string>());
+  };
+  for (std::size_t i = 0; i < tests.size(); ++i) {
+    const auto name = "test " + std::to_string(i + 1) + " of " + std::to_string(tests.size()) + ": ";
+    const auto judgement = judge_history(tests[i], check);
+    if (judgement.kind() > verdict_kind::no_evidence) return error{judgement.code(), name + judgement.error().detail};
+    auto one = judgement ? *judgement : verdict_with_counts("inconclusive", tests[i]);
+    if (!judgement) one.text = judgement.error().detail + '\n';
+    if (rank(one) > rank(all)) all.result["verdict"] = one.result["verdict"];
+    for (const auto* count : {"answered", "failed", "unknown"})
+      all.result[count] = all.result[count].get<std::size_t>() + one.result[count].get<std::size_t>();
+    all.result["tests"].push_back(one.result);
+    all.text += name + one.text;
+  }
+  return all;
 }
 
 void check_history_file(command_context& c, check_arguments a) {
@@ -71,12 +110,15 @@ void check_history_file(command_context& c, check_arguments a) {
     if (equals == pair.npos) return c.usage_error("--rename takes OLD=NEW, such as put=write");
     a.renamed.emplace(pair.substr(0, equals), pair.substr(equals + 1));
   }
-  auto history = read_call_history(a);
-  if (!history) return c.fail("read " + a.file, history.error());
-  const auto prepared = a.prepare(*history);
-  const auto report = prepared ? a.judge(*history) : prepared.error();
-  if (!report) return c.fail("check " + a.file, report.error());
-  print_verdict(c, *history, *report, a);
+  auto tests = read_call_histories(a);
+  if (!tests) return c.fail("read " + a.file, tests.error());
+  if (tests->size() > 1 && !a.jepsen.empty())
+    return c.usage_error("--jepsen writes one history, but " + a.file + " has " + std::to_string(tests->size()) +
+                         " tests; split the file");
+  const auto verdict = tests->size() == 1 ? judge_history(tests->front(), a) : judge_tests(*tests, a);
+  if (!verdict) return c.fail("check " + a.file, verdict.error());
+  c.print(verdict->result, [&] { c.out << verdict->text; });
+  if (verdict->result.at("verdict") != "linearizable") c.exit_code = exit_failed;
 }
 
 } // namespace
