@@ -322,6 +322,9 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
         } else if (report.peer) {
           fields.emplace_back("receiver", to_string(report.peer));
         }
+        // The laboratory judges each undone turn of the nodes that it observes, so no limit may leave one out.
+        if (report.event == "turn_undone" && !services_->observers().empty())
+          return services_->log_always(log_level::warning, report.event, fields);
         services_->log(report.is_error ? log_level::error : log_level::warning, report.event, fields);
       },
       [&](turn_halt& halted) { leave_router(halted.why); },

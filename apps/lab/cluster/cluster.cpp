@@ -7,6 +7,7 @@
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/platforms/judged_log.hpp"
 #include "hanse/lab/platforms/processes.hpp"
 
 #include <algorithm>
@@ -96,6 +97,7 @@ cluster::cluster(const scenario_file& plan, cluster_options options)
     numbers_[n.name] = nodes_.size();
     auto& entry = nodes_.emplace_back(node{n.name, n.config, {}, options_.directory / n.name});
     entry.programs = take_programs(entry.config);
+    if (processes_) remove_hiding_log_settings(entry.config);
     if (processes_) journal.watch(n.name, entry.directory / "node.log");
   }
   std::uint64_t first = 0;

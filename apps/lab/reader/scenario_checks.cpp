@@ -3,6 +3,8 @@
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/platforms/judged_log.hpp"
+#include "hanse/lab/reader/peer_checks.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
 #include <algorithm>
@@ -116,6 +118,30 @@ bool lacks_engines(const sim::fault_rule& rule, const scenario_file& f) {
   });
 }
 
+/// Returns a note for each rule in `links` whose latency is for all nodes, and yields to that of sites or regions.
+/// Beside regions, such a rule is the usual way to give the other nodes a latency.
+std::vector<std::string> overruled_latencies(const json& root, const sim::scenario& s) {
+  const auto has_region = [](const sim::node_group& g) { return g.region != sim::cloud_region{}; };
+  const bool has_only_regions = std::ranges::all_of(s.groups, has_region);
+  if (!has_only_regions && !s.sites) return {};
+  const std::string places = has_only_regions ? "regions" : "sites";
+  const auto rules = root.value("links", json::array());
+  std::vector<std::string> notes;
+  for (std::size_t i = 0; i < rules.size(); ++i)
+    if (rules[i].contains("latency_ms") && rules[i].value("from", json("*")) == "*" &&
+        rules[i].value("to", json("*")) == "*")
+      notes.push_back(item_path("links", i) + ".latency_ms has no effect between nodes in " + places +
+                      R"(: a rule for "*" leaves their latencies as they are; name a group in "from" or "to")");
+  return notes;
+}
+
+std::set<std::string> hiding_log_settings(const scenario_file& f) {
+  std::set<std::string> keys;
+  for (auto node : f.nodes)
+    for (auto& key : remove_hiding_log_settings(node.config)) keys.insert(std::move(key));
+  return keys;
+}
+
 } // namespace
 
 void check_rules(problem_list& problems, const json& root, const scenario_file& f) {
@@ -149,7 +175,8 @@ void check_rules(problem_list& problems, const json& root, const scenario_file& 
 
 std::vector<std::string> unused_keys(const json& root, const scenario_file& f, scenario_runner runner) {
   const auto& s = f.scenario;
-  std::vector<std::string> notes;
+  auto notes = overruled_latencies(root, s);
+  for (auto& text : doubtful_peers(f)) notes.push_back(std::move(text));
   const auto note = [&](bool applies, const std::string& key, const std::string& why) {
     if (applies) notes.push_back(key + " has no effect: " + why);
   };
@@ -186,6 +213,8 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     return notes;
   }
   if (runner == scenario_runner::simulator) return notes;
+  for (const auto& key : hiding_log_settings(f))
+    note(true, key, R"(the checks read each process's own log, which therefore has at least the level "info")");
   const std::string why = "only the simulator uses it";
   note(root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures", "processes always sign");
   note(root.contains("crash_within_ms") && s.crash_within_ms > 0, "crash_within_ms", why);

@@ -234,9 +234,7 @@ std::string run_journal::missing_text(const std::string& event) {
   std::vector<std::string> others;
   for (const auto& [other, index] : latest_) others.push_back(other);
   return "no engine has reported \"" + event + "\"; " +
-         (others.empty()
-              ? "there are no events at all (for processes, they need the log level \"info\" and no \"file\")"
-              : "they have reported " + joined(others));
+         (others.empty() ? "there are no events at all" : "they have reported " + joined(others));
 }
 
 std::size_t run_journal::call_begins(const std::string& protocol, sim::recorded_call call) {

@@ -5,6 +5,8 @@
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/platforms/plugin_statics.hpp"
+#include "hanse/lab/reader/peer_checks.hpp"
 #include "hanse/lab/runner/traffic_meter.hpp"
 
 #include <algorithm>
@@ -121,6 +123,12 @@ void note_missing_links(const scenario_file& plan, run_report& report) {
   if (report.ok || !report.simulated || plan.nodes.size() < 2 || plan.is_judged) return;
   if (!has_step(plan.steps, "add") && !has_step(plan.steps, "domain_join"))
     report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
+}
+
+/// Adds notes to a failed simulation if `peers` may have led messages to engines of another protocol.
+void note_wrong_peers(const scenario_file& plan, run_report& report) {
+  if (report.ok || !report.simulated || !report.simulated->counters.contains("drop.unsupported_protocol")) return;
+  for (auto& text : peers_of_other_types(plan)) report.notes.push_back(std::move(text));
 }
 
 /// A run has not passed if its checks have found nothing to check, or if it has only made calls that got no answer.
@@ -330,6 +338,8 @@ run_report cluster_run::run() {
   report.node_count = plan_.scenario.node_count();
   traffic_meter meter{cluster_, measure_every_, abort_};
   if (measure_every_ > 0ms) cluster_.journal.before_work = [&] { meter.sample(); };
+  std::optional<plugin_statics> statics;
+  if (cluster_.simulation()) statics.emplace();
   auto end = bring_up();
   if (end) {
     stop_event ended;
@@ -346,6 +356,8 @@ run_report cluster_run::run() {
   }
   for (auto& b : backgrounds_) b.worker.reset();
   cluster_.journal.before_work = nullptr;
+  if (statics)
+    for (auto& text : statics->warnings()) cluster_.journal.note_unjudged(std::move(text));
   report.ok = end.has_value();
   conclude(report);
   report.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - real_start).count();
@@ -378,6 +390,7 @@ void cluster_run::conclude(run_report& report) {
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
   note_missing_links(plan_, report);
+  note_wrong_peers(plan_, report);
   note_obstacles(records_, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);

@@ -179,9 +179,14 @@ step_action check_logs(step_reader& r) {
       w.nodes.journal.note_unjudged("check_logs has not judged reports of \"" + name +
                                     "\" after a restart, which fit nowhere in the other logs; check_events can judge "
                                     "entries that have a number");
-    if (std::ranges::count(reports, reports.front().node, &sim::engine_report::node) == std::ssize(reports))
+    const bool has_one_node =
+        std::ranges::count(reports, reports.front().node, &sim::engine_report::node) == std::ssize(reports);
+    if (has_one_node)
       w.nodes.journal.note_unjudged("check_logs has had reports of \"" + name + "\" from only one node");
-    return agreement_of(reports.size() - unplaced, name);
+    // One log cannot fork unless its node restarts. A scenario with a single node tests just that.
+    const bool has_compared =
+        !has_one_node || reports.front().life != reports.back().life || w.nodes.plan().nodes.size() == 1;
+    return agreement_of(has_compared ? reports.size() - unplaced : 0, name);
   };
 }
 

@@ -3,6 +3,7 @@
 
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/shrink/shrink.hpp"
+#include "hanse/lab/world/internal/spare_process.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -17,6 +18,27 @@ namespace {
 
 constexpr std::size_t shorter_runs_max = 100;
 constexpr std::chrono::seconds progress_every{10};
+constexpr std::chrono::seconds repetition_grace{60}; ///< beside twice the time of the whole search
+
+/// A run as HANSE_SEED names it: "17", or "17:2,5" for only the faults 2 and 5.
+struct named_run {
+  explicit named_run(const std::string& text) {
+    std::istringstream in{text};
+    char separator = 0;
+    in >> seed;
+    if (in >> separator) kept.emplace();
+    for (std::size_t number = 0; in >> number; in >> separator) kept->insert(number);
+  }
+
+  std::uint64_t seed = 0;
+  kept_faults kept;
+};
+
+std::string name_of_run(const finding& f) {
+  auto name = std::to_string(f.seed) + ':';
+  for (const auto number : f.faults) name += (name.ends_with(':') ? "" : ",") + std::to_string(number);
+  return name;
+}
 
 /// Says which types the program still has to register, because CAF would abort at their first use. A program that has
 /// registered Hanse's types itself is not checked: it may leave out the blocks of interfaces that it does not use.
@@ -66,6 +88,13 @@ public:
       }
     f.trace = w.trace();
     return f;
+  }
+
+  /// Makes a run that has failed with `what` again. Returns how it ends instead, or "" if it fails in the same way.
+  std::string other_ending(const named_run& run, const std::string& what) {
+    if (const auto again = run_once(run.seed, run.kept)) return again->what == what ? "" : "fails with: " + again->what;
+    const auto claim = has_held_.find(what);
+    return claim != has_held_.end() && !claim->second ? "" : "passes";
   }
 
   /// Records the result of a call of `sometimes`. Returns false only if all seeds have run and it held in none.
@@ -126,19 +155,27 @@ int search(const std::function<void(world&)>& test, const search_options& option
     }
   };
   std::optional<finding> found;
+  std::string other_ending;
   if (const auto* replay = std::getenv("HANSE_SEED")) {
-    std::istringstream in{replay};
-    std::uint64_t seed = 0;
-    char separator = 0;
-    in >> seed;
-    kept_faults kept;
-    if (in >> separator) kept.emplace();
-    for (std::size_t number = 0; in >> number; in >> separator) kept->insert(number);
-    found = seed_runs{test, options.path}.run(seed, 1, kept);
+    const named_run run{replay};
+    found = seed_runs{test, options.path}.run(run.seed, 1, run.kept);
     if (found)
       for (const auto& line : found->trace) std::cerr << line << '\n';
   } else {
+    const auto repeat = [&](const std::string& failure) {
+      const auto end = failure.find('\n');
+      return seed_runs{test, options.path}.other_ending(named_run{failure.substr(0, end)}, failure.substr(end + 1));
+    };
+    // In this process, the static variables that the seeds have changed would make the run fail again.
+    spare_process untouched{repeat};
+    const auto began = std::chrono::steady_clock::now();
     found = find_failure(counted, options);
+    if (found) {
+      const auto failure = name_of_run(*found) + '\n' + found->what;
+      const auto took = std::chrono::ceil<std::chrono::seconds>(std::chrono::steady_clock::now() - began);
+      other_ending = untouched.exists() ? untouched.ask(failure, repetition_grace + 2 * took).value_or("dies or hangs")
+                                        : repeat(failure);
+    }
   }
   if (!found) {
     std::cout << "holds under " << (std::getenv("HANSE_SEED") ? 1 : options.seeds) << " seeds" << std::endl;
@@ -147,9 +184,11 @@ int search(const std::function<void(world&)>& test, const search_options& option
   }
   std::cout << "does not hold: " << found->what << '\n';
   for (const auto& fault : found->in_words) std::cout << "  " << fault << '\n';
-  std::cout << "replay with HANSE_SEED=" << found->seed << ':';
-  for (const auto number : found->faults) std::cout << (number == *found->faults.begin() ? "" : ",") << number;
-  std::cout << std::endl;
+  if (!other_ending.empty())
+    std::cout << "This failure does not repeat: by itself, its run " << other_ending
+              << ".\nLook for static variables, which keep their values from one seed to the next, and for time or "
+                 "randomness that is not the world's.\n";
+  std::cout << "replay with HANSE_SEED=" << name_of_run(*found) << std::endl;
   return 1;
 }
 

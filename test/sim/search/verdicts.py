@@ -215,6 +215,14 @@ class Evidence(Searching):
         said = self.search(replicas({**AGREEMENT, "same": ["round"]}), "--seeds", "2", status=1)
         self.assertRegex(said, r'(?s)check_events of "decided" cannot fail.*INCONCLUSIVE: the scenario checks nothing')
 
+    def test_calls_are_no_evidence_for_a_check_that_cannot_fail(self):
+        def with_a_call(*checks):
+            scenario = replicas({"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}, *checks)
+            return {**scenario, "nodes": [*scenario["nodes"], {"name": "c", "engines": ECHO}]}
+        for idle in {**AGREEMENT, "same": ["round"]}, {"do": "check_logs", "event": "proposed", "entry": ["height"]}:
+            self.assertIn("INCONCLUSIVE: its checks have compared no events", self.search(with_a_call(idle), "--listed-faults", "--seeds", "2", status=1))
+            self.search(with_a_call(idle, AGREEMENT), "--listed-faults", "--seeds", "2", status=0)
+
     def test_a_contradiction_after_its_check_is_noted(self):
         lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}
         for check in (AGREEMENT, {"do": "parallel", "steps": [AGREEMENT]}, {"do": "background", "name": "b", "steps": [AGREEMENT]}):

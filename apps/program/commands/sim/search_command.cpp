@@ -140,8 +140,14 @@ private:
     const auto again = runs_.run_one(failing_document());
     runs_.stories = trial_runs::story_choice::none;
     if (again) difference_ = difference_between(failure_->outcome, *again);
+    if (again) note_repetition(*again);
     failure_->outcome.story.clear();
     return again && again->fails_like(failure_->outcome);
+  }
+
+  void note_repetition(const trial& again) {
+    if (again.kind <= verdict_kind::no_evidence || again.has_failed())
+      failure_repeats_ &= again.fails_like(failure_->outcome);
   }
 
   /// Notes the first difference, which shows that the seed does not decide all that happens.
@@ -386,7 +392,7 @@ private:
     std::vector<std::string> idle_handlers;
     for (const auto& [name, users] : handlers_)
       if (users == 0) idle_handlers.push_back(name);
-    const bool has_checked = std::ranges::any_of(checked_, is_counted);
+    const bool has_checked = std::ranges::any_of(checked_, is_counted) && !has_only_idle_checks(checked_);
     const bool lacks_evidence =
         !has_ended_early && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
     const auto notes = failure_ ? failure_->outcome.notes : runs_done_ > 0 ? doubts() : plan_.notes;
@@ -440,6 +446,8 @@ private:
     std::filesystem::remove(stem + ".html", is_stale);
     const auto drawn = outcome.has_died ? std::nullopt : runs_.run_one(document, stem + ".html");
     if (drawn && !drawn->fails_like(outcome)) written.emplace("difference", difference_between(outcome, *drawn));
+    if (drawn && !drawn->is_broken) note_repetition(*drawn);
+    if (!failure_repeats_) written["repeats"] = false;
     if (drawn && !drawn->is_broken && !is_stale && std::filesystem::exists(stem + ".html"))
       written["picture"] = stem + ".html";
     return written;
@@ -472,6 +480,7 @@ private:
   std::optional<check_verdict> obstacle_;   ///< why the search cannot go on
   std::optional<failing_run> failure_;
   bool fails_without_faults_ = false;
+  bool failure_repeats_ = true;    ///< no repetition of the failing run has ended in another way
   bool is_generous_ = false;       ///< a run has been so slow that it seemed to hang
   bool has_judged_faults_ = false; ///< a run with faults has had a verdict
 };

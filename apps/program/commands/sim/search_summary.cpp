@@ -31,6 +31,8 @@ void print_found_failure(std::ostream& out, const json& failure) {
       << (schedule.empty() ? ".\n" : ":\n");
   for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i) out << "  " << schedule[i] << '\n';
   if (schedule.size() > faults_shown_max) out << "  … and " << schedule.size() - faults_shown_max << " more\n";
+  if (!failure.value("repeats", true))
+    out << "This failure does not repeat: the same seed and faults have also ended in another way.\n";
   if (failure.contains("difference")) out << "This run " << difference_in_words(failure["difference"]) << '\n';
   if (failure.contains("picture")) out << "See it:    " << shell_word(failure.value("picture", "")) << '\n';
   if (failure.contains("file") && !failure.contains("picture"))
@@ -79,11 +81,18 @@ std::string difference_in_words(const json& difference) {
          difference.value("first", "") + "\n  again: " + difference.value("again", "");
 }
 
+bool has_only_idle_checks(const sim::counts& checked) {
+  return checked.contains("events") &&
+         std::ranges::all_of(checked, [](const auto& kind) { return kind.second == 0 || kind.first == "calls"; });
+}
+
 void judge_evidence(json& summary) {
   std::string why;
   const auto checked = summary.at("checked").get<sim::counts>();
   if (summary.at("lacks_evidence") == true)
-    why = std::ranges::any_of(checked, [](const auto& kind) { return kind.second > 0; })
+    why = has_only_idle_checks(checked)
+              ? "its checks have compared no events in any run, so they could not fail; the notes say why"
+          : std::ranges::any_of(checked, [](const auto& kind) { return kind.second > 0; })
               ? "no run has checked anything under faults"
               : "no run has checked anything; add steps that check";
   if (const auto never = texts_in(summary, "never"); !never.empty())

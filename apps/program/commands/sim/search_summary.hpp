@@ -1,12 +1,17 @@
 // The summary of `hanse sim search`, which is its output with --json: as text, and merged from shards.
 #pragma once
 
+#include "hanse/lab/plan/counts.hpp"
 #include "hanse/program/commands/sim/merge_command.hpp"
 
 namespace hanse::app {
 
 /// Describes how two runs of one seed differ. The caller puts the subject, such as "This run", before the text.
 std::string difference_in_words(const nlohmann::json& difference);
+
+/// Returns whether the scenario's checks of events have compared nothing, and its other steps have only made calls.
+/// These calls are then the work for the checks, and no evidence of their own.
+bool has_only_idle_checks(const sim::counts& checked);
 
 /// Sets the verdict of a search that has made all its runs, from the keys "lacks_evidence", "checked" and "never".
 void judge_evidence(nlohmann::json& summary);

@@ -102,9 +102,9 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
   tuning->environment.capacity.nodes = standings_; // so the node opens no books, which would be a third of its memory
   node_options options{.name = name};
   options.key = world_.key(name);
-  options.log = log_level::info;
+  options.log = log_level::warning;
   options.sink = [&directory = directory_, name](log_level level, std::string_view event, const log_fields& fields) {
-    if (level <= log_level::warning) append_to_log(directory / name, level, event, fields);
+    append_to_log(directory / name, level, event, fields);
   };
   options.tuning = std::move(tuning);
   simulate(options);

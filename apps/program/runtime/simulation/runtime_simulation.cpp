@@ -462,11 +462,13 @@ private:
 
   /// Lets the run learn of engine events and failures from what a node logs.
   void follow_log(const std::string& name, node_options& o) {
-    o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
+    const auto shown = std::exchange(o.log, std::max(o.log, log_level::info)); // the checks need these lines
+    o.sink = [this, name, shown, write = o.sink](log_level level, std::string_view event, log_fields fields) {
       if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
       if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
       if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
       if (event == "needs_whole_node") fail_for_engine(could_not_run({errc::bad_config, fields.front().second}));
+      if (level > shown) return;
       fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
       write(level, event, fields);
     };
