@@ -204,10 +204,42 @@ class Links(Case):
             Path("m.csv").write_text(text)
             self.assertEqual(self.round_trip_us(sites={"one_way_ms": "m.csv"}), 25_000, text)
 
+    def test_pandas_may_write_the_file_as_a_pivot(self) -> None:
+        for text in (",rtt,rtt,rtt\ndst,x,y,z\nsrc,,,\nx,,1.0,12.5\ny,1.0,,2.0\nz,12.5,,\n",  # without `values`
+                     ",src,x,y,z\n0,x,,1.0,12.5\n1,y,1.0,,2.0\n2,z,12.5,,\n",  # after reset_index()
+                     "src,y,z\nx,1.0,12.5\ny,,2.0\n", ",rtt,rtt\ndst,y,z\nsrc,,\nx,1.0,12.5\ny,,2.0\n",  # each pair was measured once
+                     "src,x,y\ny,1.0,\nz,12.5,2.0\n"):
+            Path("m.csv").write_text(text)
+            self.assertEqual(self.round_trip_us({"site": "x"}, {"site": "z"}, sites={"one_way_ms": "m.csv"}), 25_000, text)
+
+    def test_the_margins_of_a_pivot_are_no_site(self) -> None:
+        Path("m.csv").write_text("src,x,y,All\nx,,1.0,1.0\ny,2.0,,2.0\nAll,2.0,1.0,1.5\n")
+        self.assertEqual(self.round_trip_us(sites={"one_way_ms": "m.csv"}), 3_000)
+        self.refused('has no site "All"', {"sites": {"one_way_ms": "m.csv"}, "nodes": [{"name": "a", "site": "All"}], "steps": [wait(1)]})
+
+    def test_the_case_of_a_name_counts_only_if_sites_differ_in_nothing_else(self) -> None:
+        Path("m.csv").write_text("from,LONDON,ZÜRICH\nlondon,0,5\nZürich,7,0\n", encoding="utf-8")
+        self.assertEqual(self.round_trip_us({"site": "London"}, {"site": "zürich"}, sites={"one_way_ms": "m.csv"}), 12_000)
+        Path("m.csv").write_text(",x,X\nx,1,5\nX,7,2\n")
+        self.assertEqual(self.round_trip_us({"site": "x"}, {"site": "X"}, sites={"one_way_ms": "m.csv"}), 12_000)
+
+    def test_a_latency_for_all_links_yields_to_sites_and_regions_and_is_noted(self) -> None:
+        Path("m.csv").write_text(",x,y\nx,0,5\ny,5,0\n")
+        self.assertEqual(self.round_trip_us(sites={"one_way_ms": "m.csv"}, links=[{"latency_ms": 100}]), 10_000)
+        self.assertIn("links[0].latency_ms has no effect between nodes in sites", self.report["said"])
+        self.round_trip_us({"region": "tokyo"}, {"region": "london"}, links=[{"from": "*", "latency_ms": 1, "keep": True}])
+        self.assertIn("links[0].latency_ms has no effect between nodes in regions", self.report["said"])
+        self.assertEqual(self.round_trip_us({"region": "tokyo"}, links=[{"latency_ms": 100}]), 200_000)
+        self.assertEqual(self.report["notes"], [])
+        self.assertEqual(self.round_trip_us(sites={"one_way_ms": "m.csv"}, links=[{"from": "a", "latency_ms": 100}]), 105_000)
+        self.assertEqual(self.report["notes"], [])
+
     def test_a_wrong_file_of_sites_is_refused_with_its_line(self) -> None:
         scenario = {"network": "auto", "sites": {"one_way_ms": "m.csv"}, "nodes": [{"name": "a", "site": "x"}], "steps": [wait(1)]}
         for text, problem in [(",x,y\nx,0,1\ny,far,0", "m.csv:3: expected 0 to 60000"), (",x,y\nx,0,\ny,,0", "m.csv:2: neither direction"),
                               (",x,y\nx,0,1\nx,1,0", 'm.csv:3: "x" has a second row'), (",y\ny,0", 'has no site "x"'),
+                              (",x,y,remark\nx,0,1,ok\ny,1,0,ok", 'm.csv:1: the site "remark" has no row'),
+                              (",ex,y\nx,0,1\ny,1,0", 'm.csv:2: no column is called "x"'),
                               ("0,1,2\n1,0,3\n2,3,0", "m.csv:1: the matrix begins with a number")]:
             Path("m.csv").write_text(text)
             self.refused(problem, scenario)

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <set>
 
 namespace hanse::app {
 namespace {
@@ -49,12 +50,39 @@ std::vector<csv_row> split_csv(std::string text, char separator) {
   return rows;
 }
 
-/// Returns the row with the names of the sites. A title may stand above it.
+/// Returns a name without the capitals of ASCII and of Latin-1. A locale would make the result depend on the machine.
+std::string without_capitals(std::string name) {
+  for (std::size_t i = 0; i < name.size(); ++i) {
+    const auto c = static_cast<unsigned char>(name[i]);
+    const bool is_latin = i > 0 && name[i - 1] == '\xc3' && c >= 0x80 && c <= 0x9e && c != 0x97; // À to Þ, without ×
+    if (is_latin || (c >= 'A' && c <= 'Z')) name[i] = static_cast<char>(c + 0x20);
+  }
+  return name;
+}
+
+/// Returns the index of a site. The case of its name counts only if several sites differ in nothing else.
+std::optional<std::size_t> find_site(const std::vector<std::string>& names, const std::string& name) {
+  auto found = std::ranges::find(names, name);
+  if (found == names.end()) {
+    const auto is_alike = [&name, plain = without_capitals(name)](const std::string& other) {
+      return other.size() == name.size() && without_capitals(other) == plain;
+    };
+    if (std::ranges::count_if(names, is_alike) != 1) return std::nullopt;
+    found = std::ranges::find_if(names, is_alike);
+  }
+  return static_cast<std::size_t>(found - names.begin());
+}
+
+/// Returns the row with the names of the sites. A title may stand above it. Two rows without such a name may follow
+/// it: the name of a pandas index, and the first row of a triangle.
 std::vector<csv_row>::const_iterator find_header(const std::vector<csv_row>& rows) {
-  return std::ranges::adjacent_find(rows, [](const csv_row& header, const csv_row& next) {
-    return header.cells.size() > 1 && !next.cells.front().empty() &&
-           std::ranges::count(header.cells, next.cells.front()) > 0;
-  });
+  for (std::size_t distance = 1; distance <= 3; ++distance)
+    for (std::size_t i = 0; i + distance < rows.size(); ++i) {
+      const auto& name = rows[i + distance].cells.front();
+      if (rows[i].cells.size() > 1 && !name.empty() && find_site(rows[i].cells, name))
+        return rows.begin() + static_cast<std::ptrdiff_t>(i);
+    }
+  return rows.end();
 }
 
 /// Returns the milliseconds in a cell, or a value that is not a number if the cell says that none was measured.
@@ -75,6 +103,30 @@ expected<double> milliseconds_in(std::string cell, char separator) {
                                     " milliseconds, written like 1234.5, found " + written};
 }
 
+/// Removes a first column that only numbers the rows, as pandas and R write it before the column of names.
+void remove_row_numbers(std::vector<csv_row>& rows, char separator) {
+  const auto header = std::ranges::adjacent_find(rows, [&](const csv_row& above, const csv_row& first) {
+    return above.cells.size() > 2 && above.cells[0].empty() && first.cells.size() > 1 &&
+           (first.cells[0] == "0" || first.cells[0] == "1") && !find_site(above.cells, first.cells[0]) &&
+           !milliseconds_in(first.cells[1], separator);
+  });
+  for (auto row = header; row != rows.end(); ++row)
+    if (row->cells.size() > 1) row->cells.erase(row->cells.begin());
+}
+
+/// Removes the last row and the last column if they are the margins of a pivot table, which are no site.
+void remove_margins(std::vector<csv_row>& rows) {
+  const std::vector<std::string> margins{"All", "Total", "Grand Total"};
+  const auto name = rows.front().cells.back();
+  const auto width = rows.front().cells.size();
+  if (width < 3 || !find_site(margins, name) || rows.back().cells.front() != name) return;
+  rows.pop_back();
+  rows.front().cells.pop_back();
+  const auto has_corner = rows.size() < 2 || rows[1].cells.front() != rows.front().cells.front();
+  for (auto& row : std::span{rows}.subspan(1))
+    if (row.cells.size() == width + (has_corner ? 0 : 1)) row.cells.pop_back();
+}
+
 class site_reader {
 public:
   site_reader(std::string file, char separator) : file_(std::move(file)), separator_(separator) {}
@@ -82,23 +134,37 @@ public:
   expected<unit> read(std::span<const csv_row> rows) {
     const auto& header = rows.front();
     const auto& first = header.cells.front();
-    const bool lacks_corner =
-        std::ranges::any_of(rows.subspan(1), [&](const csv_row& r) { return r.cells[0] == first; });
+    const auto names_first = [plain = without_capitals(first)](const csv_row& r) {
+      return without_capitals(r.cells[0]) == plain;
+    };
+    const bool is_repeated = find_site({header.cells.begin() + 1, header.cells.end()}, first).has_value();
+    const bool lacks_corner = std::ranges::any_of(rows.subspan(1), [&](const csv_row& r) {
+      return r.cells[0] == first || (!is_repeated && r.cells.size() > 1 && names_first(r));
+    });
     if (const auto ms = milliseconds_in(first, separator_); !lacks_corner && ms && !std::isnan(*ms))
       return problem(header.line, "the matrix begins with a number; add a first row and a first column with the names "
                                   "of the sites");
     names.assign(header.cells.begin() + (lacks_corner && !first.empty() ? 0 : 1), header.cells.end());
+    std::set<std::string> distinct;
     for (const auto& name : names)
-      if (name.empty() || !numbers_.emplace(name, numbers_.size()).second)
+      if (name.empty() || !distinct.insert(name).second)
         return problem(header.line, "each column needs a name of its own, found \"" + printable(name, 40) + '"');
-    if (names.size() >= rows.size())
-      return problem(header.line, "expected a row for each of these " + std::to_string(names.size()) +
-                                      " sites, found " + std::to_string(rows.size() - 1));
+    if (names.size() >= rows.size()) { // before the matrix takes its memory
+      std::vector<std::string> in_rows;
+      for (const auto& row : rows.subspan(1)) in_rows.push_back(row.cells.front());
+      const auto lacking = std::ranges::find_if(names, [&](const auto& name) { return !find_site(in_rows, name); });
+      return no_row(header, lacking == names.end() ? names.back() : *lacking);
+    }
+    columns_ = names.size();
+    const auto lacks_column = [&](const csv_row& r) { return r.cells.size() > 1 && !find_site(names, r.cells[0]); };
+    const auto stray = std::find_if(rows.begin() + 1, rows.end(), lacks_column);
+    if (stray != rows.end()) names.push_back(stray->cells.front());
     ms_.assign(names.size() * names.size(), NAN);
     lines_.assign(names.size(), 0);
     for (const auto& row : rows.subspan(1)) HANSE_CHECK(read_row(row));
+    if (stray != rows.end()) return is_triangle() ? ok() : no_column(*stray);
     for (std::size_t i = 0; i < names.size(); ++i)
-      if (lines_[i] == 0) return problem(header.line, "the site \"" + printable(names[i], 40) + "\" has no row");
+      if (lines_[i] == 0) return no_row(header, names[i]);
     return ok();
   }
 
@@ -117,26 +183,46 @@ private:
     return {errc::bad_value, file_ + ':' + std::to_string(line) + ": " + what};
   }
 
+  error no_row(const csv_row& header, const std::string& name) const {
+    return problem(header.line, "the site \"" + printable(name, 40) +
+                                    "\" has no row; add one, or remove this column. "
+                                    "The first row and the first column need the names of the sites");
+  }
+
+  error no_column(const csv_row& row) const {
+    return problem(row.line,
+                   "no column is called \"" + printable(row.cells.front(), 40) + "\"; add one, or remove this row");
+  }
+
+  /// Returns whether each pair of sites has exactly one value, and no site has one for itself. A pivot of such
+  /// measurements lacks the row of one site and the column of another. Otherwise, that is the sign of a misspelt name.
+  bool is_triangle() const {
+    const auto has = [&](std::size_t from, std::size_t to) { return !std::isnan(ms_[from * names.size() + to]); };
+    for (std::size_t from = 0; from < names.size(); ++from)
+      for (std::size_t to = from; to < names.size(); ++to)
+        if (from == to ? has(from, to) : has(from, to) == has(to, from)) return false;
+    return std::ranges::count(lines_, std::size_t{0}) == 1;
+  }
+
   expected<unit> read_row(const csv_row& row) {
-    const auto site = numbers_.find(row.cells.front());
+    const auto site = find_site(names, row.cells.front());
     const auto name = '"' + printable(row.cells.front(), 40) + '"';
-    if (site == numbers_.end() && row.cells.size() == 1) return ok(); // a footnote
-    if (site == numbers_.end())
-      return problem(row.line, "no column is called " + name + "; add one, or remove this row");
-    if (std::exchange(lines_[site->second], row.line) != 0) return problem(row.line, name + " has a second row");
-    if (row.cells.size() > names.size() + 1) return problem(row.line, name + " has more values than there are sites");
+    if (!site && row.cells.size() == 1) return ok(); // a footnote, or the name of a pandas index
+    if (!site) return no_column(row);
+    if (std::exchange(lines_[*site], row.line) != 0) return problem(row.line, name + " has a second row");
+    if (row.cells.size() > columns_ + 1) return problem(row.line, name + " has more values than there are sites");
     for (std::size_t to = 0; to + 1 < row.cells.size(); ++to) {
       const auto ms = milliseconds_in(row.cells[to + 1], separator_);
       if (!ms) return problem(row.line, ms.error().detail);
-      ms_[site->second * names.size() + to] = *ms;
+      ms_[*site * names.size() + to] = *ms;
     }
     return ok();
   }
 
   const std::string file_;
   const char separator_;
-  std::map<std::string, std::size_t> numbers_; ///< of the sites
-  std::vector<std::size_t> lines_;             ///< of each site's row; 0: none yet
+  std::size_t columns_ = 0;        ///< with values; the first of `names` are theirs
+  std::vector<std::size_t> lines_; ///< of each site's row; 0: none yet
   std::vector<double> ms_;
 };
 
@@ -145,11 +231,14 @@ private:
 expected<unit> read_site_file(const std::filesystem::path& file, bool has_round_trips, sim::site_matrix& sites) {
   HANSE_TRY(const auto text, read_text_file(file, site_file_size_max));
   for (const char separator : {'\t', ';', ',', '|'}) {
-    const auto rows = split_csv(text, separator);
+    auto rows = split_csv(text, separator);
+    remove_row_numbers(rows, separator);
     const auto header = find_header(rows);
     if (header == rows.end()) continue;
     site_reader matrix{file.string(), separator};
-    HANSE_CHECK(matrix.read({header, rows.end()}));
+    rows.erase(rows.cbegin(), header);
+    remove_margins(rows);
+    HANSE_CHECK(matrix.read(rows));
     for (std::size_t from = 0; from < matrix.names.size(); ++from)
       for (std::size_t to = 0; to < matrix.names.size(); ++to) {
         HANSE_TRY(const auto ms, matrix.between(from, to));
@@ -161,6 +250,11 @@ expected<unit> read_site_file(const std::filesystem::path& file, bool has_round_
   return error{errc::bad_value,
                file.string() +
                    ": expected a matrix with the same names of sites in its first row and its first column"};
+}
+
+void spell_sites_as_in_file(sim::scenario& s) {
+  for (auto& group : s.groups)
+    if (const auto site = find_site(s.sites->names, group.site)) group.site = s.sites->names[*site];
 }
 
 } // namespace hanse::app

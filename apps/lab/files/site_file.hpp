@@ -12,4 +12,7 @@ namespace hanse::app {
 /// Errors: `bad_value` with "FILE:LINE: …", and those of read_text_file.
 expected<unit> read_site_file(const std::filesystem::path& file, bool has_round_trips, sim::site_matrix& sites);
 
+/// Gives the `site` of each group the case that it has in the file. Precondition: the scenario has sites.
+void spell_sites_as_in_file(sim::scenario& s);
+
 } // namespace hanse::app

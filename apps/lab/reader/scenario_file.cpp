@@ -495,6 +495,7 @@ void read_sites(object_reader& in, scenario_file& f) {
     f.site_file = in.problems().document().file().parent_path() / f.site_file;
   if (const auto read = read_site_file(f.site_file, !sites.round_trip_ms.empty(), sites); !read)
     in.problem("sites", read.error().detail);
+  spell_sites_as_in_file(f.scenario);
 }
 
 /// Notes the first rules of `links` that lose a latency. Released files rely on that, so it is no problem.
