@@ -60,6 +60,33 @@ bool handle_table::entry::had_other_home(const std::optional<actor_home>& home) 
   return home && home_node && (home->id != id || home->process != node);
 }
 
+void handle_table::entry_index::add(const key& k, const entry& e) {
+  actors.emplace(e.id, e.node, k);
+  if (!e.host && !k.claimed_by && !k.address.ref) nodes.emplace(e.node, k);
+  if (e.host && e.home_node) homes[{e.node, e.home_node, as_remote(e.host).serial}].insert(k);
+}
+
+void handle_table::entry_index::remove(const key& k, const entry& e) {
+  actors.erase({e.id, e.node, k});
+  nodes.erase({e.node, k});
+  const auto home = e.host ? homes.find({e.node, e.home_node, as_remote(e.host).serial}) : homes.end();
+  if (home == homes.end()) return;
+  home->second.erase(k);
+  if (home->second.empty()) homes.erase(home);
+}
+
+const handle_table::entry_index& handle_table::index() {
+  if (index_) return *index_;
+  index_.emplace();
+  for (const auto& [k, e] : remotes_) index_->add(k, e);
+  return *index_;
+}
+
+handle_table::entry_map::iterator handle_table::erase(entry_map::iterator listed) {
+  if (index_) index_->remove(listed->first, listed->second);
+  return remotes_.erase(listed);
+}
+
 handle_table::handle_table(proxy_context& context, node_core& core, handle_rules rules)
     : context_(context), system_(core.system), core_(core.weak_from_this()), services_(core.services),
       router_(core.router), rules_(rules), epoch_(next_epoch()), renewed_ms_(services_->now_ms()) {}
@@ -235,9 +262,9 @@ void handle_table::find_host(const table_lock& lock, const key& k, entry& e, con
 caf::strong_actor_ptr handle_table::proxy_of_node(const caf::node_id& node) {
   caf::strong_actor_ptr found;
   std::unique_lock guard{mutex_};
-  for (const auto& [k, e] : remotes_)
-    if (!e.host && !k.claimed_by && !k.address.ref && e.node == node)
-      for_each_live(e, [&found](const auto& handle) { found = handle; });
+  const auto& nodes = index().nodes;
+  for (auto i = nodes.lower_bound({node, key{}}); i != nodes.end() && i->first == node; ++i)
+    for_each_live(remotes_.at(i->second), [&found](const auto& handle) { found = handle; });
   guard.unlock();
   if (found || !node) return found;
   // A program may have sent its `system.node()`. Any peer can claim that value, so an own one comes first.
@@ -253,8 +280,11 @@ caf::strong_actor_ptr handle_table::proxy_of_node(const caf::node_id& node) {
 /// Finds a process of which this node has only heard, with a handle from an own peer.
 caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
   const std::lock_guard guard{mutex_};
-  for (const auto& [k, e] : remotes_) {
-    if (!e.home_node || e.node != process || !e.host || !is_live(e.host)) continue;
+  const auto& homes = index().homes;
+  for (auto i = homes.lower_bound({process, identity{}, 0}); i != homes.end() && std::get<0>(i->first) == process;
+       ++i) {
+    const auto& e = remotes_.at(*i->second.begin()); // the others have the same host
+    if (!is_live(e.host)) continue;
     const auto c = context_.channels->connection_to(e.home_node);
     const auto present = c ? c->process() : caf::node_id{};
     if (!present || present == process) return e.host;
@@ -290,7 +320,7 @@ bool handle_table::has_capacity_for(const identity& peer, handles& dropped) {
   for (auto i = remotes_.begin(); i != remotes_.end();) {
     auto& e = i->second;
     drop_unused(e, dropped);
-    i = e.shared.empty() && e.with_options.empty() && !e.is_held ? remotes_.erase(i) : std::next(i);
+    i = e.shared.empty() && e.with_options.empty() && !e.is_held ? erase(i) : std::next(i);
   }
   return remote_shares_.has_room(peer);
 }
@@ -321,8 +351,11 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   const bool is_new_incarnation =
       rules_.ends_at_loss && !has_current && (!k.address.ref || (e.host && !is_live(e.host)));
   const auto home = home_of(k, origin);
-  if (e.id == 0 || is_new_incarnation || (home && !has_current) || e.had_other_home(home))
+  if (e.id == 0 || is_new_incarnation || (home && !has_current) || e.had_other_home(home)) {
+    if (index_) index_->remove(k, e);
     identify(lock, k, e, peer, home);
+    if (index_) index_->add(k, e);
+  }
   const auto& host = e.host ? as_remote(e.host).where.at : k.address.at;
   auto handle = same_as != 0 ? make(system_.node(), same_as, k.address, host, origin)
                              : make(e.node, e.id, k.address, host, origin);
@@ -413,9 +446,12 @@ actor_address handle_table::address_of_unregistered(const caf::node_id& node, ca
   actor_address address{services_->self, is_local ? references_.reference_of(id) : reference{}};
   auto home_node = is_local ? services_->self : identity{};
   int best_rank = 0;
-  for (auto i = address.ref ? remotes_.end() : remotes_.begin(); i != remotes_.end(); ++i) {
-    const auto& [k, e] = *i;
-    if (e.id != id || e.node != node || (is_local && !k.address.at)) continue;
+  const auto& actors = index().actors;
+  for (auto i = address.ref ? actors.end() : actors.lower_bound({id, node, key{}}); i != actors.end(); ++i) {
+    const auto& [listed_id, listed_node, k] = *i;
+    if (listed_id != id || listed_node != node) break;
+    if (is_local && !k.address.at) continue;
+    const auto& e = remotes_.at(k);
     bool has_live = false;
     for_each_live(e, [&has_live](const auto&) { has_live = true; });
     const int rank = 1 + (has_live ? 2 : 0) + (static_cast<bool>(k.address.ref) == is_stream_end ? 1 : 0);
@@ -684,7 +720,7 @@ void handle_table::sweep_entries(time_ms now, sweep_result& swept) {
     } else if (std::exchange(e.is_held, false) && address.ref) {
       releases[address.at].push_back(address.ref);
     }
-    i = e.shared.empty() && e.with_options.empty() ? remotes_.erase(i) : std::next(i);
+    i = e.shared.empty() && e.with_options.empty() ? erase(i) : std::next(i);
   }
   for (const auto& c : context_.channels->connections()) {
     auto& w = watch_of(c->peer);
@@ -734,6 +770,7 @@ void handle_table::close() {
   handles dropped;
   sweep_pins(UINT64_MAX, dropped);
   const auto remotes = std::exchange(remotes_, {});
+  index_.reset();
   const auto references = std::exchange(references_, reference_table{services_->capacity().held_references});
   watches_.clear();
   guard.unlock();

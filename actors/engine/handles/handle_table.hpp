@@ -20,6 +20,9 @@
 #include "hanse/actors/engine/handles/channel_factory.hpp"
 #include "hanse/actors/engine/handles/reference_table.hpp"
 
+#include <set>
+#include <tuple>
+
 namespace hanse {
 struct engine_gone;
 } // namespace hanse
@@ -182,6 +185,17 @@ private:
     /// Whether it may give out this proxy again.
     bool is_current(const caf::strong_actor_ptr& handle) const;
   };
+  /// Finds entries by the `id()` and `node()` of their proxies. It lists each entry that has been identified.
+  struct entry_index {
+    void add(const key& k, const entry& e);
+    void remove(const key& k, const entry& e);
+
+    std::set<std::tuple<caf::actor_id, caf::node_id, key>> actors;
+    std::set<std::pair<caf::node_id, key>> nodes; ///< the entries that stand for a node
+    /// The `node`, the `home_node` and the serial of the `host` of entries that have all three -> those entries.
+    std::map<std::tuple<caf::node_id, identity, caf::actor_id>, std::set<key>> homes;
+  };
+  using entry_map = std::map<key, entry>;
   /// An engine or a node that the router watches.
   struct watch {
     bool is_reached = false;
@@ -190,6 +204,8 @@ private:
   };
   using references_by_node = std::map<identity, std::vector<reference>>;
 
+  const entry_index& index();
+  entry_map::iterator erase(entry_map::iterator listed);
   bool is_durable(const identity& source) const;
   bool has_capacity_for(const identity& peer, handles& dropped);
   caf::strong_actor_ptr add(const table_lock& lock, const key& k, const usage& use, const remote_options& options,
@@ -224,6 +240,7 @@ private:
 
   std::mutex mutex_; ///< guards the members below
   std::map<key, entry> remotes_;
+  std::optional<entry_index> index_; ///< of `remotes_`; the first search makes it, so other nodes pay nothing for it
   quota<> remote_shares_{services_->capacity().remote_handles};
   std::map<identity, watch> watches_;
   reference_table references_{services_->capacity().held_references};

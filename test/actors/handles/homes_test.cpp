@@ -169,6 +169,19 @@ TEST_CASE("among own peers, actors and engines keep their id and node through a 
                   caf::after(20s) >> [] { FAIL_CHECK("no down of the node"); });
 }
 
+TEST_CASE("a server returns tens of thousands of a worker's handles before the request times out") {
+  process server, worker;
+  const auto giver_of = [](process& p, const std::vector<caf::actor>& all) {
+    return p.spawned.emplace_back(
+        p.system.spawn([all]() -> caf::behavior { return {[all](caf::get_atom) { return all; }}; }));
+  };
+  std::vector<caf::actor> originals(40'000);
+  std::ranges::generate(originals, [&worker] { return worker.new_shelf(); });
+  const auto at_server = server.get<std::vector<caf::actor>>(server.fetch(worker, giver_of(worker, originals)));
+  const auto returned = worker.get<std::vector<caf::actor>>(worker.fetch(server, giver_of(server, at_server)));
+  CHECK(std::ranges::equal(returned, originals, is_same));
+}
+
 TEST_CASE("a handle that CAF has serialized resolves to its actor or to none") {
   seeded_random random{test::seed()};
   const auto key = key_pair::generate(random);
