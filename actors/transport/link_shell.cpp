@@ -100,6 +100,7 @@ void link_shell::watch_packets(int fd) {
   const auto& host = gauge_->ends().remote.host;
   if (host.empty()) return;
   packets_.emplace(peers_.memory->black_holes, fd, host, services_->now_ms());
+  if (peers_.sends_leads) leads_.emplace(fd);
   if (!packets_->needs_small_packets()) return;
   socket_->limit_segments(internal::small_segment_bytes);
   gauge_->sends_small_packets = true;
@@ -684,9 +685,13 @@ void link_shell::write(bytes& data) {
 }
 
 void link_shell::write_to_socket(bytes& data) {
-  const auto count = socket_->write(data);
-  if (packets_) packets_->written(count);
-  link_.written(count, services_->now_ms());
+  const auto now = services_->now_ms();
+  const auto note_written = [&](std::size_t count) {
+    if (packets_) packets_->written(count);
+    link_.written(count, now);
+  };
+  if (leads_ && up_ && socket_->pending() == 0) note_written(leads_->send(data, now));
+  note_written(socket_->write(data));
 }
 
 void link_shell::schedule_tick(time_ms now) {

@@ -8,6 +8,7 @@
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/sockets/internal/black_holes.hpp"
+#include "hanse/actors/sockets/internal/lead_packets.hpp"
 #include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/sockets/stream_socket.hpp"
 #include "hanse/actors/transport/internal/frame_quota.hpp"
@@ -58,6 +59,9 @@ struct link_peers {
   /// Peers are found by host and port, so `wrong_peer` follows each restart of a server. The router still reports it
   /// for a peer whose identity the program has named.
   bool may_change_identity = false;
+  /// See lead_packets.hpp. Only for peers that wait as long for the rest of a frame as for any input, because a lead
+  /// would make the others close a stalled link earlier.
+  bool sends_leads = false;
 };
 
 class link_shell {
@@ -153,6 +157,7 @@ private:
   std::pair<std::shared_ptr<socket_poller>, socket_fd> unwatched_; ///< until the actor runs
   std::optional<stream_socket> socket_;
   std::optional<internal::black_hole_watch> packets_; ///< only with TCP
+  std::optional<internal::lead_sender> leads_;        ///< likewise
   caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
   internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
   std::deque<caf::byte_buffer> unread_;               ///< from `far_`; it waits only while reading pauses

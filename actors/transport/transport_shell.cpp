@@ -229,7 +229,12 @@ link_actor transport_shell::spawn_link(link_id id, const pool_effects::dial_requ
   if (wire.fd >= 0) wire.poller = poller();
   auto link = internal::spawn_on<link_actor, link_actor::stateful_impl<link_shell>>(
       services_->threads(), *self_, services_, role, options_.sessions, std::move(config), std::move(wire),
-      link_peers{*router_, transport_actor{self_}, memory_, options_.replaces_middleman}, options_.key);
+      link_peers{.router = *router_,
+                 .transport = transport_actor{self_},
+                 .memory = memory_,
+                 .may_change_identity = options_.replaces_middleman,
+                 .sends_leads = options_.replaces_middleman},
+      options_.key);
   links_[id] = link;
   // The fault of a link ends only that link, because its peer may have caused it.
   compat::on_termination(

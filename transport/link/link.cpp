@@ -245,8 +245,12 @@ void link::note_partial() {
 }
 
 /// The peer's pings wait behind its long frame, and so it gets no pongs. It has to hear from this side all the same.
+/// If the frame stands still, the peer's TCP may be backing off on a busy line. A peer that stops then needs frequent
+/// reports, or it would take that line for a cut one.
 time_ms link::sign_of_life_at() const noexcept {
-  return partial_since_ && reading_ ? last_output_ + config_.ping_ms : UINT64_MAX;
+  if (!partial_since_ || !reading_) return UINT64_MAX;
+  return std::min(last_output_ + config_.ping_ms,
+                  std::max(last_output_, *partial_since_) + internal::stalled_frame_report_ms);
 }
 
 /// Only one side should send pings on a quiet link. So the accepting side begins a fifth later, and a side that gets

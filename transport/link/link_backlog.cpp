@@ -26,7 +26,7 @@ std::uint64_t link_backlog::receipt_to_ask(time_ms now, bool is_last) {
 }
 
 void link_backlog::confirmed(std::uint64_t receipt, time_ms now) {
-  if (receipt == frame_report_receipt && awaited_bytes_ + open_.size >= receipt_bytes_min) progress_ms_ = now;
+  if (receipt == frame_report_receipt && awaited_bytes_ + open_.size >= frame_report_bytes_min) progress_ms_ = now;
   if (receipt < first_receipt_ || receipt - first_receipt_ >= awaited_.size()) return;
   heard(false, now);
   if (carried_ms_ > rate_memory_ms) {

@@ -2,7 +2,8 @@
 // sends (link::ask_receipt), which nodes of every release return. A trickle of small messages needs no receipts.
 //
 // This is the one record of *progress* that the time limits above a link read. It holds only what has arrived at one of
-// the two ends. Bytes that the system has buffered are no progress, and neither are heartbeats.
+// the two ends. Bytes that the system has buffered are no progress, and neither are heartbeats. A peer's report that
+// it waits for the rest of a frame counts, too: the peer runs and can be heard, so the frame only waits for its turn.
 #pragma once
 
 #include "hanse/protocols/wire/path.hpp"
@@ -28,6 +29,8 @@ inline constexpr std::uint64_t frame_report_receipt = UINT64_MAX - 1; ///< how l
 /// A frame is slow after the first time, and is reported at the second interval. Both are below the time that a stop
 /// waits. Shorter: the reports and their answers take more of a slow line.
 inline constexpr time_ms slow_frame_ms = 250, frame_report_gap_ms = 750;
+/// The interval of the reports while a frame stands still, until link_config::frame_ms ends the link.
+inline constexpr time_ms stalled_frame_report_ms = 1000;
 inline constexpr std::uint64_t frame_report_bytes_min = 512; ///< more than any heartbeat has
 
 /// How long a node that stops waits for a silent peer, beyond some round trips, once the system has all its bytes.

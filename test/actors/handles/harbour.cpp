@@ -96,6 +96,7 @@ public:
     if (verb == "dial") return dial(port);
     if (verb == "reach") return reach(port);
     if (verb == "numbers") return ask(far_, cargo{std::vector<std::int16_t>(number), {}});
+    if (verb == "post") return post(number);
     if (verb == "types") return ask(far_, cargo{{}, message_of_size(number)});
     if (verb == "hooked") return ask(far_, caf::ping_atom_v, cargo{});
     if (verb == "fail") return ask(far_, caf::close_atom_v, number);
@@ -130,6 +131,11 @@ private:
     const auto found = hanse_io::remote_actor(system_, "127.0.0.1", port);
     if (found) far_ = *found;
     return found ? ask(far_, caf::get_atom_v) : text_of(found);
+  }
+
+  std::string post(std::uint64_t count) {
+    compat::anon_send(far_, cargo{std::vector<std::int16_t>(count, 1000), {}});
+    return "ok";
   }
 
   std::string dial(std::uint16_t port) {

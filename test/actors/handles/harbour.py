@@ -1,5 +1,6 @@
 """The ports, connects and limits of hanse::remoting, between processes of harbour.cpp. Usage: harbour.py HANSE HARBOUR"""
 import contextlib
+import shutil
 import socket
 import subprocess
 import sys
@@ -127,6 +128,26 @@ class Harbour(Case):
             began = time.monotonic()
             self.end(client)
             self.assertLess(time.monotonic() - began, 4)
+
+    def test_a_stop_waits_while_a_full_queue_drops_all_large_packets_of_its_last_message(self):
+        if not shutil.which("nft"):
+            self.skipTest("it needs nft")
+        subprocess.run(["ip", "link", "set", "lo", "mtu", "1500"], check=True)  # of this test's own network
+        self.addCleanup(subprocess.run, ["ip", "link", "set", "lo", "mtu", "65536"], check=True)
+        clients = {700: self.client_of_a_pier(), 100_000: self.process()}
+        self.assertEqual(self.do(clients[100_000], "visit 7000"), "a")
+        for client in clients.values():  # a path that has carried large packets is no black hole
+            self.assertEqual(self.do(client, "numbers 5000"), "5000")
+        rule = "table ip busy { chain queue_is_full { type filter hook input priority 0; meta length > 600 drop; }; }"
+        subprocess.run(["nft", rule], check=True)
+        try:
+            for count, client in clients.items():
+                self.do(client, f"post {count}")
+                client.stdin.close()
+            time.sleep(6)
+        finally:
+            subprocess.run(["nft", "delete table ip busy"], check=True)
+        self.assertEqual([self.end(client) for client in clients.values()], ["", ""])
 
     def test_the_restart_of_a_server_logs_no_errors(self):
         server, client = self.server("publish 7000 a"), self.process("--hanse.log=info")

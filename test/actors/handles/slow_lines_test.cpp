@@ -148,6 +148,29 @@ TEST_CASE("slow lines: a stop ends soon after its data has stopped flowing, and 
   }
 }
 
+TEST_CASE("slow lines: a stop waits while its connection waits for its turn on a busy line") {
+  for (const bool has_sessions : {true, false}) {
+    CAPTURE(has_sessions);
+    line_crew c{has_sessions};
+    c.limit_line(200);
+    c.in("a", [](hand& self) { self.put(self.known["hub"], 200'000); });
+    c.w.after(2000, [&c] { c.w.network().clog("a", "hub", c.w.now_ms() + 8000, c.w.now_ms()); });
+    CHECK(c.stop_worker() >= 10'000);
+    CHECK(c.count("hub from a", ":200000") == 1);
+    CHECK_FALSE(c.has_logged_loss());
+  }
+}
+
+TEST_CASE("slow lines: a stop ends soon after its peer was paused in the middle of a message") {
+  line_crew c{true};
+  c.limit_line(200);
+  c.in("a", [](hand& self) { self.put(self.known["hub"], 200'000); });
+  c.w.after(2000, [&c] { c.w.pause("hub", true); });
+  CHECK(c.stop_worker() <= 7200);
+  CHECK(c.has_logged_loss());
+  c.w.pause("hub", false);
+}
+
 TEST_CASE("slow lines: an actor that goes on sending does not keep its node from stopping") {
   for (const bool has_sessions : {true, false}) {
     CAPTURE(has_sessions);
