@@ -14,6 +14,17 @@ static bool is_banned(const router_parts& r, const identity& peer) {
   return r.known.adverts().trust(peer) == trust_banned;
 }
 
+/// A stop reads a link's progress only when its time is over. So it must learn the last progress before the link goes.
+static void remove_link(router_parts& r, const identity& peer, link_id id) {
+  const auto waits_for_peer = [&](message_id message) {
+    const auto& request = *r.requests.get(message);
+    return request.handed_to == peer && extends_stop(r, request);
+  };
+  if (r.stop.has_begun() && std::ranges::any_of(r.requests.all(), waits_for_peer))
+    r.stop.extend_for(peer, path_to(r, peer).progress_ms);
+  r.links.remove(peer, id);
+}
+
 // --- dials ---
 
 /// Tells the pool the known addresses of `peer`.
@@ -248,7 +259,7 @@ void break_link(router_parts& r, const identity& peer, const error& why) {
 
 void link_closed(router_parts& r, link_id id, const error& why) {
   const auto peer = r.connections.peer_of(id);
-  if (peer) r.links.remove(*peer, id);
+  if (peer) remove_link(r, *peer, id);
   r.copies.link_closed(id);
   with_pool(r, [&](auto& fx) { r.connections.link_closed(id, why, r.now(), fx); });
   if (!peer) return;
@@ -286,7 +297,7 @@ void perform(router_parts& r, pool_effects&& fx) {
     out.to_links.push_back({peer, r.links.handle_of(peer), std::move(t.messages)});
   }
   for (auto& c : fx.close) {
-    r.links.remove(peer_of(c.link), c.link);
+    remove_link(r, peer_of(c.link), c.link);
     out.close.push_back(std::move(c));
   }
   for (const auto id : fx.resumed)

@@ -161,6 +161,18 @@ TEST_CASE("slow lines: a stop waits while its connection waits for its turn on a
   }
 }
 
+TEST_CASE("slow lines: a stop counts its time from the last progress of a connection that has broken since") {
+  line_crew c{true};
+  c.limit_line(200);
+  c.in("a", [](hand& self) { self.put(self.known["hub"], 200'000); });
+  c.w.after(4950, [&c] {
+    for (endpoint_id end = 1; end < 1000; ++end) c.w.network().reset(end, c.w.now_ms());
+  });
+  c.stop_worker();
+  CHECK(c.count("hub from a", ":200000") == 1);
+  CHECK_FALSE(c.has_logged_loss());
+}
+
 TEST_CASE("slow lines: a stop ends soon after its peer was paused in the middle of a message") {
   line_crew c{true};
   c.limit_line(200);
