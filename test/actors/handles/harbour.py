@@ -138,7 +138,7 @@ class Harbour(Case):
         self.assertEqual(self.do(clients[100_000], "visit 7000"), "a")
         for client in clients.values():  # a path that has carried large packets is no black hole
             self.assertEqual(self.do(client, "numbers 5000"), "5000")
-        rule = "table ip busy { chain queue_is_full { type filter hook input priority 0; meta length > 600 drop; }; }"
+        rule = "table ip busy { chain uplink { type filter hook input priority 0; tcp dport 7000 meta length > 600 drop; }; }"
         subprocess.run(["nft", rule], check=True)
         try:
             for count, client in clients.items():
