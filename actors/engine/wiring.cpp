@@ -44,7 +44,8 @@ private:
 
 expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes) {
   const handle_rules rules{.ends_at_loss = core.replaces_middleman,
-                           .shares_registry = core.system.has_middleman() && !remoting::of(core.system)};
+                           .shares_registry = core.system.has_middleman() && !remoting::of(core.system),
+                           .is_bare = core.is_bare};
   const auto context = core.proxies = std::make_shared<proxy_context>(core, rules);
   core.handles = {context, &context->handles};
   context->turns = std::make_unique<turn_channel>();

@@ -138,12 +138,12 @@ class Starts(Simulation):
                             faults=[{"do": "crash", "from": "node2", "at_ms": [500], "length_ms": 500}])
         for fidelity in FIDELITIES:
             self.assertEqual({node: len(times) for node, times in self.times(scenario, fidelity).items()}, {"node1": 1, "node2": 2, "node3": 1})
-        self.assertEqual(sorted(event["node"] for event in self.events_of_processes(scenario) if event["event"] == "going"),
-                         ["node1", "node2", "node2", "node3"])
+        self.assertEqual(self.starts_among_processes(scenario), {"node1": 1, "node2": 2, "node3": 1})
 
-    def events_of_processes(self, scenario):
-        self.run_scenario("cluster", {**scenario, "links": [], "network": "loopback"}, "--record", "run.json")
-        return json.loads(Path("run.json").read_text())["events"]
+    def starts_among_processes(self, scenario):
+        """Returns how often each node has reported "going"."""
+        self.run_scenario("cluster", {**scenario, "links": [], "network": "loopback"}, "--logs", "logs")
+        return {log.stem: log.read_text().count("name=going") for log in Path("logs").glob("*.log")}
 
     def test_late_nodes_do_not_run_before_their_step_and_are_reached_after_it(self):
         scenario = self.with_late_nodes(self.GO, wait(1), {"do": "start_nodes", "node": "late", "over_ms": 2000},
@@ -152,8 +152,7 @@ class Starts(Simulation):
             times = self.times({**scenario, **keys}, fidelity, "started")
             late = {times[f"late{i}"][0] - times["node1"][0] for i in (1, 2, 3)}
             self.assertTrue(len(late) == 3 and all(900 < ms < 3300 for ms in late), times)
-        going = collections.Counter(event["node"] for event in self.events_of_processes(scenario) if event["event"] == "going")
-        self.assertEqual(going, {"node1": 1, "node2": 1, "node3": 2, "late1": 1, "late2": 2, "late3": 1})
+        self.assertEqual(self.starts_among_processes(scenario), {"node1": 1, "node2": 1, "node3": 2, "late1": 1, "late2": 2, "late3": 1})
 
     def test_sessions_under_churn_have_their_distribution(self):
         mean = 2000

@@ -19,6 +19,10 @@ namespace {
 /// A search for unused proxies looks at no more than this many entries for each proxy that was asked for.
 constexpr std::size_t entries_searched_per_request = 64;
 
+/// See handle_rules::is_bare. Shorter: more requests still wait for their answers. Longer: more proxies have left the
+/// cache.
+constexpr time_ms early_sweep_ms = 20;
+
 std::uint64_t next_epoch() {
   static std::atomic<std::uint64_t> last{0};
   return ++last;
@@ -293,6 +297,7 @@ caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
+  if (rules_.is_bare) return;
   const std::lock_guard guard{mutex_};
   calls_[{caller, callee}] = services_->now_ms() + reference_grace_ms;
 }
@@ -306,7 +311,7 @@ lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
     if (call != calls_.end()) call->second = services_->now_ms() + reference_grace_ms;
     return call != calls_.end();
   };
-  named.hops = std::ranges::all_of(named.namers, was_called) ? 0 : named.hops + 1;
+  named.hops = rules_.is_bare || std::ranges::all_of(named.namers, was_called) ? 0 : named.hops + 1;
   return named;
 }
 
@@ -362,7 +367,7 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   as_remote(handle).home_node = same_as != 0 ? services_->self : e.home_node;
   if (is_charged) as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
-  context_.plan_sweep();
+  context_.plan_sweep(rules_.is_bare ? early_sweep_ms : handle_sweep_ms);
   return handle;
 }
 

@@ -43,6 +43,10 @@ struct handle_rules {
   /// lost, and later handles get another one.
   bool ends_at_loss = false;
   bool shares_registry = false; ///< CAF's own middleman is loaded, and needs CAF's registry as it is
+  /// The node is one of very many in a simulation; see node_tuning::stand_in_router. It has no strangers, so it does
+  /// not count the hops of handles. It also looks for unused proxies early, while they are still in the processor's
+  /// cache.
+  bool is_bare = false;
 };
 
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.

@@ -14,8 +14,8 @@ channel& proxy_context::channel_for(const remote_actor& proxy) const {
   return durable_engine::current() ? *turns : proxy.own_channel();
 }
 
-void proxy_context::plan_sweep() {
-  if (!handles.is_closed() && !is_sweep_planned_.exchange(true)) services->tick_later(service, handle_sweep_ms);
+void proxy_context::plan_sweep(time_ms delay_ms) {
+  if (!handles.is_closed() && !is_sweep_planned_.exchange(true)) services->tick_later(service, delay_ms);
 }
 
 void proxy_context::note_congestion(time_ms at_ms) {

@@ -33,7 +33,7 @@ public:
   piece_outlet outlet() const { return {system, services, posts}; }
 
   /// Lets `service` call `sweep` soon. A node without handles has no timer.
-  void plan_sweep();
+  void plan_sweep(time_ms delay_ms = handle_sweep_ms);
   void sweep();
 
   /// A link was congested at that time. References get more time while that lasts. For the router's thread.

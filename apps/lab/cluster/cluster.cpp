@@ -72,7 +72,7 @@ std::vector<std::string> nodes_called(const sim::scenario& s, const std::string&
 
 struct cluster::node {
   std::string name;
-  json config; ///< without the programs
+  json config; ///< without the programs; null after `prepare` if it has none
   std::vector<engine_program> programs;
   fs::path directory;
 
@@ -122,8 +122,8 @@ expected<unit> cluster::prepare(step_scope& scope) {
   if (processes_) HANSE_CHECK(give_orders(*this, scope));
   if (options_.simulation && !has_step(plan_.steps, "move_engine")) HANSE_CHECK(share_peers(scope));
   node_configs configs;
-  for (const auto& n : nodes_) {
-    HANSE_TRY(configs[n.name], fill(n.config, scope));
+  for (auto& n : nodes_) { // only the start of a program reads a configuration again
+    HANSE_TRY(configs[n.name], fill(n.programs.empty() ? std::exchange(n.config, {}) : n.config, scope));
   }
   return platform().prepare(std::move(configs), scope);
 }
@@ -205,7 +205,8 @@ expected<unit> cluster::start_all(step_scope& scope) {
 
 /// A step may need these identities while a fault keeps their node from answering.
 void cluster::learn_engines(const node& n, step_scope& scope) {
-  for (const auto& engine : n.config.value("engines", json::array()))
+  if (plan_.has_bare_nodes) return; // make_keys has noted them all
+  for (const auto& engine : plan_.nodes[number_of(n.name)].config.value("engines", json::array()))
     if (const auto name = engine.value("name", ""); plan_.used_engines.contains(name))
       (void)identity_of({n.name, name}, scope); // the step that needs it reports the error
 }

@@ -126,7 +126,7 @@ bool fault_driver::apply(const sim::action& a) {
   } else if (a.what == kind::pause) {
     pause(a.a, until);
   } else {
-    nodes_[a.a].disk_error = a;
+    nodes_[a.a].disk_error = std::make_unique<sim::action>(a);
   }
   return true;
 }
@@ -226,7 +226,7 @@ void fault_driver::plan_crash(sim::action a) {
   if (!has_program(node)) a.z = 0;
   const auto wait_ms = wait_of_crash(a, crash_within_ms_);
   if (!is_up(node)) return wait_ms == 0 ? keep_down(node, a.y) : void();
-  nodes_[node].crash = std::move(a);
+  nodes_[node].crash = std::make_unique<sim::action>(std::move(a));
   if (wait_ms == 0) return crash_as_planned(node);
   later(node, wait_ms, [this, node] { crash_as_planned(node); });
 }

@@ -99,8 +99,8 @@ private:
     bool has_wrong_clock = false, has_failed_disk = false;
     bool is_held = false;
     time_ms paused_until = 0, down_until = 0;
-    std::optional<sim::action> crash, disk_error; ///< these wait for a commit
-    std::vector<sim::action> of_engines = {};     ///< faults whose `y` is their end in the world's time
+    std::unique_ptr<sim::action> crash, disk_error; ///< these wait for a commit
+    std::vector<sim::action> of_engines = {};       ///< faults whose `y` is their end in the world's time
   };
 
   void later(std::uint32_t node, time_ms delay, std::function<void()> action);

@@ -51,6 +51,14 @@ machine_traits draw_machine(seeded_random random) {
           .steps_lone_messages = random.below(2) == 0};
 }
 
+/// Returns the options for another machine that runs as the same node, whose key is `usual` unless they have one.
+std::shared_ptr<const node_options> with_key(const std::shared_ptr<const node_options>& options,
+                                             const key_pair& usual) {
+  auto copy = options ? *options : node_options{};
+  if (!copy.key) copy.key = usual;
+  return std::make_shared<const node_options>(std::move(copy));
+}
+
 replica_stage stage_in(world& w) {
   const auto save_table = [&w](const std::string& node, const std::string& table) {
     return [&w, node, table, rows = w.disk_of(node).tables[table]] { w.disk_of(node).tables[table] = rows; };
@@ -137,7 +145,7 @@ private:
 /// A node over all its lives.
 struct world::host {
   set_up engines;
-  node_options options;
+  std::shared_ptr<const node_options> options; ///< null if the caller starts it
   std::shared_ptr<disk> records = std::make_shared<disk>();
   std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
   std::optional<sim::range> commit_ms; ///< none: by the costs, or else as on an SSD
@@ -146,9 +154,9 @@ struct world::host {
   std::string lan;
   std::weak_ptr<node_core> core;
   std::unique_ptr<tap> observer;
-  std::optional<processor> cpu; ///< none: computing takes no time
-  bool is_own = false;          ///< the world starts it, and not the caller
-  bool is_substitute = false;   ///< it has the restored node of another host, and must dial the others itself
+  std::unique_ptr<processor> cpu; ///< null: computing takes no time
+  bool is_own = false;            ///< the world starts it, and not the caller
+  bool is_substitute = false;     ///< it has the restored node of another host, and must dial the others itself
   std::uint32_t life = 0;
   std::optional<member_node> now; ///< empty while it is down
 };
@@ -185,7 +193,7 @@ member_node& world::start(const std::string& name, set_up engines, node_options 
   expect(!h.now, "a node is started once");
   h.is_own = true;
   h.engines = std::move(engines);
-  h.options = std::move(options);
+  h.options = std::make_shared<const node_options>(std::move(options));
   boot(name, h);
   return *h.now;
 }
@@ -195,8 +203,7 @@ void world::start_twin(const std::string& name) {
   const auto& original = hosts_.at(name);
   auto& twin = hosts_[twin_name(name)];
   twin.engines = original.engines;
-  twin.options = original.options;
-  if (!twin.options.key) twin.options.key = key("node " + name);
+  twin.options = with_key(original.options, key("node " + name));
   const std::string stored{hanse::internal::state_table};
   twin.records->tables[stored] = original.records->tables[stored];
   boot(twin_name(name), twin);
@@ -221,8 +228,7 @@ void world::restore(const node_backup& backup, const std::string& machine) {
   h.is_own = original.is_own;
   h.is_substitute = true;
   h.engines = original.engines;
-  h.options = original.options;
-  if (!h.options.key) h.options.key = key("node " + backup.node);
+  h.options = with_key(original.options, key("node " + backup.node));
 }
 
 expected<unit> world::restore_engine(const node_backup& backup, const identity& engine, const std::string& name) {
@@ -293,8 +299,8 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   h.observer->machine = nullptr;
   h.observer->failing.clear();
   environment.observers.push_back(h.observer.get());
-  if (costs_ && !h.cpu) h.cpu.emplace(*costs_, random_.next_u64());
-  if (h.cpu) environment.observers.push_back(&*h.cpu);
+  if (costs_ && !h.cpu) h.cpu = std::make_unique<processor>(*costs_, random_.next_u64());
+  if (h.cpu) environment.observers.push_back(h.cpu.get());
   tuning->store = h.records;
   tuning->sessions = [](link_role role, const link_config& link) {
     return make_plain_session(role, link.self, link.expected_peer);
@@ -370,7 +376,7 @@ bool world::is_paused(const std::string& name) const {
 
 void world::boot(const std::string& name, host& h) {
   const auto before = spawning_life_;
-  auto o = h.options;
+  auto o = h.options ? *h.options : node_options{};
   o.name = name;
   if (!o.key) o.key = key("node " + name);
   if (!o.sink) {
@@ -523,7 +529,7 @@ void world::step() {
     if (lets_others_go_first(number, actor)) return;
     if (is_still_handling(number, job)) return system_.set_aside(job, busy_group + number);
   }
-  auto* cpu = number != 0 && lives_[number].of->cpu ? &*lives_[number].of->cpu : nullptr;
+  auto* cpu = costs_ && number != 0 ? lives_[number].of->cpu.get() : nullptr;
   if (cpu && waits_for_processor(number, actor)) return system_.set_aside(job, busy_group + number);
   if (actor != 0 && actor == lives_[number].store && waits_for_disk(number))
     return system_.set_aside(job, disk_group + number);

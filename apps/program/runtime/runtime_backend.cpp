@@ -129,7 +129,7 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   };
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
   if (const auto& file = config_.log_file; !file.empty()) {
-    HANSE_TRY(options.sink, simulate ? log_.open_for_each_line(file) : log_.open(file));
+    HANSE_TRY(options.sink, simulate ? log_.open_among_many(file) : log_.open(file));
   }
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
   if (simulate) simulate(options);

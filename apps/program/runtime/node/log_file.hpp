@@ -20,8 +20,9 @@ public:
     return make_logfmt_sink(file_.get());
   }
 
-  /// The same for one of thousands of simulated nodes. The sink has no thread, and holds no descriptor between lines.
-  expected<log_sink> open_for_each_line(const std::filesystem::path& path) {
+  /// The same for one of thousands of simulated nodes. The sink has no thread. If the process is short of descriptors,
+  /// the sink opens the file for each line.
+  expected<log_sink> open_among_many(const std::filesystem::path& path) {
     path_ = path;
     HANSE_CHECK(append(""));
     const auto write = [](void* log, const char* data, std::size_t size) {
@@ -46,13 +47,18 @@ public:
   }
 
 private:
-  expected<unit> append(std::string_view text) const {
-    const unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
+  expected<unit> append(std::string_view text) {
+    if (kept_) return write_all(kept_.get(), as_byte_view(text), path_);
+    unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
     if (!log) return io_failure(path_, errno);
-    return write_all(log.get(), as_byte_view(text), path_);
+    HANSE_CHECK(write_all(log.get(), as_byte_view(text), path_));
+    // A new descriptor has the lowest free number, so this leaves three quarters of them to the engines.
+    if (log.get() < ::sysconf(_SC_OPEN_MAX) / 4) kept_ = std::move(log);
+    return ok();
   }
 
   std::filesystem::path path_;
+  unique_fd kept_; ///< only of `open_among_many`
   bool has_failed_ = false;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_{nullptr, std::fclose};
 };

@@ -56,7 +56,7 @@ void append_to_log(const std::filesystem::path& directory, log_level level, std:
                    const log_fields& fields) {
   if (!make_private_directory(directory)) return;
   log_file file;
-  if (const auto sink = file.open_for_each_line(directory / "node.log")) (*sink)(level, event, fields);
+  if (const auto sink = file.open_among_many(directory / "node.log")) (*sink)(level, event, fields);
 }
 
 } // namespace

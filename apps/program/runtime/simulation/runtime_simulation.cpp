@@ -4,6 +4,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
+#include "hanse/common/control/descriptor_limit.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/keys/internal/file_sync.hpp"
@@ -114,6 +115,7 @@ public:
         if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
     if (plan.links_on_use) world_.wires().make_links_free();
     internal::skips_syncs = true;
+    if (plan.nodes.size() > processes_max) raise_descriptor_limit(); // for their logs
     current_crash_witness = &witness_;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
@@ -385,8 +387,8 @@ private:
   struct host {
     std::uint32_t index = 0;
     std::uint32_t starts = 0;
-    node_config config;
-    std::string config_text; ///< from which `config` was parsed
+    std::unique_ptr<node_config> config; ///< null for a bare node
+    std::string config_text;             ///< from which `config` was parsed
     std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
     simulated_engines engines;
     task_mutex changing;                   ///< held while the node starts or ends
@@ -415,6 +417,7 @@ private:
 
   bool is_twin(const std::string& name) { return world_.faulty().is_twin(name); }
   bool is_judged(const std::string& name) { return !run_.is_dismissed() && !is_twin(name); }
+  bool is_experiment() const { return (journal_ && journal_->is_measured()) || !plan_.figures.empty(); }
   bool have_switched() const { return std::ranges::all_of(switches_, &task::has_ended); }
 
   void switch_off(const std::string& name, bool crashes) {
@@ -433,14 +436,13 @@ private:
   /// The processor decides the form of batches, and so what a node draws. All nodes of an experiment have the same one,
   /// so that `sim run` repeats a run of `sim compare`. A search for bugs draws it.
   void choose_processor(machine_traits& machine) const {
-    if (!(journal_ && journal_->is_measured()) && plan_.figures.empty() && has_rules(plan_)) return;
+    if (!is_experiment() && has_rules(plan_)) return;
     machine.has_sha256 = false;
     machine.reads_blake3 = has_blake3();
   }
 
   /// Prepares a node for an experiment, in which it counts the bytes of a real one.
   void measure(node_tuning& tuning) {
-    tuning.environment.skips_audits = true; // an experiment does not look for bugs in Hanse
     tuning.environment.observers.push_back(&meter_);
     tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
       const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
@@ -491,11 +493,12 @@ private:
     if (bare_) return boot_bare(name, h);
     HANSE_TRY(auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
     if (h.starts == 0 || text != h.config_text) {
-      HANSE_TRY(h.config, simulated_config(text, directory_ / name));
+      HANSE_TRY(auto parsed, simulated_config(text, directory_ / name));
+      h.config = std::make_unique<node_config>(std::move(parsed));
       h.config_text = std::move(text);
     }
     auto backend = std::make_shared<runtime_backend>(
-        h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
+        *h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
     const auto simulate = [this, name, &h](node_options& o) {
       follow_log(name, o);
       if (!plan_.stores_content) { // opening the databases of content would be a third of the start
@@ -513,12 +516,13 @@ private:
       if (plan_.links_on_use && !has_domain_) tuning.share_adverts = false; // no node needs to hear of all others
       auto& environment = tuning.environment;
       environment.shares_metrics = true;
+      environment.skips_audits = is_experiment(); // it does not look for bugs in Hanse
       if (picture_) {
         picture_->follow(name, world_.disk_of(name));
         environment.observers.push_back(picture_.get());
       }
       environment.now_us = [&h, clock = environment.now_us] {
-        return clock() + static_cast<std::uint64_t>(1000 * h.config.control.clock_ahead_ms);
+        return clock() + static_cast<std::uint64_t>(1000 * h.config->control.clock_ahead_ms);
       };
       environment.run_actors = [this, name, run_world = environment.run_actors](const condition& done) {
         if (is_world_running_) return run_world(done); // the work calls nodes from there, and no task may interrupt it
@@ -526,7 +530,7 @@ private:
         world_.work_for(name);
       };
     };
-    HANSE_CHECK(make_private_directory(h.config.data_dir));
+    HANSE_CHECK(make_private_directory(h.config->data_dir));
     HANSE_CHECK(backend->start(simulate));
     if (is_judged(name)) run_.node(h.index).board(backend->own_node());
     ++h.starts;
