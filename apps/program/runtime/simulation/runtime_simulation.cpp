@@ -4,7 +4,6 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
-#include "hanse/common/control/descriptor_limit.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/keys/internal/file_sync.hpp"
@@ -115,7 +114,6 @@ public:
         if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
     if (plan.links_on_use) world_.wires().make_links_free();
     internal::skips_syncs = true;
-    if (plan.nodes.size() > processes_max) raise_descriptor_limit(); // for their logs
     current_crash_witness = &witness_;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
