@@ -33,7 +33,7 @@ get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/c
 foreach(version IN LISTS releases)
   released_test(open_data ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:other_clock> $<TARGET_FILE:diary_plugin>)
   released_test(scenarios ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE_DIR:raft_plugin>)
-  hanse_test_needs(released_scenarios_${version} jobs_plugin jolteon_plugin nearest_region_plugin raft_plugin rumour_plugin)
+  hanse_test_needs(released_scenarios_${version} jobs_plugin jolteon_plugin nearest_region_plugin raft_plugin rumour_plugin averaging_plugin)
   if(NOT HANSE_RELEASED_PROGRAMS OR version IN_LIST HANSE_RELEASED_PROGRAMS)
     released_test(programs ${version} ${CMAKE_BINARY_DIR}/package/prefix ${CMAKE_CURRENT_BINARY_DIR}/programs-${version}
       ${caf_prefix} ${CMAKE_CXX_COMPILER})

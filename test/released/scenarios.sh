@@ -20,7 +20,7 @@ for file in apps/{scenarios,examples}/*.json; do
   demo) run=(cluster run --set calls=20 --set mebibytes=16) ;;
   maelstrom_echo) run=(cluster run --set "$maelstrom" --set seconds=1) ;;
   maelstrom_*) run=(cluster run --set "$maelstrom" --set seconds=2 --set n=2 --set partitions=0) ;;
-  jobs | jolteon | raft | rumour) run=(sim run --set "plugin=$plugins/$name.so") ;;
+  averaging | jobs | jolteon | raft | rumour) run=(sim run --set "plugin=$plugins/$name.so") ;;
   jolteon_regions) run=(sim run --set "plugin=$plugins/jolteon.so" --set seconds=1) ;;
   regions) run=(sim run --set "plugin=$plugins/nearest_region.so") ;;
   rolling_restart) run=(sim run --set per_second=5) ;;
