@@ -17,7 +17,7 @@ dpkg-deb -x "${program[0]}" "$work/root"
 unpacked=$work/root/usr/bin/hanse
 [ "$("$unpacked" --version)" = "hanse $(dpkg-deb -f "${program[0]}" Version)" ]
 # CAF comes from the package, or from a system's library folder, never from the checkout it was built in.
-if ldd "$unpacked" | grep caf | grep -v -e "$work/root" -e '=> /lib' -e '=> /usr/lib' -e '=> /usr/local/lib'; then
+if ldd "$unpacked" | grep libcaf | grep -v -e "$work/root" -e '=> /lib' -e '=> /usr/lib' -e '=> /usr/local/lib'; then
   echo "it runs with a CAF from elsewhere"; exit 1
 fi
 readelf -d "$unpacked" | grep -i runpath
