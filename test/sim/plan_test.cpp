@@ -82,7 +82,7 @@ TEST_CASE("problems of a scenario are reported with their place") {
   }
   SUBCASE("too many nodes in several groups") {
     s.groups = {{"a", 6000}, {"b", 6000}};
-    CHECK(first(s) == "nodes: expected 1..10000, found 12000");
+    CHECK(first(s) == R"(nodes: expected 1..10000, found 12000; more nodes need "fidelity": "engines")");
   }
   SUBCASE("a minimum above the maximum") {
     s.workload[0].body_bytes = {100, 50};

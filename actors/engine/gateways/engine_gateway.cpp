@@ -415,7 +415,8 @@ void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id reques
 
 caf::timespan time_left_of(const caf::strong_actor_ptr& self) {
   const auto* request = current_message_of(self);
-  auto* sender = request && request->mid.is_request() ? remote_actor::of(request->sender) : nullptr;
+  if (!request || !request->mid.is_request()) return caf::infinite;
+  auto* sender = remote_actor::of(request->sender);
   const auto gateway = sender ? sender->gateway().lock() : nullptr;
   if (!gateway) return caf::infinite;
   const auto left_ms = engine_gateway::of(gateway)->requests.time_left_ms(request->mid.request_id().integer_value());
