@@ -139,6 +139,15 @@ class Curves(Experiment):
         self.assertIn("1", [row["seeds"] for row in rows("compare-along.csv", figure="mean")])
         self.assertEqual(re.findall(r"some means of the figure (\w+)", self.said), ["mean"])
 
+    def test_a_formula_takes_a_count_for_zero_where_only_other_seeds_have_events(self):
+        formulas = {"rest": "1 - count / nodes", "same": "1 - count(value) / nodes", "moving": "count + value"}
+        self.compare(averagers([{"name": "count", "event": "estimate", "along": "value"},
+                                *({"name": name, "formula": text, "along": "value"} for name, text in formulas.items())], cycles=0), seeds=2)
+        for name in "rest", "same":
+            for count, rest in zip(rows("compare-along.csv", figure="count"), rows("compare-along.csv", figure=name), strict=True):
+                self.assert_close(rest["mean"], 1 - float(count["mean"]) / 3)
+        self.assertEqual(re.findall(r"some means of the figure (\w+)", self.said), ["moving"])
+
     def test_a_figure_says_why_it_has_no_values(self):
         self.compare(averagers([VARIANCE, {**VARIANCE, "name": "misspelt", "along": "cylce"}, {**VARIANCE, "name": "alone", "where": {"node": "node1"}},
                                 {"name": "late", "formula": "variance(9)"}, {"name": "endless", "formula": "messages / calls"}]))

@@ -8,6 +8,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <cmath>
+
 namespace hanse::app {
 
 inline constexpr const char* left_out_figure = "parts_left_out"; ///< only an incomplete run has it
@@ -26,7 +28,7 @@ struct measured_curve {
   figure_style style;
   std::string along;
   std::map<double, double> values = {}, theory = {}; ///< by the value of the field
-  bool is_zero_elsewhere = false;                    ///< a count or a sum is 0 where only other runs have events
+  double elsewhere = NAN; ///< its value where only other runs have events; 0 for a count or a sum
 };
 
 /// A latency is not a number if no call was answered. A figure that a run does not list is 0. A run without any figures

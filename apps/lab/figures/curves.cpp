@@ -42,18 +42,18 @@ public:
   std::set<double> points; ///< at which any run has a value
 
   /// These return one value for each seed, which is not a number if that run has none.
-  std::vector<double> values_at(double at) const { return collect(&measured_curve::values, at, true); }
-  std::vector<double> theories_at(double at) const { return collect(&measured_curve::theory, at, false); }
+  std::vector<double> values_at(double at) const { return collect(&measured_curve::values, at); }
+  std::vector<double> theories_at(double at) const { return collect(&measured_curve::theory, at); }
 
   std::ptrdiff_t seeds_at(double at) const {
     return std::ranges::count_if(values_at(at), [](double value) { return !std::isnan(value); });
   }
 
 private:
-  std::vector<double> collect(std::map<double, double> measured_curve::*member, double at, bool may_be_zero) const {
+  std::vector<double> collect(std::map<double, double> measured_curve::*member, double at) const {
     std::vector<double> all;
     for (const auto* curve : curves_) {
-      all.push_back(curve && may_be_zero && curve->is_zero_elsewhere ? 0 : NAN);
+      all.push_back(curve && member == &measured_curve::values ? curve->elsewhere : NAN);
       if (curve && (curve->*member).contains(at)) all.back() = (curve->*member).at(at);
     }
     return all;
@@ -109,7 +109,8 @@ std::vector<compared_row> curve_rows(const comparison& c) {
     std::vector<variant_curves> variants;
     for (const auto& variant : c.variants) variants.emplace_back(variant, *example);
     for (const auto at : points_for_table(variants)) {
-      compared_row measured{example->style.name + '(' + precise_number(at) + ')'}, theory{theory_figure(measured.name)};
+      compared_row measured{example->style.name + '(' + precise_number(at) + ')'};
+      compared_row theory{theory_figure(measured.name)};
       bool has_theory = false;
       for (const auto& v : variants) {
         measured.values.push_back(v.values_at(at));

@@ -37,9 +37,11 @@ public:
   void add_curve() {
     const auto values = f_.formula.empty() ? measure_curve(f_, history_) : computed_curve();
     auto& curve = run_.curves.emplace_back(measured_curve{f_.style, f_.along});
-    if (!values) return note("has no value: " + values.error().detail);
+    if (!f_.formula.empty()) curve.elsewhere = per_node(computed_elsewhere());
+    if (!values && std::isnan(curve.elsewhere)) note("has no value: " + values.error().detail);
+    if (!values) return;
     using enum declared_figure::summary;
-    curve.is_zero_elsewhere = f_.formula.empty() && (f_.take == count || f_.take == sum);
+    if (f_.formula.empty() && (f_.take == count || f_.take == sum)) curve.elsewhere = 0;
     for (const auto& [at, value] : *values)
       if (std::isfinite(value)) curve.values[at] = per_node(value);
     const auto undefined =
@@ -89,7 +91,7 @@ private:
       const auto rounding = 1e-15 * std::abs(at); // 0.3 - 0.1 is slightly below 0.2
       const auto found = curve->values.lower_bound(at - rounding);
       if (found != curve->values.end() && found->first <= at + rounding) return found->second;
-      if (curve->is_zero_elsewhere) return 0.0;
+      if (!std::isnan(curve->elsewhere)) return curve->elsewhere;
       return error{errc::not_found, name + '(' + precise_number(at) + ") has none"};
     }
     const auto found = run_.figures.find(name);
@@ -106,6 +108,20 @@ private:
                               if (name == f_.along && !argument) return at;
                               return value_named(name, argument.value_or(at));
                             });
+  }
+
+  /// Computes the formula for all points at which this run has no events, but another run may have some. There is no
+  /// such value if it depends on the point, that is, if the field is more than the plain argument of a figure.
+  double computed_elsewhere() const {
+    constexpr double nowhere = -1e12 - 0.5; // no run has this point
+    int other_uses = 0;
+    const auto value =
+        value_of_formula(f_.formula, nodes_, [&](const std::string& name, std::optional<double> argument) {
+          const bool is_field = name == f_.along && !argument;
+          other_uses += is_field ? 1 : argument == nowhere ? -1 : 0;
+          return is_field ? expected<double>{nowhere} : value_named(name, argument.value_or(nowhere));
+        });
+    return value && other_uses == 0 && std::isfinite(*value) ? *value : NAN;
   }
 
   /// Leaves out the points for which a figure in the formula has no value, such as the first for `variance(cycle - 1)`.

@@ -101,7 +101,7 @@ json stored_form_of(const measured_run& run, std::size_t variant, const json& re
                               {"along", curve.along},
                               {"values", curve.values},
                               {"theory", curve.theory},
-                              {"zero_elsewhere", curve.is_zero_elsewhere}});
+                              {"elsewhere", curve.elsewhere}});
   return line;
 }
 
@@ -127,7 +127,7 @@ measured_run run_from_stored(const json& stored) {
         measured_curve{{field(curve, "name"), field(curve, "unit"), field(curve, "log")}, field(curve, "along")});
     curve.at("values").get_to(read.values);
     curve.at("theory").get_to(read.theory);
-    curve.at("zero_elsewhere").get_to(read.is_zero_elsewhere);
+    read.elsewhere = stored_figure(curve.at("elsewhere"));
   }
   return run;
 }
@@ -198,8 +198,8 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   summary["table"] = joined(all.table().lines(), "\n") +
                      (seeds > 1 ? "\n± is the 95 % confidence interval; * marks a significant difference\n"
                                 : "\nOne seed gives no confidence interval; use more with --repeat\n") +
-                     (levels.contains("engines") ? "Measured in the " + runner + '\n' : "") + notes + "Written to " +
-                     out + ": " + joined(names) + '\n';
+                     (!levels.empty() ? "Measured in the " + runner + '\n' : "") + notes + "Written to " + out + ": " +
+                     joined(names) + '\n';
   return summary;
 }
 
