@@ -100,6 +100,25 @@ class Alike(Simulation):
             [call] = [step for step in self.report["steps"] if step["do"] == "call"]
             self.assertTrue(1900 < call["elapsed_us"] / 1000 < 4000, call)
 
+    def test_a_partition_fires_no_monitor_that_is_set_during_it(self):
+        scenario = chatters(2, {"do": "add"}, {"do": "partition", "node": "node2"}, order("node1", "node2"), wait(6), {"do": "heal"}, wait(6))
+        for fidelity in FIDELITIES:
+            self.assertNotIn("down", {event["event"] for event in self.events(scenario, fidelity)})
+
+    def test_a_clog_holds_messages_only_until_its_end(self):
+        clog = {"do": "clog", "node": "node1", "to": "node2", "at_ms": 1000, "until_ms": 4300}
+        scenario = chatters(2, wait(9), parameters={"period_ms": 50, "hops": 1}, schedule=[clog], steps_begin="with_faults")
+        for fidelity in FIDELITIES:
+            longest_ms = max(int(event["fields"]["took_ms"]) for event in self.events(scenario, fidelity) if event["event"] == "heard")
+            self.assertTrue(3100 < longest_ms < 3400, longest_ms)
+
+    def test_a_timer_that_a_step_has_caused_fires_on_time(self):
+        for fidelity in FIDELITIES:
+            self.call(HANSE, "sim", "run", ROOT / "apps/examples/averaging.json", "--set", f"plugin={AVERAGING}", "--set", "n=3",
+                      "--fidelity", fidelity, "--record", "run.json")
+            times = sorted({event["at_us"] for event in json.loads(Path("run.json").read_text())["events"] if event["event"] == "estimate"})
+            self.assertEqual([at_us - times[0] for at_us in times], [1_000_000 * cycle for cycle in range(11)])
+
     def test_a_message_takes_the_latency_between_its_sites(self):
         Path("sites.csv").write_text("from,a,b\na,1,75\nb,75,1\n")
         scenario = chatters(2, wait(5), parameters={"period_ms": 500, "hops": 1}, links=[], sites={"one_way_ms": "sites.csv"})
@@ -154,6 +173,22 @@ class Starts(Simulation):
             self.assertTrue(len(late) == 3 and all(900 < ms < 3300 for ms in late), times)
         self.assertEqual(self.starts_among_processes(scenario), {"node1": 1, "node2": 1, "node3": 2, "late1": 1, "late2": 2, "late3": 1})
 
+    def test_every_late_node_is_reached_although_each_has_few_contacts(self):
+        calls = [order(f"late{i}", "go") for i in range(1, 21)]
+        scenario = self.with_late_nodes({"do": "start_nodes", "node": "late", "over_ms": 2000}, wait(10), *calls, contacts=2)
+        scenario["nodes"][1]["count"] = 20
+        for seed in "123":
+            self.events(scenario, "nodes", "--seed", seed)
+
+    def test_nodes_join_late_after_a_step_has_linked_the_others(self):
+        for fidelity in FIDELITIES:
+            self.events(self.with_late_nodes({"do": "add"}, {"do": "start_nodes", "node": "late"}, order("late1", "go")), fidelity)
+
+    def test_churn_that_ends_before_the_user_may_think_is_noted(self):
+        for keys, note in ({}, "the faults end after 20000 ms"), ({"to_ms": 60_000}, "faults[0].to_ms has no effect"):
+            self.events(chatters(2, self.GO, faults=[{"do": "churn", "session_ms": 9000, **keys}]), "engines")
+            self.assertIn(note, self.report["said"])
+
     def test_sessions_under_churn_have_their_distribution(self):
         mean = 2000
         for keys, survival in (({}, lambda ms: math.exp(-ms / mean)),
@@ -207,6 +242,7 @@ class WithoutNodes(Simulation):
         for name, keys in {'"domain"': {"domain": {}}, '"workload"': {"workload": [{"do": "send"}]},
                            'the fault "disk_error"': {"faults": [{"do": "disk_error", "at_ms": [1]}]},
                            'the step "ping"': {"steps": [{"do": "ping", "from": "node1", "to": "node2"}]},
+                           '"members_of"': {"defaults": {"engines": [{"name": "k", "type": "echo", "callers": {"members_of": "d"}}]}},
                            '"peers"': {"defaults": {"config": {"peers": []}}}}.items():
             self.refused(f"{name} needs whole nodes", {**chatters(2, wait(1), fidelity="engines"), **keys})
 

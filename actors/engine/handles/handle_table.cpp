@@ -297,7 +297,6 @@ caf::strong_actor_ptr handle_table::host_of_home(const caf::node_id& process) {
 }
 
 void handle_table::note_call(const actor_address& caller, const identity& callee) {
-  if (rules_.is_bare) return;
   const std::lock_guard guard{mutex_};
   calls_[{caller, callee}] = services_->now_ms() + reference_grace_ms;
 }
@@ -308,10 +307,11 @@ lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
   const std::lock_guard guard{mutex_};
   const auto was_called = [&](const party& namer) {
     const auto call = calls_.find({receiver, namer.id});
-    if (call != calls_.end()) call->second = services_->now_ms() + reference_grace_ms;
-    return call != calls_.end();
+    if (call == calls_.end() || call->second <= services_->now_ms()) return false;
+    call->second = services_->now_ms() + reference_grace_ms;
+    return true;
   };
-  named.hops = rules_.is_bare || std::ranges::all_of(named.namers, was_called) ? 0 : named.hops + 1;
+  named.hops = std::ranges::all_of(named.namers, was_called) ? 0 : named.hops + 1;
   return named;
 }
 
@@ -670,9 +670,12 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
   sweep_pins(now, swept.dropped);
   earlier_hosts_ = std::exchange(hosts_, {});
   context_.channels->sweep(guard);
-  std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
-  if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty() || !watches_.empty())
-    context_.plan_sweep();
+  // Nothing waits for a call to be forgotten, so that is done seldom, and needs no sweep of its own.
+  if (now >= calls_pruned_ms_ + reference_grace_ms / 4) {
+    calls_pruned_ms_ = now;
+    std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
+  }
+  if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !watches_.empty()) context_.plan_sweep();
   return swept;
 }
 

@@ -43,9 +43,8 @@ struct handle_rules {
   /// lost, and later handles get another one.
   bool ends_at_loss = false;
   bool shares_registry = false; ///< CAF's own middleman is loaded, and needs CAF's registry as it is
-  /// The node is one of very many in a simulation; see node_tuning::stand_in_router. It has no strangers, so it does
-  /// not count the hops of handles. It also looks for unused proxies early, while they are still in the processor's
-  /// cache.
+  /// The node is one of very many in a simulation; see node_tuning::stand_in_router. It looks for unused proxies early,
+  /// while they are still in the processor's cache.
   bool is_bare = false;
 };
 
@@ -251,7 +250,7 @@ private:
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   std::map<identity, identity> hosts_, earlier_hosts_; ///< of `note_host`, since the last sweep and the one before
-  time_ms renewed_ms_;
+  time_ms renewed_ms_, calls_pruned_ms_ = 0;
   std::size_t requests_since_search_ = 0; ///< see `has_capacity_for`
 };
 

@@ -206,7 +206,7 @@ expected<unit> cluster::start_all(step_scope& scope) {
 /// A step may need these identities while a fault keeps their node from answering.
 void cluster::learn_engines(const node& n, step_scope& scope) {
   if (plan_.has_bare_nodes) return; // make_keys has noted them all
-  for (const auto& engine : plan_.nodes[number_of(n.name)].config.value("engines", json::array()))
+  for (const auto& engine : plan_.nodes[numbers_.at(n.name)].config.value("engines", json::array()))
     if (const auto name = engine.value("name", ""); plan_.used_engines.contains(name))
       (void)identity_of({n.name, name}, scope); // the step that needs it reports the error
 }
@@ -373,7 +373,7 @@ std::uint64_t cluster::random_below(std::uint64_t bound) {
 
 node_paths cluster::partition_around(const std::string& name, sim::partition_mode mode) {
   const auto names = sim::node_names(plan_.scenario);
-  const auto index = number_of(name);
+  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
   node_paths paths;
   std::lock_guard lock{choices_mutex_};
   for (const auto& [from, to] : sim::partition_around(index, plan_.scenario.node_count(), mode, choices_))

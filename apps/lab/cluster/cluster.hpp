@@ -174,10 +174,6 @@ public:
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
   node_state state_of(const std::string& node) const { return platform().state_of(node); }
-  bool has_joined(const std::string& node) const {
-    return !plan_.late_nodes.contains(node) || state_of(node).starts > 0;
-  }
-  std::uint32_t number_of(const std::string& node) const { return static_cast<std::uint32_t>(numbers_.at(node)); }
   const scenario_file& plan() const noexcept { return plan_; }
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 

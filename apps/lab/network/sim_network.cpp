@@ -73,8 +73,9 @@ std::uint64_t sim_network::draw_arrival_us(const std::string& from, const std::s
   return left_us + repeating_us + latency(path);
 }
 
-bool sim_network::is_blocked(const std::string& from, const std::string& to) const {
-  return !blocks_.empty() && blocked({from, to}, present_);
+time_ms sim_network::blocked_for_ms(const std::string& from, const std::string& to) const {
+  if (blocks_.empty() || !blocked({from, to}, present_)) return 0;
+  return 1 + (blocks_.at({from, to}) - present_ - 1) / 1000;
 }
 
 time_ms sim_network::draw_round_trip(const std::string& from, const std::string& to) {

@@ -141,7 +141,7 @@ public:
   /// These are for a caller that carries messages itself, without streams. The first returns when data that is sent now
   /// would arrive, after the repetitions of lost packets. `advance` runs the actions of `at_us`.
   std::uint64_t draw_arrival_us(const std::string& from, const std::string& to, std::size_t size, time_ms now);
-  bool is_blocked(const std::string& from, const std::string& to) const;
+  time_ms blocked_for_ms(const std::string& from, const std::string& to) const; ///< 0 if the path is open
   void at_us(std::uint64_t when_us, std::function<void()> action) { agenda_.at(when_us, std::move(action)); }
   void drop_actions() { agenda_ = {}; }
 

@@ -16,6 +16,11 @@ const word_set steps_of_bare_nodes{
 const word_set settings_of_bare_nodes{"engines", "plugins", "log"};
 const word_set settings_of_bare_engines{"name", "type", "parameters", "peers", "callers", "handler_callers"};
 
+/// `rules` is one rule of access control, or has one for each handler.
+bool names_domain(const json& rules) {
+  return rules.is_object() && (rules.contains("members_of") || std::ranges::any_of(rules, names_domain));
+}
+
 class fidelity_inspector {
 public:
   explicit fidelity_inspector(problem_list& problems) : problems_(problems) {}
@@ -58,8 +63,10 @@ public:
 private:
   void check_engines(const std::string& prefix, const json& parent) {
     each(parent, prefix, "engines", [&](const std::string& path, const json& engine) {
-      for (const auto& [key, value] : engine.items())
+      for (const auto& [key, value] : engine.items()) {
         if (!settings_of_bare_engines.contains(key)) refuse(path + '.' + key, "an engine with \"" + key + '"');
+        if (key.ends_with("callers") && names_domain(value)) refuse(path + '.' + key, R"(a rule with "members_of")");
+      }
     });
   }
 

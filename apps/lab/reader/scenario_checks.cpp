@@ -186,6 +186,9 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
     note(type_of(s.faults[i].what).name == sim::asynchrony_name && s.faults[i].when.to_ms > s.duration_ms,
          path + ".to_ms", "the asynchrony ends sooner, with \"duration_ms\"; raise that");
+    note(type_of(s.faults[i].what).name != sim::asynchrony_name && s.faults[i].when.to_ms > s.duration_ms &&
+             !f.schedule,
+         path + ".to_ms", "no fault begins after \"duration_ms\", " + std::to_string(s.duration_ms) + "; raise that");
     const auto& ways = s.faults[i].ways;
     const auto ends = [](auto way) { return way == sim::misdeed_kind::twins || way == sim::misdeed_kind::forget; };
     note(s.faults[i].stays && !ways.empty() && std::ranges::all_of(ways, ends), path + ".stays",
@@ -196,6 +199,13 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     for (const auto at : s.faults[i].at_ms)
       note(at >= s.duration_ms, path + ".at_ms " + std::to_string(at), "it is not before \"duration_ms\"");
   }
+  const auto goes_on = [&](const sim::fault_rule& rule) {
+    if (rule.when.to_ms != 0 || (!rule.at_ms.empty() && rule.per_minute == 0)) return false;
+    return type_of(rule.what).name == sim::churn_name || has_step(f.steps, "start_engines");
+  };
+  if (!root.contains("duration_ms") && !root.contains("duration_s") && std::ranges::any_of(s.faults, goes_on))
+    notes.push_back("the faults end after " + std::to_string(s.duration_ms) +
+                    R"( ms, even if the steps go on; say in "duration_ms" how long they last)");
   for (const auto what : s.expect) {
     const auto key = key_needed_for(what, f);
     note(!key.empty(), "expect " + std::string{to_string(what)}, "nothing tries this invariant without \"" + key + '"');

@@ -63,15 +63,21 @@ expected<unit> link_pairs(const node_pairs& pairs, step_work& w) {
   return ok();
 }
 
+/// Returns all nodes but those that still wait for their step `start_nodes`.
+std::vector<std::string> joined_nodes(step_work& w) {
+  const auto& plan = w.nodes.plan();
+  auto names = sim::node_names(plan.scenario);
+  std::erase_if(names,
+                [&](const auto& name) { return plan.late_nodes.contains(name) && w.nodes.state_of(name).starts == 0; });
+  return names;
+}
+
 step_action add(step_reader& r) {
   const auto shape = r.in.choice("shape", {"mesh", "line", "star", "ring"});
   const auto named = r.nodes();
   const auto awaits_links = r.in.flag("await_links", true);
   return [=](step_work& w) -> step_result {
-    auto nodes = named;
-    if (named.empty())
-      for (const auto& node : w.nodes.plan().nodes)
-        if (w.nodes.has_joined(node.name)) nodes.push_back(node.name);
+    const auto nodes = named.empty() ? joined_nodes(w) : named;
     if (w.nodes.plan().has_bare_nodes) return step_outcome{nodes.size(), "all nodes reach each other without links"};
     const auto pairs = pairs_of(shape, nodes);
     HANSE_CHECK(awaits_links ? link_pairs(pairs, w) : pass_tickets(pairs, w));
@@ -242,12 +248,13 @@ scenario_step link_contacts(const scenario_file& f) {
     return step;
   }
   step.run = [s = f.scenario, seed = f.seed.value_or(1)](step_work& w) -> step_result {
-    const auto names = sim::node_names(s);
+    const auto names = joined_nodes(w);
+    auto present = s; // contacts form a ring, which must not have gaps for the nodes that join late
+    present.groups = {{"", static_cast<std::uint32_t>(names.size())}};
     node_pairs pairs;
     for (std::uint32_t i = 0; i < names.size(); ++i)
-      for (const auto contact : sim::contacts_of(s, seed, i))
+      for (const auto contact : sim::contacts_of(present, seed, i))
         if (s.contacts > 0 || i < contact) pairs.emplace_back(names[i], names[contact]);
-    std::erase_if(pairs, [&](const auto& p) { return !w.nodes.has_joined(p.first) || !w.nodes.has_joined(p.second); });
     HANSE_CHECK(link_pairs(pairs, w));
     const std::string shape = s.contacts == 0 ? "mesh" : "contacts";
     return step_outcome{pairs.size(), shape + " of " + std::to_string(names.size()) + " nodes, all links up"};

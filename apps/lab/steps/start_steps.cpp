@@ -93,14 +93,21 @@ step_action start_engines(step_reader& r) {
   };
 }
 
-/// Gives a node that joins the tickets of those of its contacts that run.
+/// Gives a node that joins the tickets of its contacts. If it may know only a few, it gets them from among the nodes
+/// that were there from the beginning, because two late nodes might otherwise know only each other.
 expected<unit> meet_contacts(const std::string& node, step_work& w) {
   const auto& plan = w.nodes.plan();
-  if (plan.links_on_use) return ok();
-  for (const auto contact : sim::contacts_of(plan.scenario, plan.seed.value_or(1), w.nodes.number_of(node))) {
-    const auto ticket = w.nodes.tickets.get(plan.nodes[contact].name);
-    if (!ticket) continue; // it joins later, and then has this node among its own contacts or hears of it
-    const auto added = w.nodes.ask(node, {{"command", "add"}, {"ticket", *ticket}}, w.scope);
+  if (plan.links_on_use || plan.has_bare_nodes) return ok();
+  const bool has_few = plan.scenario.contacts > 0 && plan.late_nodes.size() < plan.nodes.size();
+  std::vector<std::string> tickets;
+  for (const auto& other : plan.nodes) {
+    if (other.name == node || (has_few && plan.late_nodes.contains(other.name))) continue;
+    if (auto ticket = w.nodes.tickets.get(other.name)) tickets.push_back(*std::move(ticket));
+  }
+  const auto count = has_few ? std::min<std::size_t>(plan.scenario.contacts, tickets.size()) : tickets.size();
+  for (std::size_t i = 0; i < count; ++i) {
+    std::swap(tickets[i], tickets[i + w.nodes.random_below(tickets.size() - i)]);
+    const auto added = w.nodes.ask(node, {{"command", "add"}, {"ticket", tickets[i]}}, w.scope);
     if (!added && w.nodes.state_of(node).running) return added.error();
   }
   return ok();

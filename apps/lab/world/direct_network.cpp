@@ -79,6 +79,7 @@ private:
 };
 
 direct_network::direct_network(world& w) : world_(w) {
+  w.act_without_delay();
   w.wires().on_crash = [this](const std::string& node) { go_down(station_of(node)); };
 }
 
@@ -208,8 +209,7 @@ void direct_network::watch(station& watcher, const identity& target) {
   const auto known = addresses_.find(target);
   if (known == addresses_.end() || known->second.watchers.insert(watcher.number).second) return;
   later(0, [this, &watcher, &place = known->second, target] {
-    if (watcher.core && place.gateway && !world_.network().is_blocked(watcher.name, place.at->name))
-      watcher.core->handles->reached(target);
+    if (watcher.core && place.gateway) watcher.core->handles->reached(target);
   });
 }
 
@@ -250,6 +250,7 @@ void direct_network::launch(station& from, station& to, flight&& f) {
   auto& network = world_.network();
   f.due_us = &from == &to ? world_.now_us()
                           : network.draw_arrival_us(from.name, to.name, f.message.body.size(), world_.now_ms());
+  if (&from != &to) f.due_us = std::max(f.due_us, world_.now_us() + 1); // so time passes even without latency
   f.from_incarnation = from.incarnation;
   f.to_incarnation = to.core ? to.incarnation : 0;
   show(sighting::kind::sent, from, to, f);
@@ -280,19 +281,23 @@ std::optional<time_ms> direct_network::try_first(path& p) {
     answer_later(std::move(f.of), at_ms, {code, "the message or its answer has not arrived in time"});
     return std::nullopt;
   };
-  const auto wait = [&p] {
-    return p.pause_ms = std::clamp(2 * p.pause_ms, attempt_pause_min_ms, attempt_pause_max_ms);
+  const auto left_ms = f.of.expires_ms - std::min(f.of.expires_ms, world_.now_ms());
+  const auto wait = [&p, left_ms] {
+    return p.pause_ms = std::min(std::clamp(2 * p.pause_ms, attempt_pause_min_ms, attempt_pause_max_ms), left_ms);
   };
   const bool is_reliable = f.of.is_reliable;
   const auto when_lost = !is_reliable ? errc::timed_out : f.to ? errc::expired : errc::in_doubt;
   const bool has_waited = p.pause_ms != 0;
   if (has_waited && (!from.core || from.incarnation != f.from_incarnation)) return lose(when_lost);
-  if (world_.now_ms() >= f.of.expires_ms) return lose(when_lost);
+  if (left_ms == 0) return lose(when_lost);
   const bool is_same_receiver = to.core && to.incarnation == f.to_incarnation;
   if (!is_same_receiver && (!f.to || (!is_reliable && f.to_incarnation != 0))) return lose(when_lost);
   if (&from != &to) {
     if (!is_reliable && world_.wires().is_cut(from.name, to.name)) return lose(when_lost);
-    if (!to.core || world_.network().is_blocked(from.name, to.name)) return wait();
+    if (!to.core) return wait();
+    // As in a stream, what a blocked path holds goes on when the path opens. A step may open it at any time.
+    if (const auto blocked_ms = world_.network().blocked_for_ms(from.name, to.name); blocked_ms > 0)
+      return p.pause_ms = std::min({blocked_ms, attempt_pause_min_ms, left_ms});
     const auto late_ms = f.end ? std::optional<time_ms>{0} : world_.wires().draw_delay(from.name, to.name, f.message);
     if (!late_ms) return is_reliable ? std::optional{wait()} : lose(when_lost);
     if (*late_ms > 0 && !is_reliable) { // later messages overtake it

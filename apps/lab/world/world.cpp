@@ -505,7 +505,7 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
     if (const auto timer = system_.next_timer_us(); timer != UINT64_MAX) next = std::min(next, (timer + 999) / 1000);
     const auto now = system_.now_us();
     const auto next_us = std::min(next * 1000, net_.next_event_us());
-    system_.advance_us(next_us > now ? next_us - now : 1);
+    if (!acts_without_delay_ || net_.next_event_us() > now) system_.advance_us(next_us > now ? next_us - now : 1);
     wires_->advance(now_ms(), now_us() % 1000);
     while (commits_.next() <= now_ms()) commits_.take()();
     while (depth_ == 1 && agenda_.next() <= now_ms()) {

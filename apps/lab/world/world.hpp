@@ -202,6 +202,10 @@ public:
   /// Sets the clock of a running node ahead by this much, as NTP does with a clock that was behind.
   void step_clock(const std::string& name, time_ms by_ms);
 
+  /// From now on, an action that the network has for the present takes no time. Otherwise it takes a microsecond, which
+  /// makes the timers that are set afterwards a millisecond late.
+  void act_without_delay() { acts_without_delay_ = true; }
+
   /// Gives each node that starts from now on a monotonic clock with an origin of its own, and another after a restart.
   void use_own_clocks() { has_own_clocks_ = true; }
 
@@ -341,7 +345,7 @@ private:
   std::uint64_t steps_ = 0;
   caf::actor_id running_ = 0; ///< 0 between steps
   time_ms slept_ms_ = 0;
-  bool has_own_clocks_ = false;
+  bool has_own_clocks_ = false, acts_without_delay_ = false;
   kept_faults kept_faults_;
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
