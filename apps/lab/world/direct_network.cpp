@@ -208,7 +208,7 @@ void direct_network::remove_engine(const identity& engine, const caf::error& rea
 void direct_network::watch(station& watcher, const identity& target) {
   const auto known = addresses_.find(target);
   if (known == addresses_.end() || known->second.watchers.insert(watcher.number).second) return;
-  later(0, [this, &watcher, &place = known->second, target] {
+  later(0, [&watcher, &place = known->second, target] {
     if (watcher.core && place.gateway) watcher.core->handles->reached(target);
   });
 }
