@@ -28,7 +28,7 @@ expected<shown_archive> show(const internal::topic_log& log, std::uint64_t count
   const auto& topic = log.label().topic;
   const auto& totals = log.totals();
   const auto fitting = std::max<std::uint64_t>(shown_bytes_max / (1 + totals.size_bytes / (1 + totals.events)), 1);
-  HANSE_TRY(const auto start, log.cursor_before(std::clamp<std::uint64_t>(count, 1, fitting), UINT64_MAX, now));
+  HANSE_TRY(const auto start, log.cursor_before(std::clamp<std::uint64_t>(count, 1, fitting), UINT64_MAX, now, false));
   auto at = start.value_or(topic_cursor{topic});
   shown_archive shown;
   for (const auto& [chain, seq] : at.marks)

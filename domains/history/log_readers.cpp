@@ -36,7 +36,7 @@ expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, tim
   } else if (is_current_) {
     HANSE_TRY(start, start_of(history, began_ms < now ? began_ms : UINT64_MAX, now));
   } else if (history == 0) { // retention may drop these old events, and their dates, while others are asked
-    HANSE_TRY(auto old, log_->cursor_before(0, began_ms, now));
+    HANSE_TRY(auto old, log_->cursor_before(0, began_ms, now, was_copying(began_ms)));
     if (old) r.at = *std::move(old);
   }
   if (start) {
@@ -59,7 +59,7 @@ void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
 
 expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms, time_ms now) const {
   if (history != 0 && context_.is_repairing) return std::optional<topic_cursor>{};
-  HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now));
+  HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now, was_copying(at_ms)));
   if (!start && (log_->label().kind == log_kind::whole || !log_->has_gaps())) start = topic_cursor{context_.host.topic};
   return start;
 }
@@ -127,14 +127,14 @@ expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) c
     const auto believed = live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain)));
     start.pass(chain, std::max(believed, had.mark_of(chain)));
   }
-  HANSE_TRY(const auto old, log_->stored_between(start.since_ms, s.began_ms));
+  HANSE_TRY(const auto old, log_->stored_between(start.since_ms, s.began_ms, was_copying(s.began_ms)));
   std::uint64_t old_events = 0;
   for (const auto& [chain, seq] : old.marks) {
     old_events += seq - std::min(seq, start.mark_of(chain));
     if (s.history == 0) start.pass(chain, seq);
   }
   if (s.history == 0 || old_events <= s.history) return start;
-  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now));
+  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now, was_copying(s.began_ms)));
   return std::move(own).value_or(std::move(start));
 }
 

@@ -236,7 +236,7 @@ expected<time_ms> topic_log::latest_date() const {
   return latest;
 }
 
-expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms) const {
+expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms, bool was_copying) const {
   topic_cursor cursor{label_.topic, since_ms};
   for (const auto& [key, c] : chains_) {
     if (c.top.stored_ms < since_ms) continue;
@@ -246,8 +246,10 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
                 find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
       if (recent.first == later.first) continue;
     }
-    // Without a replica, a tail may just have got a part of an old chain. A watermark would make the rest count as new.
-    if (since_ms != 0 && label_.kind == log_kind::tail && later.first > std::max(c.safe, c.stored_floor)) {
+    // A log that copies others, or a tail without a replica, may just have got a part of an old chain. A watermark
+    // would make the rest count as new.
+    const bool may_be_part = was_copying || (label_.kind == log_kind::tail && later.first > c.safe);
+    if (since_ms != 0 && may_be_part && later.first > c.stored_floor) {
       HANSE_TRY(const auto rows, keys_from(key, later.first, 1));
       const auto date_ms = date_in(label_.topic, read_entry(key, rows.front()));
       if (date_ms != no_date_ms && date_ms < since_ms) continue;
@@ -258,14 +260,14 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
 }
 
 /// Without history, the cursor names only the chains that are in use, and its date covers the others.
-expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms,
-                                                               time_ms now) const {
+expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms, time_ms now,
+                                                               bool was_copying) const {
   const bool is_tail = label_.kind == log_kind::tail;
   const auto has_dropped_since = [at_ms](const auto& c) { return c.second.floor != 0 && c.second.floor_ms >= at_ms; };
   if (is_tail && std::ranges::any_of(chains_, has_dropped_since)) return std::optional<topic_cursor>{};
   if (history == 0) {
     const auto date_ms = std::min(at_ms, now);
-    HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms));
+    HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms, was_copying));
     return std::optional{std::move(cursor)};
   }
   if (totals_.events < history) return std::optional<topic_cursor>{};

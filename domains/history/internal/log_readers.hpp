@@ -98,6 +98,7 @@ private:
 
   void begin(std::uint64_t token, reader& r, topic_cursor start);
   expected<unit> search_start(std::uint64_t token, reader& r, time_ms now);
+  bool was_copying(time_ms at_ms) const noexcept { return at_ms <= caught_up_ms_; }
   expected<topic_cursor> settle_start(const search& s, time_ms now) const;
   expected<unit> inquire(time_ms now);
   void take_arrivals(inquiry& q, const identity& from, const topic_cursor& arrivals) const;

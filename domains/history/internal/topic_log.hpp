@@ -169,10 +169,12 @@ public:
 
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
   /// A tail also returns none if it lacks one of those events, or a later one.
-  expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;
+  expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now,
+                                                      bool was_copying) const;
 
   /// Returns how far the chains that have grown since `since_ms` were stored before `at_ms`, where the log still knows.
-  expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms) const;
+  /// If it `was_copying` other logs at `at_ms`, chains that have only grown by events of earlier dates do not count.
+  expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms, bool was_copying = false) const;
 
   /// Returns the date of the latest event that the log has or has had, or 0.
   expected<time_ms> latest_date() const;

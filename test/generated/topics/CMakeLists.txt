@@ -50,6 +50,7 @@ foreach(replay IN ITEMS
     1799401519:1,2,3,6,10,22,24,26,28,30,31,32,34 # a restored node reads on before it has heard of a new keeper
     # a tail becomes unused just as an event expires that the longest keeper has yet to confirm
     1799600307:1,2,3,4,5,6,7,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,25,26,28,29,30,31,32,33,34,36,37
+    880001791:1,3,5,7,9,13,15,17,27,29 # a subscription begins while a new keeper has copied a part of an old chain
     # an event expires in a tail whose neighbours are no keepers, before a keeper has confirmed it
     880002962:1,2,3,4,17,18,21,26,27,32,33,34,35,36,37
     1799401933:1,3,4,5,6,10,11,17,23,24,31) # a slow reader needs the tails for longer than a gap waits for them
