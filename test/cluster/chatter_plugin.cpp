@@ -38,7 +38,7 @@ struct state {
     if (given.period_ms > 0) talk_later();
     return {[this](std::int64_t sent_ms, const std::string& sender) {
               hear(sent_ms);
-              if (hanse::caller(self).id == context.peers().at(sender)) context.event("recognised");
+              if (hanse::caller(self).id == context.peers().at(sender)) context.event("recognised", {{"from", sender}});
               return sent_ms;
             },
             [this](std::int64_t sent_ms, std::int32_t hops) {

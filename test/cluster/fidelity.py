@@ -29,6 +29,12 @@ def wait(seconds):
     return {"do": "wait", "duration_ms": int(1000 * seconds)}
 
 
+def used_paths(events, last_ms):
+    """Returns the senders and receivers of the requests that have arrived towards the end of a run."""
+    since_us = events[-1]["at_us"] - 1000 * last_ms
+    return {(event["fields"]["from"], event["node"]) for event in events if event["event"] == "recognised" and event["at_us"] > since_us}
+
+
 class Simulation(Case):
     def events(self, scenario, fidelity, *options, status=0):
         self.report = self.run_scenario("sim", scenario, "--fidelity", fidelity, "--record", "run.json", *options, status=status)
@@ -104,6 +110,15 @@ class Alike(Simulation):
         scenario = chatters(2, {"do": "add"}, {"do": "partition", "node": "node2"}, order("node1", "node2"), wait(6), {"do": "heal"}, wait(6))
         for fidelity in FIDELITIES:
             self.assertNotIn("down", {event["event"] for event in self.events(scenario, fidelity)})
+
+    def test_each_kind_of_partition_blocks_the_same_paths(self):
+        for keys, blocked in (({"groups": [["node1", "node2"], ["node3"]]}, 16), ({"node": "node2", "one_way": True}, 4),
+                              ({"mode": "one"}, 8), ({"mode": "majority"}, 12), ({"mode": "bridge"}, 8), ({"mode": "ring"}, 10)):
+            scenario = chatters(5, {"do": "add"}, {"do": "partition", **keys}, wait(5), parameters={"period_ms": 50})
+            with self.subTest(keys=keys):
+                whole, bare = (used_paths(self.events(scenario, fidelity), last_ms=4000) for fidelity in FIDELITIES)
+                self.assertEqual(whole, bare)
+                self.assertEqual(len(bare), 5 * 4 - blocked)
 
     def test_a_clog_holds_messages_only_until_its_end(self):
         clog = {"do": "clog", "node": "node1", "to": "node2", "at_ms": 1000, "until_ms": 4300}
@@ -256,6 +271,20 @@ class WithoutNodes(Simulation):
     def test_more_than_ten_thousand_nodes_need_this_fidelity(self):
         self.refused('need "fidelity": "engines"', chatters(10_001, wait(1)))
         self.assertEqual(len(self.events(chatters(10_001, wait(1)), "engines")), 10_001)
+
+    def test_a_step_splits_ten_thousand_nodes_and_heals_them(self):
+        scenario = chatters(10_000, {"do": "partition", "mode": "majority", "length_ms": 2000}, wait(2), parameters={"period_ms": 2000})
+        events = self.events(scenario, "engines")
+        for ago_ms, share in (3000, 0.5), (1000, 1):
+            middle_us = events[-1]["at_us"] - 1000 * ago_ms
+            counts = collections.Counter(event["event"] for event in events if abs(event["at_us"] - middle_us) < 800_000)
+            self.assertAlmostEqual(counts["heard"] / counts["sent"], share, delta=0.04)
+
+    def test_a_fault_that_lists_too_many_pairs_is_refused(self):
+        for text, keys in {'use the step "partition"': {"faults": [{"do": "partition", "at_ms": [1]}]},
+                           'leave out "from" or "to"': {"faults": [{"do": "loss", "from": "node", "to": "node", "permille": 1}]},
+                           "use another shape": {"steps": [{"do": "partition", "mode": "ring"}]}}.items():
+            self.refused(text, {**chatters(2001, wait(1), fidelity="engines"), **keys})
 
     def test_averaging_shrinks_the_variance_as_its_theory_says(self):
         self.call(HANSE, "sim", "run", ROOT / "apps/examples/averaging.json", "--set", f"plugin={AVERAGING}", "--set", "n=2000",

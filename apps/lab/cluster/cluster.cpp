@@ -371,12 +371,25 @@ std::uint64_t cluster::random_below(std::uint64_t bound) {
   return choices_.below(bound);
 }
 
-node_paths cluster::partition_around(const std::string& name, sim::partition_mode mode) {
+node_sides cluster::sides_around(const std::string& name, sim::partition_mode mode) {
+  const auto names = sim::node_names(plan_.scenario);
+  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
+  node_sides sides;
+  std::lock_guard lock{choices_mutex_};
+  for (const auto& side : sim::sides_around(index, plan_.scenario.node_count(), mode, choices_)) {
+    auto& group = sides.groups.emplace_back();
+    for (const auto node : side) group.push_back(names[node]);
+  }
+  return sides;
+}
+
+node_paths cluster::ring_around(const std::string& name) {
   const auto names = sim::node_names(plan_.scenario);
   const auto index = static_cast<std::uint32_t>(numbers_.at(name));
   node_paths paths;
   std::lock_guard lock{choices_mutex_};
-  for (const auto& [from, to] : sim::partition_around(index, plan_.scenario.node_count(), mode, choices_))
+  for (const auto& [from, to] :
+       sim::partition_around(index, plan_.scenario.node_count(), sim::partition_mode::ring, choices_))
     paths.emplace(names[from], names[to]);
   return paths;
 }

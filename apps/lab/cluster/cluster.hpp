@@ -157,8 +157,9 @@ public:
   /// Returns a number below `bound` that follows from the scenario's seed, also with processes.
   std::uint64_t random_below(std::uint64_t bound);
 
-  /// Returns the paths of a partition of this shape, in which the other nodes have seeded places.
-  node_paths partition_around(const std::string& node, sim::partition_mode mode);
+  /// These return a partition in which the other nodes have seeded places. A ring is the only shape without sides.
+  node_sides sides_around(const std::string& node, sim::partition_mode mode);
+  node_paths ring_around(const std::string& node);
 
   /// Records that an engine has moved to another node.
   void moved(const std::string& engine, const std::string& from, const std::string& to);

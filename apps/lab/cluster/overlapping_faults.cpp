@@ -2,8 +2,30 @@
 
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/cluster/cluster.hpp"
+#include "hanse/lab/platforms/simulated_nodes.hpp"
 
 namespace hanse::app {
+namespace {
+
+node_paths paths_between(const node_sides& sides) {
+  const auto& groups = sides.groups;
+  node_paths paths;
+  for (std::size_t i = 0; i < (sides.one_way ? 1 : groups.size()); ++i)
+    for (const auto& other : groups)
+      if (&other != &groups[i])
+        for (const auto& from : groups[i])
+          for (const auto& to : other) paths.emplace(from, to);
+  return paths;
+}
+
+} // namespace
+
+std::string sides_in_words(const node_sides& sides) {
+  if (sides.one_way) return "nobody hears " + joined(sides.groups.front());
+  std::vector<std::string> parts;
+  for (const auto& group : sides.groups) parts.push_back(joined(group));
+  return joined(parts, " | ");
+}
 
 std::string paths_in_words(const node_paths& paths) {
   std::map<std::string, std::vector<std::string>> receivers, senders;
@@ -61,6 +83,7 @@ expected<unit> overlapping_faults::end_outage(outage_kind kind, const std::strin
 expected<unit> overlapping_faults::block(const std::string& name, const node_paths& paths, const std::string& kind) {
   std::lock_guard lock{network_mutex_};
   blocked_.erase(name);
+  if (cluster_.plan().has_bare_nodes) cluster_.simulation()->split(name, {});
   if (!paths.empty()) blocked_[name] = {paths, kind == "partition"};
   node_paths all, losing;
   for (const auto& [other, fault] : blocked_) {
@@ -70,6 +93,14 @@ expected<unit> overlapping_faults::block(const std::string& name, const node_pat
   HANSE_CHECK(cluster_.platform().block(all, losing));
   cluster_.journal.fault_ends(kind, name);
   if (!paths.empty()) cluster_.journal.fault_begins(kind, name, paths_in_words(paths));
+  return ok();
+}
+
+expected<unit> overlapping_faults::split(const std::string& name, const node_sides& sides) {
+  if (!cluster_.plan().has_bare_nodes) return block(name, paths_between(sides));
+  HANSE_CHECK(block(name, {}));
+  cluster_.simulation()->split(name, sides);
+  cluster_.journal.fault_begins("partition", name, sides_in_words(sides));
   return ok();
 }
 

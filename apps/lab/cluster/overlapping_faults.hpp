@@ -12,6 +12,9 @@ class cluster;
 /// Returns "a b cannot reach c; c cannot reach a b".
 std::string paths_in_words(const node_paths& paths);
 
+/// Returns "a, b | c", or "nobody hears a, b".
+std::string sides_in_words(const node_sides& sides);
+
 /// Returns the paths that a partition or a clog blocks. `names` has the nodes.
 node_paths paths_of(const std::vector<sim::action>& fault, const std::vector<std::string>& names);
 
@@ -34,6 +37,9 @@ public:
   /// Blocks `paths` in place of those that had this name before. No paths end the fault. `kind` is for the report.
   /// Precondition: the cluster has a network.
   expected<unit> block(const std::string& name, const node_paths& paths, const std::string& kind = "partition");
+
+  /// Works like `block` for the paths between these sides.
+  expected<unit> split(const std::string& name, const node_sides& sides);
 
   /// Returns a name for `block` that no other fault has.
   std::string new_name() { return "#" + std::to_string(++names_); }

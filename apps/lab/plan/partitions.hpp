@@ -19,4 +19,9 @@ constexpr std::uint32_t nodes_needed(partition_mode mode) {
 /// `symmetric` and `flapping`, it is cut off as with `one`.
 blocked_paths partition_around(std::uint32_t subject, std::uint32_t nodes, partition_mode mode, random_source& random);
 
+/// Returns the same partition as its two sides, which takes far less room. A bridge is on neither side.
+/// Precondition: `mode` is `one`, `majority` or `bridge`.
+std::array<std::vector<std::uint32_t>, 2> sides_around(std::uint32_t subject, std::uint32_t nodes, partition_mode mode,
+                                                       random_source& random);
+
 } // namespace hanse::sim

@@ -15,6 +15,12 @@ namespace hanse::app {
 /// Paths from one node to another, by their names.
 using node_paths = std::set<std::pair<std::string, std::string>>;
 
+/// A partition whose sides cannot reach each other. It does not affect a node that is on no side.
+struct node_sides {
+  std::vector<std::vector<std::string>> groups = {};
+  bool one_way = false; ///< only what the first side sends is blocked
+};
+
 /// The configurations of all nodes, by their names.
 using node_configs = std::map<std::string, nlohmann::json>;
 

@@ -36,6 +36,9 @@ public:
   virtual void set_nat(const std::string& node, bool is_behind) = 0;
   virtual void forget_mappings(const std::string& node) = 0;
 
+  /// See direct_network::split. Precondition: the scenario `has_bare_nodes`.
+  virtual void split(const std::string& name, const node_sides& sides) = 0;
+
   /// Gives engines these `peers` from their next start on. `engines` has the names of their nodes and their own. They
   /// share one list, whereas a list in each configuration would grow with the square of the nodes.
   virtual void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,

@@ -23,7 +23,7 @@ bool names_domain(const json& rules) {
 
 class fidelity_inspector {
 public:
-  explicit fidelity_inspector(problem_list& problems) : problems_(problems) {}
+  fidelity_inspector(problem_list& problems, std::uint64_t nodes) : problems_(problems), nodes_(nodes) {}
 
   void refuse(const std::string& path, const std::string& what) {
     problems_.add(path, what + R"( needs whole nodes; leave it out, or use "fidelity": "nodes")");
@@ -47,6 +47,9 @@ public:
     each(parent, prefix, "steps", [&](const std::string& path, const json& step) {
       if (const auto kind = step.value("do", ""); !steps_of_bare_nodes.contains(kind) && !kind.starts_with("check_"))
         refuse(path + ".do", "the step \"" + kind + '"');
+      if (step.value("do", "") == "partition" && step.value("mode", "") == "ring" &&
+          nodes_ * nodes_ / 4 > sim::bare_pairs_max)
+        problems_.add(path + ".mode", "a ring blocks too many pairs of so many nodes; use another shape");
       check_steps(step, path + '.');
     });
   }
@@ -71,13 +74,14 @@ private:
   }
 
   problem_list& problems_;
+  std::uint64_t nodes_;
 };
 
 } // namespace
 
 void refuse_what_needs_nodes(problem_list& problems, const json& root, const scenario_file& f) {
   const auto& s = f.scenario;
-  fidelity_inspector inspector{problems};
+  fidelity_inspector inspector{problems, s.node_count()};
   const auto refuse_if = [&](bool applies, const std::string& key) {
     if (applies) inspector.refuse(key, "the setting \"" + key + '"');
   };

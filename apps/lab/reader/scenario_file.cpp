@@ -713,11 +713,13 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   f.scenario.name = file.stem().string();
   read_common(in, f);
   if (problems.empty() && f.scenario.sites) read_sites(in, f);
-  if (problems.empty())
+  const auto check_ranges = [&] {
     for (const auto& problem : sim::problems_of(f.scenario)) { // "faults[2].permille: expected …"
       const auto colon = problem.find(": ");
       problems.add(problem.substr(0, colon), problem.substr(colon + 2));
     }
+  };
+  if (problems.empty()) check_ranges();
   if (problems.empty()) read_schedule(in, f);
   if (seed == f.seed) seed.reset(); // the file of a failure stays as it is
   if (seed) f.seed = seed;
@@ -736,6 +738,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
       return error{errc::bad_value,
                    "--nodes: more than " + std::to_string(sim::nodes_max) + " need --fidelity engines"};
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
+    if (nodes != 0 && f.has_bare_nodes) check_ranges(); // with more nodes, a fault may have become too large
     f.is_plain = names.is_simulated && !uses_program(document.root());
     f.figures = read_figures(in, f.scenario.node_count());
     if (f.is_plain && !f.figures.empty())

@@ -17,10 +17,11 @@ inline constexpr std::uint32_t nodes_max = 10'000;           ///< of one simulat
 inline constexpr std::uint32_t bare_nodes_max = 1'000'000;   ///< the same with fidelity_level::engines
 inline constexpr time_ms duration_max_ms = 24 * 3600 * 1000; ///< virtual
 inline constexpr time_ms sleep_max_ms = 400 * 24 * 3'600'000ULL;
-inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, workloads and faults
-inline constexpr std::size_t link_rules_max = 65'536;  ///< one for each pair of groups
-inline constexpr std::size_t actions_max = 10'000'000; ///< of one schedule
-inline constexpr std::uint64_t registers_max = 8;      ///< how many registers workloads write
+inline constexpr std::size_t rules_max = 256;            ///< entries of each list of groups, workloads and faults
+inline constexpr std::size_t link_rules_max = 65'536;    ///< one for each pair of groups
+inline constexpr std::size_t actions_max = 10'000'000;   ///< of one schedule
+inline constexpr std::size_t bare_pairs_max = 1'000'000; ///< of nodes in one fault, with fidelity_level::engines
+inline constexpr std::uint64_t registers_max = 8;        ///< how many registers workloads write
 
 /// The names of an enumeration's values, in its order, as files and messages spell them.
 template <class E>

@@ -14,8 +14,8 @@ namespace {
 
 using node_groups = std::vector<std::vector<std::string>>;
 
-/// Finds the paths of a partition when it begins, and describes them in the outcome.
-using path_finder = std::function<expected<node_paths>(step_work&, step_outcome&)>;
+/// Begins a partition under a name.
+using partition_maker = std::function<step_result(const std::string& name, step_work&)>;
 
 void check_network(step_reader& r) {
   if (r.names.network == network_kind::loopback)
@@ -80,62 +80,65 @@ void check_groups(step_reader& r, const node_groups& groups) {
   if (seen.empty() && r.in.has("groups")) r.in.problem("groups", "expected at least one node");
 }
 
-/// Returns the paths that lead out of each group, or only out of the first. Adds a group for the rest of `all`.
-node_paths paths_between(node_groups& groups, const std::vector<std::string>& all, bool one_way) {
-  auto rest = all;
-  for (auto& group : groups) // a node that is named and also the last to report stays in its first group
-    std::erase_if(group, [&](const std::string& node) { return std::erase(rest, node) == 0; });
-  if (!rest.empty()) groups.push_back(std::move(rest));
-  node_paths paths;
-  for (std::size_t i = 0; i < (one_way ? 1 : groups.size()); ++i)
-    for (const auto& from : groups[i])
-      for (const auto& to : all)
-        if (std::ranges::count(groups[i], to) == 0) paths.emplace(from, to);
-  return paths;
+/// Adds a group for the rest of `all`. A node that is named and also the last to report stays in its first group.
+void complete(node_groups& groups, std::vector<std::string> all) {
+  std::set<std::string> seen;
+  groups.push_back(std::move(all));
+  for (auto& group : groups) std::erase_if(group, [&](const std::string& node) { return !seen.insert(node).second; });
+  if (groups.back().empty()) groups.pop_back();
+}
+
+/// Waits, and then ends the fault with this name.
+expected<unit> end_after(milliseconds length, const std::string& name, const std::string& kind, step_work& w) {
+  auto waited = wait_for(length, w);
+  HANSE_CHECK(w.nodes.faults.block(name, {}, kind));
+  return waited;
 }
 
 /// Reads a partition with "mode". Without "node", the subject is a seeded node.
-path_finder read_shape(step_reader& r) {
+partition_maker read_shape(step_reader& r) {
   const auto word = r.in.choice("mode", {"one", "majority", "bridge", "ring"});
   const auto& words = sim::words<sim::partition_mode>;
   const auto mode = static_cast<sim::partition_mode>(std::ranges::find(words, word) - words.begin());
   if (r.names.nodes.size() < sim::nodes_needed(mode))
     r.in.problem("mode", "this shape needs at least " + std::to_string(sim::nodes_needed(mode)) + " nodes");
   const auto place = r.in.has("node") ? r.place_to_choose("node") : endpoint{"*"};
-  return [=](step_work& w, step_outcome& outcome) -> expected<node_paths> {
+  return [=](const std::string& name, step_work& w) -> step_result {
     HANSE_TRY(const auto subject, w.nodes.choose(place, w.scope));
+    HANSE_CHECK(mode == sim::partition_mode::ring
+                    ? w.nodes.faults.block(name, w.nodes.ring_around(subject.node))
+                    : w.nodes.faults.split(name, w.nodes.sides_around(subject.node, mode)));
+    step_outcome outcome;
     outcome.detail = word + " around " + subject.node;
-    return w.nodes.partition_around(subject.node, mode);
+    return outcome;
   };
 }
 
-path_finder read_sides(step_reader& r) {
+partition_maker read_sides(step_reader& r) {
   const auto named = read_groups(r);
   check_groups(r, named);
   const auto one_way = r.in.flag("one_way");
-  return [=, all = r.names.nodes](step_work& w, step_outcome& outcome) -> expected<node_paths> {
-    node_groups groups;
+  return [=, all = r.names.nodes](const std::string& name, step_work& w) -> step_result {
+    node_sides sides{{}, one_way};
     for (const auto& group : named) {
-      HANSE_TRY(groups.emplace_back(), choose_nodes(group, w));
+      HANSE_TRY(sides.groups.emplace_back(), choose_nodes(group, w));
     }
-    auto paths = paths_between(groups, all, one_way);
-    std::vector<std::string> sides;
-    for (const auto& group : groups) sides.push_back(joined(group));
-    outcome =
-        one_way ? step_outcome{1, "nobody hears " + sides.front()} : step_outcome{groups.size(), joined(sides, " | ")};
-    return paths;
+    complete(sides.groups, all);
+    HANSE_CHECK(w.nodes.faults.split(name, sides));
+    return step_outcome{one_way ? 1 : sides.groups.size(), sides_in_words(sides)};
   };
 }
 
 /// Blocks paths between nodes. Packets get lost silently.
 step_action partition(step_reader& r) {
   check_network(r);
-  const auto find_paths = r.in.has("mode") ? read_shape(r) : read_sides(r);
+  const auto begin = r.in.has("mode") ? read_shape(r) : read_sides(r);
   const auto length = r.length();
   return on_network([=](step_work& w) -> step_result {
-    step_outcome outcome;
-    HANSE_TRY(const auto paths, find_paths(w, outcome));
-    HANSE_CHECK(length.count() > 0 ? partition_for(length, paths, w) : w.nodes.faults.block(steps_partition, paths));
+    if (length.count() == 0) return begin(steps_partition, w);
+    const auto name = w.nodes.faults.new_name();
+    auto outcome = begin(name, w);
+    if (outcome) HANSE_CHECK(end_after(length, name, "partition", w));
     return outcome;
   });
 }
@@ -177,9 +180,7 @@ step_action forget_mappings(step_reader& r) {
 expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w, const std::string& kind) {
   const auto name = w.nodes.faults.new_name();
   HANSE_CHECK(w.nodes.faults.block(name, paths, kind));
-  auto waited = wait_for(length, w);
-  HANSE_CHECK(w.nodes.faults.block(name, {}, kind));
-  return waited;
+  return end_after(length, name, kind, w);
 }
 
 step_kinds network_steps() {

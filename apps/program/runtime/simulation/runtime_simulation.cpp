@@ -255,6 +255,10 @@ public:
     return ok();
   }
 
+  void split(const std::string& name, const node_sides& sides) override {
+    bare_->network.split(name, sides.groups, sides.one_way);
+  }
+
   void set_nat(const std::string& name, bool is_behind) override { world_.network().set_nat(name, is_behind); }
 
   void forget_mappings(const std::string& name) override { world_.network().forget_mappings(name); }
