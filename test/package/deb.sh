@@ -27,7 +27,8 @@ done
 contained=(cli11 msgpack-cxx nlohmann-json)
 [ ! -d "$work/root/usr/lib/hanse" ] || contained+=(caf)
 for library in "${contained[@]}"; do
-  grep -rqi copyright "$work/root/usr/share/doc/hanse/licences/$library" || { echo "the licence of $library is missing"; exit 1; }
+  grep -rqi copyright "$work/root/usr/share/doc/hanse/licences/$library" ||
+    { echo "the licence of $library is missing; put it into share/licenses/$library of the prefix in which that is installed"; exit 1; }
 done
 dpkg-deb -f "${development[0]}" Depends
 dpkg-deb -c "${development[0]}" >"$work/development"

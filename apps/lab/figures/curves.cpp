@@ -49,6 +49,12 @@ public:
     return std::ranges::count_if(values_at(at), [](double value) { return !std::isnan(value); });
   }
 
+  /// Returns whether a run that has the figure lacks one of its points.
+  bool has_holes() const {
+    const auto seeds = std::ssize(curves_) - std::ranges::count(curves_, nullptr);
+    return std::ranges::any_of(points, [&](double at) { return seeds_at(at) < seeds; });
+  }
+
 private:
   std::vector<double> collect(std::map<double, double> measured_curve::*member, double at) const {
     std::vector<double> all;
@@ -126,14 +132,10 @@ std::vector<compared_row> curve_rows(const comparison& c) {
 std::vector<std::string> curve_notes(const comparison& c) {
   std::vector<std::string> notes;
   for (const auto* example : distinct_curves(c)) {
-    const auto has_unequal_seeds = [&](const compared_variant& variant) {
-      const variant_curves runs{variant, *example};
-      return std::ranges::any_of(runs.points,
-                                 [&](double at) { return runs.seeds_at(at) != runs.seeds_at(*runs.points.begin()); });
-    };
-    if (std::ranges::any_of(c.variants, has_unequal_seeds))
+    const auto has_holes = [&](const compared_variant& v) { return variant_curves{v, *example}.has_holes(); };
+    if (std::ranges::any_of(c.variants, has_holes))
       notes.push_back("some means of the figure " + example->style.name +
-                      " have fewer seeds than others, because not every run has each " + printable(example->along) +
+                      " lack some seeds, because not every run has each " + printable(example->along) +
                       R"(; see the column "seeds" of compare-along.csv)");
   }
   return notes;
