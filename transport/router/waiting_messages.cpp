@@ -9,9 +9,11 @@
 namespace hanse::internal {
 
 bool waiting_messages::hold_for_id(post& p) {
-  // Nobody would repeat an answer, so answers may take as many places as there are for requests.
+  // Nobody would repeat an answer, or a reliable message that is not yet in its stream. So these may take as many
+  // places as there are for requests.
   const bool is_answer = p.message.kind == message_kind::reply || p.message.kind == message_kind::fault;
-  if ((is_answer ? limits_.requests : limits_.unrouted_messages).is_reached_by(without_id_.size())) return false;
+  const auto& places = is_answer || p.reliable ? limits_.requests : limits_.unrouted_messages;
+  if (places.is_reached_by(without_id_.size())) return false;
   without_id_.push_back(std::move(p));
   return true;
 }

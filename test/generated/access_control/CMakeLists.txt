@@ -7,8 +7,9 @@ set_source_files_properties(engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 add_test(NAME generated_access_control COMMAND generated_access_control 50 1)
 add_test(NAME generated_access_control_harmless COMMAND generated_access_control --harmless 8 1)
 add_test(NAME generated_access_control_unused_handles COMMAND generated_access_control 1 15815117379097) # a chain of replies makes a handle at each hop
+add_test(NAME generated_access_control_after_sleep COMMAND generated_access_control 1 1799154943127) # reliable calls wait for new ids
 set_tests_properties(generated_access_control generated_access_control_harmless generated_access_control_unused_handles
-  PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+  generated_access_control_after_sleep PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 
 # With real processes, python3-msgpack and python3-cryptography; skipped elsewhere.
 add_test(NAME generated_access_control_processes COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
