@@ -286,6 +286,10 @@ class WithoutNodes(Simulation):
                            "use another shape": {"steps": [{"do": "partition", "mode": "ring"}]}}.items():
             self.refused(text, {**chatters(2001, wait(1), fidelity="engines"), **keys})
 
+    def test_a_search_of_many_nodes_adds_no_fault_that_is_too_large(self):
+        Path("s.json").write_text(json.dumps(chatters(2001, wait(1), {"do": "check_events", "event": "started", "same": ["engine"]})))
+        self.call(HANSE, "sim", "search", "s.json", "--fidelity", "engines", "--seeds", "20")
+
     def test_averaging_shrinks_the_variance_as_its_theory_says(self):
         self.call(HANSE, "sim", "run", ROOT / "apps/examples/averaging.json", "--set", f"plugin={AVERAGING}", "--set", "n=2000",
                   "--record", "run.json")

@@ -41,9 +41,11 @@ std::vector<std::uint32_t> draw_places(std::uint32_t subject, std::uint32_t node
 blocked_paths partition_around(std::uint32_t subject, std::uint32_t nodes, partition_mode mode, random_source& random) {
   const auto places = draw_places(subject, nodes, random);
   blocked_paths paths;
-  for (std::uint32_t from = 0; from < nodes; ++from)
-    for (std::uint32_t to = 0; to < nodes; ++to)
+  for (std::uint32_t from = 0; from < nodes; ++from) {
+    const bool loses_only_subject = from != 0 && mode <= partition_mode::one;
+    for (std::uint32_t to = 0; to < (loses_only_subject ? 1 : nodes); ++to)
       if (from != to && is_blocked_in_shape(from, to, nodes, mode)) paths.emplace_back(places[from], places[to]);
+  }
   return paths;
 }
 

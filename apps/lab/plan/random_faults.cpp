@@ -82,7 +82,9 @@ private:
     const auto mode = one_of({one, one, one, asymmetric, majority, bridge, ring});
     if (chance(55) && scenario_.node_count() > 1) {
       rule.what = fault_kind::partition;
-      rule.mode = scenario_.node_count() >= nodes_needed(mode) ? mode : one;
+      const std::uint64_t nodes = scenario_.node_count();
+      const bool is_too_large = scenario_.fidelity == fidelity_level::engines && nodes * nodes / 4 > bare_pairs_max;
+      rule.mode = nodes >= nodes_needed(mode) && !is_too_large ? mode : one;
     }
     return rule;
   }
