@@ -246,8 +246,8 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
                 find_first(key, c, [since_ms](const entry_key& e) { return e.stored_ms >= since_ms; }));
       if (recent.first == later.first) continue;
     }
-    // A log that copies others, or a tail without a replica, may just have got a part of an old chain. A watermark
-    // would make the rest count as new.
+    // This log may have only the beginning of an old chain, if it is still copying other logs, or is a tail without a
+    // replica. With a watermark for that chain, the reader would get the chain's remaining old events as new ones.
     const bool may_be_part = was_copying || (label_.kind == log_kind::tail && later.first > c.safe);
     if (since_ms != 0 && may_be_part && later.first > c.stored_floor) {
       HANSE_TRY(const auto rows, keys_from(key, later.first, 1));

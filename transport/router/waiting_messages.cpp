@@ -9,8 +9,8 @@
 namespace hanse::internal {
 
 bool waiting_messages::hold_for_id(post& p) {
-  // Nobody would repeat an answer, or a reliable message that is not yet in its stream. So these may take as many
-  // places as there are for requests.
+  // Nobody would send a refused answer again, nor a refused reliable message, which enters its stream only with an id.
+  // So answers and reliable messages may wait up to the larger limit, `requests`.
   const bool is_answer = p.message.kind == message_kind::reply || p.message.kind == message_kind::fault;
   const auto& places = is_answer || p.reliable ? limits_.requests : limits_.unrouted_messages;
   if (places.is_reached_by(without_id_.size())) return false;

@@ -5,9 +5,12 @@
 namespace hanse::sim {
 namespace {
 
+// A shape is defined on places, which are numbered from 0. The node that the shape is centred on has place 0, and the
+// other nodes get the remaining places at random.
+
 constexpr std::size_t no_side = 2;
 
-/// Returns the side of a place, which is 0, 1 or `no_side`. The subject has place 0.
+/// Returns on which side of the partition a place lies: 0, 1, or `no_side` for the bridging node.
 std::size_t side_of(std::uint32_t place, std::uint32_t nodes, partition_mode mode) {
   if (mode == partition_mode::bridge && place == 0) return no_side;
   const auto first_of_second_side = mode == partition_mode::majority ? std::max(1U, (nodes - 1) / 2)
@@ -27,7 +30,7 @@ bool is_blocked_in_shape(std::uint32_t from, std::uint32_t to, std::uint32_t nod
   return a != b && a != no_side && b != no_side;
 }
 
-/// Returns the node at each place.
+/// Assigns the nodes to the places of a shape. Entry i of the result is the index of the node at place i.
 std::vector<std::uint32_t> draw_places(std::uint32_t subject, std::uint32_t nodes, random_source& random) {
   std::vector<std::uint32_t> places{subject};
   for (std::uint32_t node = 0; node < nodes; ++node)
@@ -42,6 +45,7 @@ blocked_paths partition_around(std::uint32_t subject, std::uint32_t nodes, parti
   const auto places = draw_places(subject, nodes, random);
   blocked_paths paths;
   for (std::uint32_t from = 0; from < nodes; ++from) {
+    // These shapes cut off only place 0. Skipping the other receivers keeps them quick among many nodes.
     const bool loses_only_subject = from != 0 && mode <= partition_mode::one;
     for (std::uint32_t to = 0; to < (loses_only_subject ? 1 : nodes); ++to)
       if (from != to && is_blocked_in_shape(from, to, nodes, mode)) paths.emplace_back(places[from], places[to]);

@@ -82,8 +82,8 @@ private:
     const auto mode = one_of({one, one, one, asymmetric, majority, bridge, ring});
     if (chance(55) && scenario_.node_count() > 1) {
       rule.what = fault_kind::partition;
-      const std::uint64_t nodes = scenario_.node_count();
-      const bool is_too_large = scenario_.fidelity == fidelity_level::engines && nodes * nodes / 4 > bare_pairs_max;
+      const auto nodes = scenario_.node_count();
+      const bool is_too_large = scenario_.fidelity == fidelity_level::engines && halves_have_too_many_pairs(nodes);
       rule.mode = nodes >= nodes_needed(mode) && !is_too_large ? mode : one;
     }
     return rule;

@@ -2,6 +2,8 @@
 // has thought about it.
 #include "hanse/lab/reader/fidelity_checks.hpp"
 
+#include "hanse/lab/plan/partitions.hpp"
+
 namespace hanse::app {
 namespace {
 
@@ -48,7 +50,7 @@ public:
       if (const auto kind = step.value("do", ""); !steps_of_bare_nodes.contains(kind) && !kind.starts_with("check_"))
         refuse(path + ".do", "the step \"" + kind + '"');
       if (step.value("do", "") == "partition" && step.value("mode", "") == "ring" &&
-          nodes_ * nodes_ / 4 > sim::bare_pairs_max)
+          sim::halves_have_too_many_pairs(nodes_))
         problems_.add(path + ".mode", "a ring blocks too many pairs of so many nodes; use another shape");
       check_steps(step, path + '.');
     });

@@ -14,7 +14,7 @@ namespace {
 
 using node_groups = std::vector<std::vector<std::string>>;
 
-/// Begins a partition under a name.
+/// Begins a partition. `name` identifies the partition, so that overlapping_faults::block can end it later.
 using partition_maker = std::function<step_result(const std::string& name, step_work&)>;
 
 void check_network(step_reader& r) {
@@ -80,8 +80,9 @@ void check_groups(step_reader& r, const node_groups& groups) {
   if (seen.empty() && r.in.has("groups")) r.in.problem("groups", "expected at least one node");
 }
 
-/// Adds a group for the rest of `all`. A node that is named and also the last to report stays in its first group.
-void complete(node_groups& groups, std::vector<std::string> all) {
+/// Adds a group with the nodes of `all` that are in no group yet. "last:EVENT" may have chosen a node that another
+/// group names. Such a node stays only in the earlier of the two groups.
+void add_remaining_nodes(node_groups& groups, std::vector<std::string> all) {
   std::set<std::string> seen;
   groups.push_back(std::move(all));
   for (auto& group : groups) std::erase_if(group, [&](const std::string& node) { return !seen.insert(node).second; });
@@ -123,7 +124,7 @@ partition_maker read_sides(step_reader& r) {
     for (const auto& group : named) {
       HANSE_TRY(sides.groups.emplace_back(), choose_nodes(group, w));
     }
-    complete(sides.groups, all);
+    add_remaining_nodes(sides.groups, all);
     HANSE_CHECK(w.nodes.faults.split(name, sides));
     return step_outcome{one_way ? 1 : sides.groups.size(), sides_in_words(sides)};
   };
