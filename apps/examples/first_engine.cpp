@@ -45,8 +45,10 @@ int main() {
                [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
   // [call]
 #else // CAF 0.18
+  // [request]
   self->request(greeter, std::chrono::seconds{10}, greeting::greet_atom_v, "world")
       .receive([](const std::string& text) { std::cout << text << std::endl; },
                [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
+  // [request]
 #endif
 }
