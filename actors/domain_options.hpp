@@ -15,8 +15,6 @@ struct create_options {
   /// Members that have been silent for this time, at least 30 seconds, are removed. They join again by themselves when
   /// they return. 0: the domain's setting stays as it is, and a new domain removes nobody.
   std::uint32_t remove_silent_s = 0;
-  /// A new domain gets the old form, `blocklace/1`, which nodes of 0.5 can join. Its cost grows with each write.
-  bool has_old_form = false;
 };
 
 struct join_options {

@@ -2,8 +2,8 @@
 // domain_node_receive.cpp; reports and searches are in domain_node_report.cpp, overlays in domain_node_overlay.cpp.
 #include "hanse/domains/domain_node.hpp"
 
-#include "hanse/domains/config/domain_advert_0_1.hpp"
 #include "hanse/domains/membership/internal/domain_entry.hpp"
+#include "hanse/domains/migrations/domain_advert_0_1.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>

@@ -142,7 +142,6 @@ entrance creating(std::string name, create_options options) {
       auto config = known ? known->value : domain_config{};
       config.domain = owner.identity();
       if (!known) config.name = name;
-      if (!known) set_value_entries(config, !options.has_old_form);
       if (!known) config.introducers = {make_introducer(self)};
       if (has_moved(config, self))
         *std::ranges::find(config.introducers, self.value.node, &introducer::node) = make_introducer(self);

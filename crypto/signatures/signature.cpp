@@ -2,7 +2,7 @@
 #include "hanse/crypto/signatures/signature.hpp"
 
 #include "hanse/crypto/internal/reader.hpp"
-#include "hanse/crypto/signatures/batch_0_1.hpp"
+#include "hanse/crypto/migrations/batch_0_1.hpp"
 #include "hanse/crypto/signatures/internal/contexts.hpp"
 #include "hanse/crypto/signatures/internal/merkle.hpp"
 #include "hanse/crypto/signatures/internal/single.hpp"

@@ -4,8 +4,8 @@
 
 #include "hanse/crypto/bech32m.hpp"
 #include "hanse/crypto/text.hpp"
-#include "hanse/domains/config/domain_advert_0_1.hpp"
 #include "hanse/domains/config/internal/domain_payload.hpp"
+#include "hanse/domains/migrations/domain_advert_0_1.hpp"
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
 namespace hanse {

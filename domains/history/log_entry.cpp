@@ -1,7 +1,7 @@
 // Opens and verifies the entries of a log.
 #include "hanse/domains/history/internal/log_entry.hpp"
 
-#include "hanse/crypto/signatures/batch_0_1.hpp"
+#include "hanse/crypto/migrations/batch_0_1.hpp"
 #include "hanse/domains/history/event_content.hpp"
 
 namespace hanse::internal {

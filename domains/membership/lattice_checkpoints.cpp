@@ -216,7 +216,7 @@ void domain_lattice::drop_superseded(byte_view archive, time_ms now, membership_
   std::ranges::move(effects, std::back_inserter(out));
 }
 
-/// A member of release 0.6 may have missed an erasure and kept the value in its checkpoint. Every member that takes
+/// A checkpoint that release 0.6 has written may keep a value whose erasure its writer missed. Every member that takes
 /// that archive gets the value back. Writing the key again removes it everywhere.
 void domain_lattice::erase_again(time_ms now, membership_effects& out) {
   if (stale_puts_.empty() || !lace_.may_write() || lacks_history(now)) return;

@@ -44,8 +44,8 @@ public:
   /// Sets the members, ascending. Returns the new ones. Call `note_advert` for these.
   std::vector<identity> set_members(const std::vector<identity>& members);
 
-  /// Learns from a verified advert whether a member follows the overlay. If it does not, as nodes of Hanse 0.2, all
-  /// members talk to it directly.
+  /// Learns from a verified advert whether a member follows the overlay. A node that does not listen does not, and
+  /// all members talk to it directly.
   void note_advert(const node_advert& advert);
 
   /// Sets the roster in this node's bulletin. Precondition: it has at most bulletin_roster_max bytes.

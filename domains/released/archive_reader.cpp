@@ -1,6 +1,6 @@
 #include "hanse/domains/released/archive_reader.hpp"
 
-#include "hanse/crypto/signatures/batch_0_1.hpp"
+#include "hanse/crypto/migrations/batch_0_1.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 
 #include <algorithm>

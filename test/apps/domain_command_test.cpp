@@ -181,6 +181,15 @@ TEST_CASE("the next version of a domain keeps its settings, and its number must 
   CHECK(!std::filesystem::exists(dir / "three.json"));
 }
 
+TEST_CASE("a new domain cannot take the old form") {
+  const temporary_directory dir;
+  new_identity(dir, "a.key");
+  const auto refused = create(dir, "a.key", "old.json", {"--protocol", "membership=blocklace/1"});
+  CHECK(refused.exit_code == 1);
+  CHECK(has(refused.out + refused.err, "cannot take the form blocklace/1"));
+  CHECK_FALSE(std::filesystem::exists(dir / "old.json"));
+}
+
 TEST_CASE("a settings file is read strictly, and each error names its line") {
   temporary_directory dir;
   new_identity(dir, "a.key");

@@ -27,8 +27,7 @@ class LargeDomains(Case):
     def works_with(self, start_other):
         """A node that does not follow the overlay talks to all of nine that do."""
         names = [f"n{i}" for i in range(9)]
-        self.found([self.node(name) for name in names][0], "--protocol", "dissemination=plumtree/1",
-                   "--protocol", "membership=blocklace/1")
+        self.found([self.node(name) for name in names][0], "--protocol", "dissemination=plumtree/1")
         start_other()
         names.append("other")
         for name in names[1:]:

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 from scenario_kit import HANSE, Case, main, skip
 
@@ -17,7 +18,7 @@ class LastingDomains(Case):
     def run_as(self, program, name):
         return self.run_node(name, before=["sh", "-c", 'shift; exec "$0" "$@"', program])  # replaces today's program
 
-    def found_lab(self, program, *members, options=()):
+    def found_lab(self, program, *members, options=(), has_old_form=False):
         """Starts the introducer gate and the members, and sets a value at each."""
         self.nodes = {}
         for name in ("gate", *members):
@@ -28,6 +29,10 @@ class LastingDomains(Case):
         self.call(program, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(program, "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",
                   "--introducer", self.nodes["gate"].ready["ticket"], *options)
+        if has_old_form:  # the file as an earlier release wrote it
+            file = json.loads(Path("lab.json").read_text().replace("blocklace/2", "blocklace/1"))
+            Path("lab.json").write_text(json.dumps({**file, "signatures": []}))
+            self.call(program, "domain", "sign", "lab.json", "--key", "lab.key")
         self.on("gate", "domain", "publish", "lab.json")
         for name in members:
             self.on(name, "domain", "join", "lab.json")
@@ -45,24 +50,18 @@ class LastingDomains(Case):
     def keys_at(self, name):
         return self.on(name, "domain", "keys", "lab", status=None).split()
 
-    def test_an_upgrade_names_the_old_nodes_and_keeps_the_values(self):
-        if "upgrade" in self.call(PREVIOUS, "domain", "--help"):
-            self.skipTest("it needs a program of 0.5; scripts/check-release runs it with one")
-        self.found_lab(PREVIOUS, "ann", "bob")
-        upgrade = "domain", "upgrade", "lab", "--key", "lab.key", "--out", "lab-2.json"
+    def test_a_stored_domain_of_the_old_form_takes_new_versions_and_an_upgrade_keeps_its_values(self):
+        self.found_lab(PREVIOUS, "ann", "bob", has_old_form=True)
         for name in ("gate", "ann"):
             self.restart_upgraded(name)
-        self.until(lambda: " ann" not in (said := self.on("gate", *upgrade, status=1)) and "bob" in said)
-        self.restart_upgraded("bob")
-        self.until(lambda: "hdomain1" in self.on("gate", *upgrade, status=None))
+        self.call(HANSE, "domain", "create", "--replaces", "lab.json", "--owner", "lab.key", "--out", "next.json")
+        self.assertIn("blocklace/1", self.on("gate", "domain", "publish", "next.json"))
+        self.on("gate", "domain", "upgrade", "lab", "--key", "lab.key", "--out", "lab-2.json")
         self.until(lambda: "blocklace/2" in self.on("bob", "domain", "status", "lab"))
         self.on("bob", "domain", "erase", "lab", "ann")
         self.call(HANSE, "domain", "create", "--replaces", "lab.json", "--owner", "lab.key", "--out", "back.json")
         self.assertIn("cannot return", self.on("gate", "domain", "publish", "back.json", status=1))
-        self.make_node("cy")
-        self.nodes["cy"] = self.run_as(PREVIOUS, "cy")
-        self.assertIn("unsupported_version", self.on("cy", "domain", "join", "lab-2.json", status=1))
-        self.restart_upgraded("cy")
+        self.node("cy")
         self.on("cy", "domain", "join", "lab.json")
         self.until(lambda: self.keys_at("cy") == ["bob"])
 

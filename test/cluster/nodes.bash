@@ -55,16 +55,21 @@ new_nodes() { # new_nodes SETTINGS NODE…: SETTINGS are further members of the 
     started "$n"
   done
 }
-new_domain() { # new_domain NAME OPTIONS…: with the node behind $ticket as introducer; prints its ticket
+new_domain() { # new_domain NAME OPTIONS…: with the node behind $ticket as introducer; prints its ticket; reads form
   "$hanse" id new --no-passphrase --out "$1.key" >/dev/null
   "$hanse" domain create --owner "$1.key" --name "$1" --introducer "$ticket" --out "$1.json" "${@:2}" >/dev/null
+  if [ "${form:-}" = blocklace/1 ]; then # the file as an earlier release wrote it
+    sed -i -e 's#blocklace/2#blocklace/1#' -e '/"signatures"/,$d' "$1.json"
+    echo '"signatures": []}' >>"$1.json"
+    "$hanse" domain sign "$1.json" --key "$1.key" >/dev/null
+  fi
   value "$("$hanse" --json domain show "$1.json")" ticket
 }
 joined_lab() { # joined_lab NODE…: members of a new domain lab, whose introducer is the first; sets ticket and lab; reads form
   local n first=$1
   ticket=$(value "$(cat "$first/ready")" ticket)
   for n in "${@:2}"; do on "$n" add "$ticket" >/dev/null; done
-  lab=$(new_domain lab ${form:+--protocol "membership=$form"})
+  lab=$(new_domain lab)
   on "$first" domain publish lab.json >/dev/null
   for n in "${@:2}"; do on "$n" domain join "$lab" >/dev/null; done
   for n in "$@"; do until_says "\"members\": $#" on "$n" --json domain status; done

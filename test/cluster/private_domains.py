@@ -25,7 +25,7 @@ class PrivateDomains(Case):
         self.call(HANSE, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(HANSE, "domain", "psk", "--out", "lab.psk")
         self.call(HANSE, "domain", "create", "--owner", "lab.key", "--name", "lab", "--auth", "psk", "--out", "lab.json",
-                  "--introducer", gate.ready["ticket"], "--protocol", "membership=blocklace/1")
+                  "--introducer", gate.ready["ticket"])
         self.on("gate", "domain", "publish", "lab.json", "--psk-file", "lab.psk")
         return gate
 

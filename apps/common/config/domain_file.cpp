@@ -4,7 +4,7 @@
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
 #include "hanse/crypto/text.hpp"
-#include "hanse/domains/config/domain_advert_0_1.hpp"
+#include "hanse/domains/migrations/domain_advert_0_1.hpp"
 
 #include <algorithm>
 #include <charconv>

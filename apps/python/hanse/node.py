@@ -150,12 +150,11 @@ class Node:
         event loop is a caller of its own. To repeat a call after the program's restart, use `remote` of an engine with a name."""
         return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key)
 
-    async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, old_form: bool = False) -> Domain:
+    async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0) -> Domain:
         """Creates a domain that this node owns, or returns the one that it has created under this name. With `psk`, a
         pre-shared key such as secrets.token_hex(32), only nodes that know this key can join. Members that have been silent for
-        `remove_silent` seconds are removed. With `old_form`, nodes of 0.5 can join a new domain, but its cost grows with
-        each write. Needs the owner's rights."""
-        options = _options((), psk=psk, old_form=old_form or None, remove_silent_s=math.ceil(remove_silent) or None)
+        `remove_silent` seconds are removed. Needs the owner's rights."""
+        options = _options((), psk=psk, remove_silent_s=math.ceil(remove_silent) or None)
         return Domain(self, await self._link.look("domain_create", name=name, **options))
 
     async def join(self, ticket: str, psk: str | None = None, *, timeout: float = 20.0) -> Domain:

@@ -5,7 +5,7 @@
 new_nodes '' a b
 ticket=$(value "$(cat a/ready)" ticket)
 on b add "$ticket" >/dev/null
-lab=$(new_domain lab --protocol membership=blocklace/1 --parameter membership.archive_blocks=20)
+lab=$(form=blocklace/1 new_domain lab --parameter membership.archive_blocks=20)
 on a domain publish lab.json >/dev/null
 on b domain join "$lab" >/dev/null
 state() { value "$(on "$1" --json domain status lab)" state; }

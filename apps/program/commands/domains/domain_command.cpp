@@ -82,6 +82,13 @@ expected<unit> apply_flags(const create_options& options, domain_config& c) {
   return ok();
 }
 
+/// Whether the domain, or one of its instances, runs `blocklace/1`.
+bool runs_old_form(const domain_config& config) {
+  auto upgraded = config;
+  set_value_entries(upgraded, true);
+  return upgraded != config;
+}
+
 /// Applies settings in this order: the replaced file, --config, the other options.
 expected<domain_file> make_domain(const create_options& options) {
   domain_file domain;
@@ -99,6 +106,7 @@ expected<domain_file> make_domain(const create_options& options) {
     set_value_entries(domain.config, true);
   }
   const bool had_entries = version_before != 0 && has_value_entries(domain.config);
+  const bool ran_old_form = runs_old_form(domain.config);
   const auto domain_before = domain.config.domain;
   HANSE_TRY(const auto key, read_owner(options, domain));
   if (version_before != 0 && domain.config.domain != domain_before)
@@ -111,6 +119,9 @@ expected<domain_file> make_domain(const create_options& options) {
   HANSE_CHECK(apply_flags(options, domain.config));
   if (had_entries && !has_value_entries(domain.config))
     return error{errc::bad_config, "a domain of the form blocklace/2 cannot return to an earlier one"};
+  if (!ran_old_form && runs_old_form(domain.config))
+    return error{errc::bad_config, "a new domain cannot take the form blocklace/1, whose cost grows with each write; "
+                                   "leave out the membership protocol, or name blocklace/2"};
   if (!options.settings_of.empty() && domain.config.domain != domain_before &&
       domain.config.stack.membership.id == protocol_stack{}.membership.id)
     domain.config.stack.membership.parameters.try_emplace(predecessor_parameter, to_string(domain_before));

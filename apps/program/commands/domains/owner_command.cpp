@@ -25,7 +25,6 @@ struct owner_options {
   std::string domain, owner, passphrase_file, out;
   std::vector<std::string> keys, groups;
   std::uint32_t replicas = 3;
-  bool force = false;
 };
 
 /// The keys that sign, and the groups behind the domain's identity if it is one.
@@ -99,22 +98,12 @@ void checkpoint(command_context& c, const owner_options& o) {
   });
 }
 
-expected<unit> check_members(const json& outdated) {
-  if (outdated.empty()) return ok();
-  error why{errc::unsupported_version, "these members cannot run the new form, as far as this node knows. Upgrade or "
-                                       "expel them first, or leave them behind with --force:"};
-  for (const auto& m : outdated)
-    why.detail += "\n  " + field(m, "identity") + "  " + field(m, "name") + (m.value("online", false) ? "" : " (away)");
-  return why;
-}
-
 /// Returns the new ticket.
 expected<std::string> try_upgrade(const std::filesystem::path& socket, const owner_options& o, const signers& s) {
   json request{{"command", "domain_upgrade"}, {"domain", o.domain}};
   HANSE_TRY(const auto known, ask_node(socket, request, answer_timeout));
   HANSE_TRY(const auto before, parse_domain_ticket(field(known, "ticket")));
   HANSE_TRY(const auto next, in_new_form(before.value, wall_clock_ms()));
-  if (!o.force) HANSE_CHECK(check_members(known.at("outdated")));
   if (s.keys.empty()) {
     request["sign"] = true;
     HANSE_TRY(const auto done, ask_node(socket, request, answer_timeout));
@@ -162,14 +151,13 @@ void add_owner_commands(CLI::App& domain, command_context& context) {
   sealing.add_option("--replicas", c.replicas, "How many other members get the archive at once")
       ->capture_default_str()
       ->check(CLI::Range(0, 64));
-  auto [upgrading, u] = add_command(
-      domain, context, "upgrade", "Give a domain the new form, whose cost does not grow with its writes", upgrade,
-      "All values stay. Nodes of 0.5 and earlier cannot run the new form, so upgrade them first.\n\n"
-      "Example:\n  hanse domain upgrade lab --key lab.key --out lab-2.json");
+  auto [upgrading, u] = add_command(domain, context, "upgrade",
+                                    "Give a domain the new form, whose cost does not grow with its writes", upgrade,
+                                    "All values stay.\n\n"
+                                    "Example:\n  hanse domain upgrade lab --key lab.key --out lab-2.json");
   add_owner_options(upgrading, u);
   upgrading.add_option("--out", u.out, "A file for the new version, on which later versions build; never overwritten")
       ->needs("--key");
-  upgrading.add_flag("--force", u.force, "Go on without the members that run an earlier release");
 }
 
 } // namespace hanse::app

@@ -71,9 +71,8 @@ control_result status_with_ticket(const node_parts& n, const domain_handle& doma
 control_result domain_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name"), psk = r.in.text("psk");
   const auto remove_silent_s = r.in.count("remove_silent_s", 0, UINT32_MAX, 0);
-  const auto has_old_form = r.in.flag("old_form");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s, has_old_form}));
+  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s}));
   return status_with_ticket(n, domain);
 }
 
@@ -229,22 +228,6 @@ expected<key_pair> own_owner_key(const node_parts& n, const identity& domain) {
                    "; give its key with --key, or ask the node whose program has created the domain"};
 }
 
-/// The members that have not shown that they can run the new form.
-expected<json> outdated_members(const node_parts& n, const identity& domain) {
-  HANSE_TRY(const auto members, n.domains->members(domain));
-  HANSE_TRY(const auto peers, n.node->peers());
-  auto list = json::array();
-  for (const auto& m : members) {
-    const auto peer = std::ranges::find(peers, m.view.member, &peer_info::id);
-    const auto joined = decode_node_advert(m.view.value);
-    const bool is_known = peer != peers.end() && !peer->protocols.empty();
-    const auto protocols = is_known ? peer->protocols : joined ? joined->value.protocols : std::vector<protocol_id>{};
-    if (m.view.member != n.node->id() && !negotiate(protocols, protocol_stack{}.membership.id))
-      list.push_back({{"identity", m.view.member}, {"name", name_of(n, m.view.member)}, {"online", m.online}});
-  }
-  return list;
-}
-
 /// Returns what the owner needs to give a domain the new form. With "sign", this node is the owner and does it.
 control_result domain_upgrade(const node_parts& n, control_request& r) {
   const auto signs = r.in.flag("sign");
@@ -259,8 +242,7 @@ control_result domain_upgrade(const node_parts& n, control_request& r) {
     advert = sign(next, key);
     HANSE_CHECK(n.domains->publish(advert));
   }
-  HANSE_TRY(auto outdated, outdated_members(n, domain));
-  return json{{"domain", domain}, {"ticket", to_ticket(advert)}, {"outdated", std::move(outdated)}};
+  return json{{"domain", domain}, {"ticket", to_ticket(advert)}};
 }
 
 /// Without a request, returns the one that the owner has to sign and stores its archive here. With a signed request,
