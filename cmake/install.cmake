@@ -39,6 +39,8 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/templates ${PROJECT_SOURCE_DIR}/app
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/scenarios DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT runtime
   FILES_MATCHING PATTERN "*.json")
 install(FILES ${PROJECT_SOURCE_DIR}/apps/deploy/alerts.yml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT runtime)
+# systemd looks in lib, whatever the folder of libraries is.
+install(FILES ${PROJECT_SOURCE_DIR}/apps/deploy/hanse.service DESTINATION lib/systemd/system COMPONENT runtime)
 # Debian requires the licence there, under this name. Both packages may be installed at once.
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE RENAME copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/hanse
   COMPONENT runtime)

@@ -40,7 +40,7 @@ class Recipes(Case):
         for line in unit:
             if line.startswith("#   ") and "systemctl" not in line:
                 self.call("sh", "-ec", line[1:])
-        (command,) = (line.split("/usr/bin/")[1] for line in unit if line.startswith("ExecStart="))
+        (command,) = (line.removeprefix("ExecStart=") for line in unit if line.startswith("ExecStart="))
         node = self.start(*command.split(), "--json", user="hanse", stdout=subprocess.PIPE)
         self.assertIn('"ready"', node.stdout.readline())
 

@@ -21,7 +21,7 @@ if ldd "$unpacked" | grep libcaf | grep -v -e "$work/root" -e '=> /lib' -e '=> /
   echo "it runs with a CAF from elsewhere"; exit 1
 fi
 readelf -d "$unpacked" | grep -i runpath
-for file in usr/share/man/man1/hanse.1 usr/share/bash-completion/completions/hanse; do
+for file in usr/share/man/man1/hanse.1 usr/share/bash-completion/completions/hanse usr/lib/systemd/system/hanse.service; do
   ls "$work/root/$file"* >/dev/null || { echo "$file is missing"; exit 1; }
 done
 contained=(cli11 msgpack-cxx nlohmann-json)

@@ -19,7 +19,7 @@ for _ in 1 2; do
   kill -TERM $! && wait $!
 done
 if command -v systemd-analyze >/dev/null; then
-  sed "s#/usr/bin/hanse#$hanse#" "$deploy/hanse.service" >"$work/hanse.service"
+  sed "s#^ExecStart=hanse #ExecStart=$hanse #" "$deploy/hanse.service" >"$work/hanse.service"
   systemd-analyze verify "$work/hanse.service" 2>"$work/said" || { cat "$work/said"; exit 1; }
   if grep hanse.service "$work/said"; then exit 1; fi
 fi
