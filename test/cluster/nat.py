@@ -201,9 +201,18 @@ class Nat(Case):
     def test_the_error_says_that_a_relay_is_missing(self):
         for name, number in (("alice", 2), ("bob", 3)):
             self.home(name, number, "")
-            self.run_new_node(name, "")
+            self.run_new_node(name, "--listen tls://192.168.1.2:0")
         self.enter("alice", f"hanse add {self.tickets['bob']}")
         self.assertIn("it needs a relay", self.at("alice", "hanse ping bob --timeout 500", status=1))
+
+    def test_the_error_for_a_node_that_listens_on_loopback_leads_to_its_doctor(self):
+        for name, number in (("alice", 2), ("bob", 3)):
+            self.home(name, number, "")
+            self.run_new_node(name, "")
+        self.enter("alice", f"hanse add {self.tickets['bob']}")
+        said = self.at("alice", "hanse ping bob --timeout 500", status=1)
+        self.assertIn("run hanse node doctor there", said)
+        self.assertNotIn("relay", said)
         self.assertIn("needs a relay", self.at("bob", "hanse node doctor"))
         self.assertIn("needs a relay", self.at("bob", "hanse node doctor --strict", status=1))
         self.assertIn("needs a relay", self.at("bob", "hanse --json node doctor --strict", status=1))

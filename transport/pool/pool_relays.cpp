@@ -33,7 +33,10 @@ void pool::locate_relay(const address_candidate& through, time_ms now) {
 error pool::with_nat_advice(const error& why, const std::string& address) const {
   const auto at = parse_transport_address(address, config_.addresses.transports);
   const bool is_unanswered = why == errc::unreachable || why == errc::timed_out;
-  if (!is_unanswered || !at || at->form != address_form::host_port || !is_private(classify(*at))) return why;
+  if (!is_unanswered || !at || at->form != address_form::host_port) return why;
+  const auto range = classify(*at);
+  if (range == address_range::loopback) return {why.code, why.detail + " (an address of this machine)"};
+  if (range != address_range::private_use) return why;
   return {why.code, why.detail + "; if it is behind a NAT in another network, it needs a relay"};
 }
 
