@@ -207,7 +207,9 @@ TEST_CASE("the nodes of a test cluster are found in its directory") {
   CHECK((*found)[0] == dir / "a/data/control.sock");
   CHECK(sockets_to_watch({}, (dir / "other").string()).error() == errc::not_found);
   CHECK(sockets_to_watch({}, (dir / "missing").string()).error() == errc::not_found);
-  CHECK(sockets_to_watch(std::vector<std::string>(watched_nodes_max + 1, "s"), "").error() == errc::table_full);
+  std::vector<std::string> many;
+  while (many.size() <= watched_nodes_max) many.push_back(std::to_string(many.size()));
+  CHECK(sockets_to_watch(many, "").error() == errc::table_full);
 }
 
 } // namespace watch_test

@@ -34,6 +34,16 @@ std::pair<fs::path, std::string> split_node_address(const fs::path& place) {
   return {place.parent_path() / file.substr(0, at), file.substr(at + 1)};
 }
 
+bool is_not_up(const error& e, const fs::path& place) {
+  return (e == errc::not_found || e == errc::unreachable) &&
+         e.detail.starts_with(split_node_address(place).first.string());
+}
+
+error no_node_at(const fs::path& place) {
+  return {errc::not_found, "no node answers at " + split_node_address(place).first.string() +
+                               "; start one with `hanse node run`, or name its socket with --socket"};
+}
+
 expected<control_session> control_session::open(const fs::path& place, const stop_event* cancel) {
   auto [socket, node] = split_node_address(place);
   HANSE_TRY(auto fd, connect_local(socket));
@@ -43,6 +53,11 @@ expected<control_session> control_session::open(const fs::path& place, const sto
 control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                     const progress_watch& on_progress) {
   auto result = exchange(request, timeout, file, on_progress);
+  if (!result && result.error().detail.find("report_failure: unknown key") != std::string::npos) { // a node of 0.9
+    auto older = request;
+    older.erase("report_failure");
+    result = exchange(older, timeout, file, on_progress);
+  }
   while (result && result->contains("continue_after")) { // a long list comes in pages
     auto rest = request;
     rest["after"] = std::move((*result)["continue_after"]);

@@ -36,6 +36,12 @@ private:
 /// The two parts of "SOCKET@NODE"; NODE is empty if there is none.
 std::pair<std::filesystem::path, std::string> split_node_address(const std::filesystem::path& place);
 
+/// Whether `e`, an error of a request to `place`, says that no node runs at the socket.
+bool is_not_up(const error& e, const std::filesystem::path& place);
+
+/// Tells a user that no node runs at the socket of `place`, and what to do.
+error no_node_at(const std::filesystem::path& place);
+
 /// Sends one request over a connection of its own. Errors: those of control_session.
 control_result ask_node(const std::filesystem::path& socket, const nlohmann::json& request,
                         std::chrono::milliseconds timeout, const stop_event* cancel = nullptr, int file = -1,

@@ -62,6 +62,8 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
       {"serve_trust_min", "The operator of the node that refuses can raise its trust with hanse trust."},
       {"cannot log in to", "Try that login by hand, or take the host off the list."},
       {"it needs a relay", "Is the node running? Compare hanse peers and its log. For a relay, see docs/guide/nat.md."},
+      {"(an address of this machine)", "Is the node running? Compare hanse peers and its log. If it runs on another "
+                                       "machine, run hanse node doctor there."},
       {"advertised by a remote node",
        "See its addresses with hanse peers. In your network, set allow_private; behind a NAT, see docs/guide/nat.md."},
       {"this node relays nothing", "Name a node as the relay that was made with hanse node init --relay-at HOST."},
@@ -95,9 +97,19 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
   return {};
 }
 
-/// Whether `e` says that no node answers at `socket`.
-bool is_not_up(const error& e, const std::string& socket) {
-  return (e == errc::not_found || e == errc::unreachable) && e.detail.starts_with(socket);
+/// Prints an error for scripts, if they asked for JSON.
+void print_error_as_json(const command_context& c, const error& e, std::string_view advice) {
+  if (!c.json) return;
+  const json_value why{{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}};
+  c.out << to_line({{"error", why}}, 2) << std::endl;
+}
+
+/// Returns the error with which an engine has answered the request `send`, if it has.
+std::optional<error> engine_error_in(const control_result& result) {
+  if (!result) return result.error() == errc::engine_error ? std::optional{result.error()} : std::nullopt;
+  const auto failure = result->find("failure");
+  if (failure == result->end()) return std::nullopt;
+  return error{errc_of(field(*failure, "code")), failure->value("detail", "")};
 }
 
 } // namespace
@@ -121,12 +133,7 @@ void command_context::fail(std::string_view doing, const error& e) {
   else
     err << "hanse: cannot " << printable(doing) << ": " << to_string(e) << '\n';
   if (!advice.empty()) err << "       " << advice << '\n';
-  if (json)
-    out << to_line(
-               {{"error",
-                 {{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}}}},
-               2)
-        << std::endl;
+  print_error_as_json(*this, e, advice);
 }
 
 void command_context::usage_error(std::string_view what) {
@@ -158,10 +165,17 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
   const auto give_up = steady_now() + starting_max;
   auto result = ask_node(place, request, timeout);
   // A script may have just run `hanse node run … &`.
-  while (!result && is_not_up(result.error(), path) &&
+  while (!result && is_not_up(result.error(), place) &&
          fs::exists(fs::absolute(path).parent_path().parent_path(), ignored) && steady_now() < give_up) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
     result = ask_node(place, request, timeout);
+  }
+  if (const auto answered = request.contains("report_failure") ? engine_error_in(result) : std::nullopt) {
+    // The handler has chosen the code, so Hanse's advice for that code does not apply.
+    exit_code = exit_failed;
+    err << "hanse: the engine has answered with an error: " << to_string(*answered) << '\n';
+    print_error_as_json(*this, *answered, "");
+    return std::nullopt;
   }
   if (result) return *std::move(result);
   fail_to_ask(doing, result.error());
@@ -169,10 +183,7 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
 }
 
 void command_context::fail_to_ask(std::string_view doing, const error& e) {
-  const auto path = split_node_address(socket()).first.string();
-  if (!is_not_up(e, path)) return fail(doing, e);
-  fail(doing, {errc::not_found,
-               "no node answers at " + path + "; start one with `hanse node run`, or name its socket with --socket"});
+  fail(doing, is_not_up(e, socket()) ? no_node_at(socket()) : e);
 }
 
 } // namespace hanse::app

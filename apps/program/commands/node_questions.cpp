@@ -226,7 +226,7 @@ void add_way_options(request_command& command) {
 void add_send(CLI::App& program, command_context& context) {
   request_command s(program, context, "send", "Send a message to an engine, a node, a group, a domain or a topic",
                     "hanse send calculator --protocol calculator/1.0 --body '[\"add\", 3, 4]' --expect-reply", "send",
-                    {{"command", "send"}}, print_sent);
+                    {{"command", "send"}, {"report_failure", true}}, print_sent);
   s.add("DEST", "destination",
         "An identity, or the name of an engine, node, domain or topic known there, or NODE/ENGINE")
       ->required();

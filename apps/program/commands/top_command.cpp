@@ -104,9 +104,7 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
     const auto& why = all.at(0).at("error");
     if (const auto code = errc_of(field(why, "code")); code == errc::permission_denied)
       return c.fail("watch", {code, field(why, "detail")});
-    return c.fail("watch",
-                  {errc::not_found, "no node answers at " + field(all.at(0), "socket") +
-                                        "; start one with `hanse node run`, or name its socket with --socket"});
+    return c.fail("watch", no_node_at(field(all.at(0), "socket")));
   }
   c.print(with_old_keys("look", view), [&] {
     const auto width = std::max<std::size_t>(style_of_stdout().width, 100);

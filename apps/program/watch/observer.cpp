@@ -149,12 +149,27 @@ json describe(node_memory& memory, json answers, double at_s) {
   return node;
 }
 
+/// Leaves out each path that leads to the same socket as an earlier one.
+std::vector<fs::path> each_once(const std::vector<fs::path>& sockets) {
+  std::vector<fs::path> distinct;
+  std::set<fs::path> seen;
+  for (const auto& socket : sockets) {
+    std::error_code failed;
+    const auto real = fs::weakly_canonical(fs::absolute(socket, failed), failed);
+    if (seen.insert(failed ? socket : real).second) distinct.push_back(socket);
+  }
+  return distinct;
+}
+
 } // namespace
 
 observer::observer(std::vector<fs::path> sockets) : sockets_(std::move(sockets)), memories_(sockets_.size()) {
-  for (std::size_t i = 0; i < sockets_.size(); ++i) // until a node has answered, its folder names it
-    if (sockets_[i].string().ends_with("/data/control.sock"))
+  for (std::size_t i = 0; i < sockets_.size(); ++i) { // until a node has answered, --node or its folder names it
+    if (const auto remote = split_node_address(sockets_[i]).second; !remote.empty())
+      (identity::parse(remote) ? memories_[i].identity : memories_[i].name) = remote;
+    else if (sockets_[i].string().ends_with("/data/control.sock"))
       memories_[i].name = sockets_[i].parent_path().parent_path().filename().string();
+  }
 }
 
 void observer::await_findings(const stop_event* cancel) const {
@@ -178,7 +193,11 @@ json observer::look(milliseconds wait, const stop_event* cancel) {
                     : HANSE_MEMBERS(memory, name, identity);
     node["socket"] = sockets_[i].string();
     node["ok"] = answers[i].has_value();
-    if (!answers[i]) node["error"] = to_json(answers[i].error());
+    if (!answers[i]) {
+      auto why = answers[i].error();
+      if (is_not_up(why, sockets_[i])) why.detail = no_node_at(sockets_[i]).detail;
+      node["error"] = to_json(why);
+    }
     view["nodes"].push_back(std::move(node));
   }
   looked_ = now;
@@ -251,6 +270,7 @@ expected<std::vector<fs::path>> sockets_to_watch(const std::vector<std::string>&
     std::ranges::sort(found);
     sockets.insert(sockets.end(), found.begin(), found.end());
   }
+  sockets = each_once(sockets);
   if (sockets.empty()) sockets.push_back(choose_socket(""));
   if (sockets.size() > most)
     return error{errc::table_full, std::to_string(sockets.size()) + " nodes are too many to watch at once; at most " +

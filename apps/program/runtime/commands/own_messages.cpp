@@ -18,7 +18,7 @@ std::uint32_t ttl_of(milliseconds timeout) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(timeout.count(), 1, ttl_max_ms));
 }
 
-expected<answer> wait_for(node& n, const node_life& life, post p, milliseconds timeout) {
+expected<answer> wait_for_answer_or_fault(node& n, const node_life& life, post p, milliseconds timeout) {
   constexpr milliseconds look_every{100}; // longer: a node that stops waits longer for calls under way
   // The node gives up a little earlier than the caller, to tell whether the message may have been handled.
   p.message.ttl_ms = ttl_of(timeout - timeout / 20);
@@ -38,7 +38,11 @@ expected<answer> wait_for(node& n, const node_life& life, post p, milliseconds t
       return error{may_be_handled ? errc::in_doubt : errc::timed_out,
                    "no answer within " + std::to_string(timeout.count()) + " ms"};
   }
-  auto a = future.get();
+  return future.get();
+}
+
+expected<answer> wait_for(node& n, const node_life& life, post p, milliseconds timeout) {
+  HANSE_TRY(auto a, wait_for_answer_or_fault(n, life, std::move(p), timeout));
   if (a.fault) return error_of(*a.fault);
   return a;
 }

@@ -219,7 +219,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   const auto& given = read_body_keys(r.in);
   const auto expect_reply = r.in.flag("expect_reply"), wants_exact_reply = r.in.flag("exact_reply");
   const auto timeout = read_timeout(r.in, 10'000);
-  const auto follows_trace = r.in.flag("follow_trace", true);
+  const auto follows_trace = r.in.flag("follow_trace", true), reports_failure = r.in.flag("report_failure");
   auto wishes = read_constraints(r.in);
   p.reliable = r.in.flag("reliable");
   if (p.reliable && r.in.flag("unreliable"))
@@ -247,14 +247,18 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
   const auto began = steady_now();
-  auto outcome = wait_for(*n.node, life, p, timeout);
-  if (auto older = outcome ? std::nullopt : body_for_older_engine(m.body.view(), outcome.error())) {
+  HANSE_TRY(auto a, wait_for_answer_or_fault(*n.node, life, p, timeout));
+  if (auto older = a.fault ? body_for_older_engine(m.body.view(), error_of(*a.fault)) : std::nullopt) {
     m.body = shared_bytes{*std::move(older)};
-    outcome = wait_for(*n.node, life, p, timeout);
+    HANSE_TRY(a, wait_for_answer_or_fault(*n.node, life, p, timeout));
   }
-  HANSE_TRY(const auto a, std::move(outcome));
+  if (a.fault && !(reports_failure && outcome_of(*a.fault) == request_outcome::failed)) return error_of(*a.fault);
   result["elapsed_us"] = since_us(began);
   result["id"] = std::to_string(a.id);
+  if (a.fault) {
+    result["failure"] = to_json(error_of(*a.fault));
+    return result;
+  }
   if (reliable) result["acknowledged"] = a.acknowledged || expect_reply;
   if (!expect_reply) return result;
   const auto added = add_body(result, "reply", a.body.view(), given.contains("msgpack"));
