@@ -101,7 +101,6 @@ public:
   expected<verify_result> verify(const std::function<bool(const verify_result&)>& watch = {});
 
 private:
-  friend struct member_node;
   node_blocks(std::shared_ptr<node_core> core, domain_actor domains, block_actor actor)
       : actor_owner(std::move(core), std::move(actor)), domains_(std::move(domains)) {}
   expected<eris_key> secret_of(const put_request& wish);

@@ -5,7 +5,6 @@
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
-#include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 
@@ -29,7 +28,6 @@ std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) 
 
 expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_options options) {
   const auto core = n.core();
-  internal::parts_of(*core)->note_domains();
   options.machine.follows_overlays = follows_overlays(core->advert.value);
   const auto given = std::exchange(options.protocols.membership, {});
   const auto waiting_bytes_max = core->services->capacity().piece_bytes.size() / 4; // a 16th of a bound on memory

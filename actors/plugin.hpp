@@ -26,16 +26,9 @@ struct plugin_entry {
   caf::type_id_t first_type_id; ///< of the plug-in's own block
   caf::type_id_t end_type_id;   ///< one past its last; equal to the first: it has none
   void (*register_types)();     ///< called once, before the first actor_system
-  /// Adds only the engine types.
-  expected<unit> (*register_engines)(engine_registry&) = nullptr;
-  /// Called for each node, and for each engine_registry. Without it, the loader calls `register_engines`.
-  expected<unit> (*register_parts)(plugin_registry&) = nullptr;
+  /// Called for each node, and for each engine_registry.
+  expected<unit> (*register_parts)(plugin_registry&);
 };
-
-namespace internal {
-/// Calls `register_parts` of the entry, and keeps only the engine types.
-expected<unit> register_engines_of(const plugin_entry& entry, engine_registry& registry);
-} // namespace internal
 
 /// For a plug-in without own message types: HANSE_PLUGIN(hanse::no_type_ids, …).
 struct no_type_ids {
@@ -93,7 +86,6 @@ void register_plugin_types() {
   extern const hanse::plugin_entry hanse_plugin;                                                                       \
   [[gnu::used]] const hanse::plugin_entry hanse_plugin{                                                                \
       block::begin, block::end, &hanse::register_plugin_types<block>,                                                  \
-      [](hanse::engine_registry& engines) { return hanse::internal::register_engines_of(hanse_plugin, engines); },     \
       [](hanse::plugin_registry& hanse_registry) -> hanse::expected<hanse::unit> {                                     \
         return (__VA_ARGS__)(hanse_registry);                                                                          \
       }};                                                                                                              \

@@ -79,16 +79,6 @@ public:
 
   expected<std::vector<topic_report>> reports();
   expected<topic_report> report(const identity& topic); ///< Errors: `not_found`
-
-  /// For programs of earlier releases: see released/subscriptions.hpp.
-  template <class Interface>
-  expected<topic_subscription> subscribe(const identity& topic, Interface subscriber, std::uint32_t history = 0);
-  expected<topic_subscription> listen(const identity& topic, const topic_listener_actor& listener,
-                                      std::uint32_t history = 0);
-  expected<topic_subscription> listen_tag(const identity& domain, std::string tag, const topic_listener_actor& listener,
-                                          std::uint32_t history = 0);
 };
 
 } // namespace hanse
-
-#include "hanse/actors/released/subscriptions.hpp"

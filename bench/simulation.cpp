@@ -1,5 +1,5 @@
 // Measures the speed of the simulator: events and virtual seconds per second, for different numbers of nodes.
-#include "hanse/sim/simulation.hpp"
+#include "hanse/lab/simulation.hpp"
 
 #include <benchmark/benchmark.h>
 

@@ -103,7 +103,7 @@ install(EXPORT hanse_targets NAMESPACE hanse:: FILE hanse-targets.cmake DESTINAT
   COMPONENT development)
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/hanse-config.cmake.in ${CMAKE_BINARY_DIR}/hanse-config.cmake
   INSTALL_DESTINATION ${HANSE_CMAKE_DIR} NO_SET_AND_CHECK_MACRO)
-# A program for an earlier release works with this one.
+# Projects from `hanse new` name the release that has written them, and must configure with the next one.
 write_basic_package_version_file(${CMAKE_BINARY_DIR}/hanse-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_BINARY_DIR}/hanse-config.cmake ${CMAKE_BINARY_DIR}/hanse-config-version.cmake
   ${CMAKE_CURRENT_LIST_DIR}/plugin.cmake DESTINATION ${HANSE_CMAKE_DIR} COMPONENT development)
@@ -133,12 +133,8 @@ set(hanse_caf_cflags "")
 if(HANSE_TYPE_ID_START)
   set(hanse_caf_cflags "-DHANSE_TYPE_ID_START=${HANSE_TYPE_ID_START}")
 endif()
-set(hanse_caf_libs "-lcaf_core")
-if(TARGET CAF::io) # programs for Hanse 0.1 load it
-  set(hanse_caf_libs "-lcaf_io -lcaf_core")
-endif()
 hanse_pkgconfig(actors ABOUT "CAF actors; needs CAF's headers and libraries, name their place yourself"
-  REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS "${hanse_caf_libs}")
+  REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS -lcaf_core)
 hanse_pkgconfig(sim ABOUT "the simulator" REQUIRES hanse-actors hanse-sim_core)
 hanse_pkgconfig(test ABOUT "the test kit for engines, which is part of the simulator" REQUIRES hanse-sim)
 

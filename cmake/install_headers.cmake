@@ -1,17 +1,9 @@
-# Installs the headers of the interface, those that earlier releases have installed, and all that these include.
+# Installs the headers of the interface, and all that these include.
 # install.cmake runs it with `source` as the folder include/hanse of the build, and `destination` as that of the installation.
 cmake_policy(VERSION 3.25)
-set(released ${CMAKE_CURRENT_LIST_DIR}/../actors/released)
 
-file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/interface.txt wanted REGEX "^[a-z].*\\.hpp$")
-file(STRINGS ${released}/installed_headers.txt earlier REGEX "^[^#]")
-list(APPEND wanted hanse.hpp engine.hpp build_stamp.hpp ${earlier})
-file(STRINGS ${released}/moved_headers.txt rows REGEX "^[^#]")
-foreach(row IN LISTS rows)
-  string(REGEX MATCHALL "[^ ]+" places "${row}")
-  list(POP_FRONT places)
-  list(APPEND wanted ${places})
-endforeach()
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/interface.txt rows REGEX "^[a-z]")
+string(REPLACE " " ";" wanted "${rows};build_stamp.hpp")
 
 set(installed "")
 while(wanted)
@@ -19,7 +11,7 @@ while(wanted)
   if(header IN_LIST installed)
     continue()
   elseif(NOT EXISTS "${source}/${header}")
-    message(FATAL_ERROR "hanse/${header} is gone. Write its new place into actors/released/moved_headers.txt.")
+    message(FATAL_ERROR "hanse/${header} does not exist. Correct cmake/interface.txt, or the header that includes it.")
   elseif(header MATCHES "(^|/)internal/")
     message(FATAL_ERROR "An installed header includes hanse/${header}. Include that from a source file instead.")
   endif()
@@ -30,5 +22,3 @@ while(wanted)
   cmake_path(GET header PARENT_PATH folder)
   file(INSTALL "${source}/${header}" DESTINATION "${destination}/${folder}")
 endwhile()
-
-include(${released}/install_headers.cmake)

@@ -7,37 +7,17 @@ file(MAKE_DIRECTORY ${HANSE_INCLUDE_DIR}/hanse)
 foreach(layer crypto protocols transport domains actors)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${layer} ${HANSE_INCLUDE_DIR}/hanse/${layer} SYMBOLIC)
 endforeach()
-foreach(header hanse.hpp engine.hpp)
-  file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/${header} CONTENT "#include \"hanse/actors/${header}\"\n")
-endforeach()
 foreach(floor common lab program)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/${floor} ${HANSE_INCLUDE_DIR}/hanse/${floor} SYMBOLIC)
 endforeach()
 
-# Users include the laboratory as hanse/sim/… and hanse/test/…, and so do examples and tests.
-foreach(folder sim test)
-  if(IS_SYMLINK ${HANSE_INCLUDE_DIR}/hanse/${folder}) # in a build directory of an earlier release
-    file(REMOVE ${HANSE_INCLUDE_DIR}/hanse/${folder})
-  endif()
+# The short names of the interface, such as hanse/test/world.hpp.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS cmake/interface.txt)
+file(STRINGS ${PROJECT_SOURCE_DIR}/cmake/interface.txt rows REGEX "^[a-z].* ")
+foreach(row IN LISTS rows)
+  string(REGEX MATCH "(.+) (.+)" row "${row}")
+  file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/${CMAKE_MATCH_2} CONTENT "#include \"hanse/${CMAKE_MATCH_1}\"\n")
 endforeach()
-# hanse_forward_headers(FOLDER PATTERN) writes the moved headers whose old names match into FOLDER/hanse.
-function(hanse_forward_headers folder pattern)
-  file(STRINGS ${PROJECT_SOURCE_DIR}/actors/released/moved_headers.txt rows REGEX "${pattern}")
-  foreach(row IN LISTS rows)
-    string(REGEX MATCHALL "[^ ]+" places "${row}")
-    list(POP_FRONT places old)
-    list(JOIN places "\"\n#include \"hanse/" includes)
-    file(CONFIGURE OUTPUT ${folder}/hanse/${old} CONTENT "#include \"hanse/${includes}\"\n")
-  endforeach()
-endfunction()
-hanse_forward_headers(${HANSE_INCLUDE_DIR} "^(sim|test)/")
-
-# A project that has Hanse as a part of itself finds all headers at their old places, as it would after installation.
-set(HANSE_INCLUDE_DIRS $<BUILD_INTERFACE:${HANSE_INCLUDE_DIR}> $<INSTALL_INTERFACE:include>)
-if(NOT PROJECT_IS_TOP_LEVEL)
-  hanse_forward_headers(${PROJECT_BINARY_DIR}/released "^[^#]")
-  list(APPEND HANSE_INCLUDE_DIRS $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/released>)
-endif()
 
 # The folders of apps/lab, by the library that they belong to.
 set(HANSE_LAB_CORE scenario faults plan keys network checks shrink trials)
@@ -97,7 +77,7 @@ function(hanse_layer name)
   hanse_sources(sources ${arg_FOLDERS})
   add_library(hanse_${name} STATIC ${sources})
   add_library(hanse::${name} ALIAS hanse_${name})
-  target_include_directories(hanse_${name} PUBLIC ${HANSE_INCLUDE_DIRS})
+  target_include_directories(hanse_${name} PUBLIC $<BUILD_INTERFACE:${HANSE_INCLUDE_DIR}> $<INSTALL_INTERFACE:include>)
   set_target_properties(hanse_${name} PROPERTIES EXPORT_NAME ${name})
   if(NOT HANSE_QUICK_BUILD OR NOT name MATCHES "^(${HANSE_QUICK_LIBRARIES})$") # the others have -fPIC from their precompiled headers
     set_target_properties(hanse_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON) # for the shared libraries of users

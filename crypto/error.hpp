@@ -9,7 +9,6 @@
 #include <string_view>
 #include <type_traits>
 #include <utility>
-#include <variant> // programs for earlier releases get it from here
 
 namespace hanse {
 

@@ -7,6 +7,8 @@
 #include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/routing/routing.hpp"
 
+#include <variant>
+
 namespace hanse {
 
 inline constexpr std::string_view domain_role_table = "domain-role";

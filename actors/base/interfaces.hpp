@@ -32,7 +32,6 @@ CAF_ADD_ATOM(hanse, hanse, wait_over_atom)     // a request with that token has 
 
 // The store.
 CAF_ADD_ATOM(hanse, hanse, write_atom)
-CAF_ADD_ATOM(hanse, hanse, back_up_atom)
 
 // The router, and what it tells others.
 CAF_ADD_ATOM(hanse, hanse, received_atom)
@@ -120,7 +119,7 @@ CAF_ADD_ATOM(hanse, hanse, keep_topic_atom)
 CAF_ADD_ATOM(hanse, hanse, count_members_atom)
 CAF_ADD_ATOM(hanse, hanse, report_trees_atom)
 
-// Blocks. Programs send most of these, so the names stay as they were released.
+// Blocks.
 CAF_ADD_ATOM(hanse, hanse, keep_atom) // keep copies of content at other members
 CAF_ADD_ATOM(hanse, hanse, find_atom) // find content at the members and read it as a stream
 CAF_ADD_ATOM(hanse, hanse, remove_atom)
@@ -129,7 +128,7 @@ CAF_ADD_ATOM(hanse, hanse, verify_atom)
 CAF_ADD_ATOM(hanse, hanse, set_roster_atom)
 CAF_ADD_ATOM(hanse, hanse, set_tree_atom)
 
-// More of the router. They come last, so that the released atoms keep their ids.
+// More of the router.
 CAF_ADD_ATOM(hanse, hanse, wind_down_atom)
 CAF_ADD_ATOM(hanse, hanse, keep_program_link_atom)
 CAF_ADD_ATOM(hanse, hanse, heard_nearby_atom)
@@ -164,7 +163,6 @@ using gateway_actor =
 /// Owns the database with the durable tables. Answers a write after its commit.
 using store_actor = caf::typed_actor<caf::result<void>(write_atom, std::vector<record>),
                                      caf::result<std::vector<record>>(load_atom, std::string),
-                                     caf::result<void>(back_up_atom, std::string), // copies everything to that new file
                                      caf::result<void>(flush_atom), caf::result<void>(stop_atom)>;
 
 /// Routes messages between engines and links, and knows other nodes. Signs nothing. See transport/router/router.hpp.
@@ -234,22 +232,10 @@ using router_actor = caf::typed_actor<
     caf::result<std::vector<bytes>>(get_advert_atom, identity), // a node's signed advert; none if it is unknown
     // the adverts that a node needs to answer us if it has never heard of us: bundle_adverts_bytes_max at most
     caf::result<std::vector<bytes>>(get_introduction_atom),
-    caf::result<caf::strong_actor_ptr>(get_link_atom, identity), // the link_actor for that node or engine
-    caf::result<route>(resolve_atom, route_request),             //
-    caf::result<route_explanation>(explain_atom, route_request), //
-    caf::result<void>(watch_routes_atom, caf::strong_actor_ptr), // gets routes_changed_atom from then on
-
-    // --- from programs of earlier releases, which spell these messages so ---
-    caf::result<std::vector<record>>(load_atom, identity),                     // get_idempotency_keys_atom
-    caf::result<void>(write_atom, identity, std::vector<record>),              // adopt_idempotency_keys_atom
-    caf::result<void>(remove_atom, identity),                                  // drop_idempotency_keys_atom
-    caf::result<void>(set_members_atom),                                       // domains_loaded_atom
-    caf::result<void>(learn_atom, identity, std::string),                      // heard_nearby_atom
-    caf::result<void>(link_down_atom, std::string),                            // address_lost_atom
-    caf::result<void>(dial_atom, identity, std::string),                       // keep_program_link_atom
-    caf::result<void>(advertise_atom),                                         // take_over_atom
-    caf::result<void>(drained_atom),                                           // wind_down_atom
-    caf::result<void>(link_measured_atom, identity, link_metrics, link_load)>; // for whichever link that node has
+    caf::result<caf::strong_actor_ptr>(get_link_atom, identity),  // the link_actor for that node or engine
+    caf::result<route>(resolve_atom, route_request),              //
+    caf::result<route_explanation>(explain_atom, route_request),  //
+    caf::result<void>(watch_routes_atom, caf::strong_actor_ptr)>; // gets routes_changed_atom from then on
 
 /// Gets the changes in the domains of a node.
 using domain_listener_actor =

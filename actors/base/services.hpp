@@ -211,7 +211,6 @@ public:
   std::atomic<bool> has_met_0_2{false};
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
-  std::atomic<time_us> first_established_link_us{0}, last_link_us{0}; ///< only programs of 0.7 read them
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself
   std::atomic<bool> knows_older_node{false};   ///< since its start, it has had an advert without `restores_protocol`
   const identity self;

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <variant>
 
 namespace hanse {
 

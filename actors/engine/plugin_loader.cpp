@@ -135,8 +135,7 @@ expected<unit> register_all(engine_registry& engines, plugin_parts& parts) {
                            parts.options.blocks.storage};
   std::lock_guard guard{plugins.mutex};
   for (const auto& p : plugins.all) {
-    const auto& entry = *p.entry;
-    const auto added = entry.register_parts ? entry.register_parts(registry) : entry.register_engines(registry);
+    const auto added = p.entry->register_parts(registry);
     if (!added) return naming(p.file, added.error());
   }
   engines = registry;

@@ -16,8 +16,7 @@ namespace hanse::internal {
 
 namespace {
 
-/// Has a record if the node has started its domains on demand. It then continues in them after a restart. Programs that
-/// call node_domains::start leave no such record, so they can call it again.
+/// Has a record if the node has started its domains on demand. It then continues in them after a restart.
 const std::string parts_table = "node-parts";
 
 expected<unit> make_data_dir(const std::filesystem::path& directory) {
@@ -114,10 +113,12 @@ expected<unit> part_owner::start(node& n) {
   HANSE_TRY(const auto used, ask<std::vector<record>>(*core_, core_->store, load_atom_v, parts_table));
   std::unique_lock lock{mutex_};
   will_run_ = options_.parts || !used.empty() || !waiting_.empty();
-  const bool runs_now = will_run_;
+  const bool has_parts = will_run_ || is_running_;
   lock.unlock();
-  if (runs_now) HANSE_CHECK(run());
-  if (!has_domains_) compat::anon_send(core_->router, domains_loaded_atom_v); // there are none to load
+  if (has_parts)
+    HANSE_CHECK(run());
+  else
+    compat::anon_send(core_->router, domains_loaded_atom_v); // there are none to load
   HANSE_CHECK(transports_.start(n, true));
   for (const auto& ticket : options_.peers)
     if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};
@@ -127,9 +128,6 @@ expected<unit> part_owner::start(node& n) {
 }
 
 expected<unit> part_owner::start_parts() {
-  if (has_domains_)
-    return error{errc::already_exists, "this program has called node_domains::start for this node; use the object "
-                                       "that it returned, or leave that call out"};
   auto o = options_.parts ? *options_.parts : part_options{};
   o.domains.protocols.storage = o.blocks.storage;
   o.domains.protocols.dissemination = o.topics.dissemination;

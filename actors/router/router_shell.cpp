@@ -88,36 +88,6 @@ void router_shell::tell_handles(Ts&&... xs) {
 router_actor::behavior_type router_shell::make_behavior() {
   finish();
   auto& known = router_.known();
-  // These handlers have names because each serves two messages.
-  auto get_keys = [this](get_idempotency_keys_atom, const identity& engine) {
-    return router_.idempotency_keys_of(engine);
-  };
-  auto adopt_keys = [this](adopt_idempotency_keys_atom, const identity& engine, std::vector<record>& keys) {
-    return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
-  };
-  auto drop_keys = [this](drop_idempotency_keys_atom, const identity& node) {
-    run([&] { router_.drop_idempotency_keys(node); });
-  };
-  auto domains_loaded = [this](domains_loaded_atom) {
-    services_->are_domains_loading = false;
-    run([&] { router_.set_domains_loading(false); });
-  };
-  auto heard_nearby = [this](heard_nearby_atom, const identity& peer, const std::string& address) {
-    run([&] { router_.hear_nearby(peer, address); });
-  };
-  auto address_lost = [this, &known](address_lost_atom, const std::string& lost) {
-    run([&] {
-      for (const auto& peer : known.peers())
-        if (const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(router_.gauge_of(peer.id));
-            gauge && gauge->ends().local.host == lost)
-          router_.break_link(peer.id, {errc::link_closed, "this machine has lost the address " + lost});
-    });
-  };
-  auto keep_program_link = [this](keep_program_link_atom, const identity& peer, const std::string& address) {
-    return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
-  };
-  auto take_over = [this](take_over_atom) { run([this] { router_.take_over(); }); };
-  auto wind_down = [this](wind_down_atom) { run([this] { router_.wind_down(); }); };
   return {
       // from engines and their handles
       [this](flush_atom) { run([&] { take_queue(); }); },
@@ -164,8 +134,10 @@ router_actor::behavior_type router_shell::make_behavior() {
           }
         });
       },
-      get_keys,
-      adopt_keys,
+      [this](get_idempotency_keys_atom, const identity& engine) { return router_.idempotency_keys_of(engine); },
+      [this](adopt_idempotency_keys_atom, const identity& engine, std::vector<record>& keys) {
+        return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
+      },
 
       // from services and carriers
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
@@ -198,9 +170,21 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](set_members_atom, domain_members& d) {
         return answer_of(run([&] { return router_.set_domain(std::move(d)); }));
       },
-      domains_loaded,
-      heard_nearby,
-      address_lost,
+      [this](domains_loaded_atom) {
+        services_->are_domains_loading = false;
+        run([&] { router_.set_domains_loading(false); });
+      },
+      [this](heard_nearby_atom, const identity& peer, const std::string& address) {
+        run([&] { router_.hear_nearby(peer, address); });
+      },
+      [this, &known](address_lost_atom, const std::string& lost) {
+        run([&] {
+          for (const auto& peer : known.peers())
+            if (const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(router_.gauge_of(peer.id));
+                gauge && gauge->ends().local.host == lost)
+              router_.break_link(peer.id, {errc::link_closed, "this machine has lost the address " + lost});
+        });
+      },
 
       // from the transport and its links
       [this](accept_link_atom, const std::string& source) {
@@ -237,17 +221,19 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
 
       // from the node and its operator
-      keep_program_link,
+      [this](keep_program_link_atom, const identity& peer, const std::string& address) {
+        return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
+      },
       [this](set_trust_atom, const identity& id, std::uint8_t trust) {
         if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
           compat::tell(self_, blocks->as<caf::strong_actor_ptr>(), check_domains_atom_v);
         return answer_of(run([&] { return router_.set_trust(id, trust); }));
       },
-      drop_keys,
+      [this](drop_idempotency_keys_atom, const identity& node) { run([&] { router_.drop_idempotency_keys(node); }); },
       [this](end_waiting_atom, const identity& engine) { run([&] { router_.end_waiting(engine); }); },
-      take_over,
+      [this](take_over_atom) { run([this] { router_.take_over(); }); },
       [this](retire_atom) { run([&] { router_.retire(); }); },
-      wind_down,
+      [this](wind_down_atom) { run([this] { router_.wind_down(); }); },
       [this](stop_atom) { run([this] { begin_stop(); }); },
 
       // questions
@@ -288,24 +274,6 @@ router_actor::behavior_type router_shell::make_behavior() {
         followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
         compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(routes_changed_atom_v),
                         self_->context());
-      },
-
-      // from programs of earlier releases
-      [get_keys](load_atom, const identity& engine) { return get_keys({}, engine); },
-      [adopt_keys](write_atom, const identity& engine, std::vector<record>& keys) {
-        return adopt_keys({}, engine, keys);
-      },
-      [drop_keys](remove_atom, const identity& node) { drop_keys({}, node); },
-      [domains_loaded](set_members_atom) { domains_loaded({}); },
-      [heard_nearby](learn_atom, const identity& peer, const std::string& address) { heard_nearby({}, peer, address); },
-      [address_lost](link_down_atom, const std::string& lost) { address_lost({}, lost); },
-      [keep_program_link](dial_atom, const identity& peer, const std::string& address) {
-        return keep_program_link({}, peer, address);
-      },
-      [take_over](advertise_atom) { take_over({}); },
-      [wind_down](drained_atom) { wind_down({}); },
-      [this](link_measured_atom, const identity& node, const link_metrics& measured, const link_load& load) {
-        run([&] { router_.known().measured(node, measured, load); });
       },
   };
 }
@@ -523,12 +491,7 @@ void router_shell::forget_at_end(const caf::strong_actor_ptr& service) {
 void router_shell::tell_services(const peer_change& change) {
   services_->counters.links->value(static_cast<int64_t>(router_.known().linked().size()));
   services_->set_gauge(change.peer, router_.gauge_of(change.peer));
-  if (change.is_up) {
-    services_->log(log_level::info, "link_up", {{"peer", to_short_string(change.peer)}});
-    services_->last_link_us = services_->now_us();
-    if (services_->first_established_link_us == 0 && services_->capacity().nodes->is_established(change.peer))
-      services_->first_established_link_us = services_->now_us();
-  }
+  if (change.is_up) services_->log(log_level::info, "link_up", {{"peer", to_short_string(change.peer)}});
   for (const auto& service : router_.services().all()) {
     if (change.is_up)
       compat::send(self_, actor_of<service_actor>(service), link_up_atom_v, change.peer);

@@ -341,9 +341,4 @@ expected<unit> database::read_all(const batch_taker& take) {
   return ok();
 }
 
-expected<unit> database::copy_to(const std::string& path) {
-  const auto guard = lock_if_shared();
-  return file_.copy_to(path);
-}
-
 } // namespace hanse

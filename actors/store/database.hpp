@@ -31,8 +31,6 @@ public:
   /// Writes all records in one transaction; durable when it returns. Error: `io_error`.
   expected<unit> write(const std::vector<record>& records) override;
 
-  expected<unit> copy_to(const std::string& path) override;
-
   /// All records of a table, ascending by key. Error: `io_error`.
   expected<std::vector<record>> load(std::string_view table) override;
 

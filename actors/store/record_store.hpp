@@ -5,7 +5,7 @@
 
 namespace hanse {
 
-/// store_shell owns it, and alone calls `write`, `load` and `copy_to`. Any thread may call the other functions, which
+/// store_shell owns it, and alone calls `write` and `load`. Any thread may call the other functions, which
 /// do not wait for a write. Errors: `io_error`; `bad_checksum` if a record is damaged, which leaves all others usable.
 class record_store {
 public:
@@ -30,9 +30,6 @@ public:
   /// Gives `take` all records of one moment, in batches, until it fails. Writes go on meanwhile.
   using batch_taker = std::function<expected<unit>(const std::vector<record>&)>;
   virtual expected<unit> read_all(const batch_taker&) { return error{errc::not_found, "this node has no database"}; }
-
-  /// Writes everything to a new file that database::open can read.
-  virtual expected<unit> copy_to(const std::string& path) = 0;
 };
 
 } // namespace hanse

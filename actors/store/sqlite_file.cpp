@@ -366,15 +366,6 @@ expected<unit> sqlite_file::commit() {
   return ok();
 }
 
-expected<unit> sqlite_file::copy_to(const std::string& path) {
-  HANSE_CHECK(check());
-  const std::unique_ptr<char, decltype(&sqlite3_free)> sql{sqlite3_mprintf("VACUUM INTO %Q", path.c_str()),
-                                                           sqlite3_free};
-  if (sqlite3_exec(db_.get(), sql.get(), nullptr, nullptr, nullptr) != SQLITE_OK)
-    return error{errc::io_error, "cannot write " + path + ": " + sqlite3_errmsg(db_.get())};
-  return ok();
-}
-
 std::int64_t sqlite_file::last_row() const {
   return sqlite3_last_insert_rowid(db_.get());
 }

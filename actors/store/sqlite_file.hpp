@@ -66,9 +66,6 @@ public:
   /// or moved.
   expected<unit> commit();
 
-  /// Writes the committed data to a new file. This file stays usable if that fails. Error: `io_error`.
-  expected<unit> copy_to(const std::string& path);
-
   expected<unit> check() const { return failed_ ? expected<unit>{*failed_} : ok(); }
   std::int64_t last_row() const;
   std::string name() const;

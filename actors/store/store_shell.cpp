@@ -29,7 +29,6 @@ store_actor::behavior_type store_shell::make_behavior() {
         commit();
         return answer_of(load(table));
       },
-      [this](back_up_atom, const std::string& file) { return answer_of(copy_to(file)); },
       [this](flush_atom) { commit(); },
       [this](stop_atom) {
         commit();

@@ -24,7 +24,6 @@ public:
 
 private:
   void commit();
-  expected<unit> copy_to(const std::string& file); ///< see released/store_backup.cpp
   expected<std::vector<record>> load(const std::string& table);
 
   pointer self_;

@@ -21,8 +21,6 @@
 
 namespace hanse {
 
-/// A program may implement this itself, for example to test an engine's handlers. Such a class need not override the
-/// functions that have a body here.
 class durable_engine {
 public:
   /// Loads the marks and unsent messages of the engine `options.key`. It uses `name` and `store_quota_bytes`, too.
@@ -50,10 +48,10 @@ public:
 
   /// Stops an engine that must not go on, and logs why. An open turn is undone, and nothing more commits or leaves. The
   /// router releases the engine as in a move, so the senders of reliable messages keep them.
-  virtual void halt(const error& /* why */) { close(); }
+  virtual void halt(const error& why) = 0;
 
   /// Writes a warning about this engine to the node's log.
-  virtual void warn(std::string_view /* event */, const std::string& /* reason */) {}
+  virtual void warn(std::string_view event, const std::string& reason) = 0;
 
   /// Queues messages from the router. The engine reports them as `handled` itself.
   virtual void push(std::vector<inbound> messages) = 0;
@@ -97,19 +95,17 @@ public:
 
   /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
   /// durable engine.
-  virtual void set_unreadable(const error& /* why */) {}
+  virtual void set_unreadable(const error& why) = 0;
 
   /// As those of durable_context. The `body` is a message of the engine to itself.
-  virtual expected<unit> on_given_up(byte_view /* body */) { return ok(); }
-  virtual expected<std::vector<given_up_message>> given_up(std::uint64_t /* after */, std::size_t /* limit */) {
-    return std::vector<given_up_message>{};
-  }
+  virtual expected<unit> on_given_up(byte_view body) = 0;
+  virtual expected<std::vector<given_up_message>> given_up(std::uint64_t after, std::size_t limit) = 0;
 
   /// Erases a given-up message, and may send it again. Errors: `not_found`.
-  virtual expected<unit> take_given_up(std::uint64_t /* number */, bool /* sends_again */) { return errc::not_found; }
+  virtual expected<unit> take_given_up(std::uint64_t number, bool sends_again) = 0;
 
   /// Notes that the turn has spawned a durable engine.
-  virtual expected<unit> add_child(const identity& /* child */, std::string_view /* name */) { return ok(); }
+  virtual expected<unit> add_child(const identity& child, std::string_view name) = 0;
 
   /// Makes `commit` fail.
   virtual void spoil(error why) = 0;
@@ -120,9 +116,7 @@ public:
   virtual void send_between_turns(post message) = 0;
 
   /// As `take_given_up`, for an operator. Also fails with `table_full`.
-  virtual expected<unit> take_given_up_between_turns(std::uint64_t /* number */, bool /* sends_again */) {
-    return errc::not_found;
-  }
+  virtual expected<unit> take_given_up_between_turns(std::uint64_t number, bool sends_again) = 0;
 
   /// Makes the engine a subscriber of a topic, in a turn. Returns whether it was one before. When it resumes, it
   /// leaves out what was published before `since_ms`.
@@ -133,10 +127,10 @@ public:
   virtual std::uint64_t push(const std::vector<topic_delivery>& events) = 0;
 
   /// Calls `action`, from any thread, when nothing that is queued now waits for its turn any more.
-  virtual void after_queued(turn_action action) { action(); }
+  virtual void after_queued(turn_action action) = 0;
 
   /// Like `after_queued`, but also waits for the events of a topic that have lacked room.
-  virtual void after_events(const identity& /* topic */, turn_action action) { after_queued(std::move(action)); }
+  virtual void after_events(const identity& topic, turn_action action) = 0;
 
   virtual std::uint64_t next_arrival() = 0; ///< a number that orders the caller's own messages among the queued ones
   virtual void flush() = 0;                 ///< begins a commit now, although more messages are queued

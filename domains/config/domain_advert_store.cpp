@@ -5,6 +5,7 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+#include <variant>
 
 namespace hanse {
 

@@ -11,6 +11,8 @@
 #include "hanse/domains/join/join_proof.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <variant>
+
 namespace hanse {
 
 struct join_introducer_config {

@@ -10,6 +10,8 @@
 #include "hanse/crypto/random.hpp"
 #include "hanse/domains/join/join_proof.hpp"
 
+#include <variant>
+
 namespace hanse {
 
 struct join_requester_config {

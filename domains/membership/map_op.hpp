@@ -7,6 +7,7 @@
 #include "hanse/protocols/wire/envelope.hpp"
 
 #include <functional>
+#include <variant>
 
 namespace hanse {
 

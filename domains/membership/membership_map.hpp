@@ -12,6 +12,7 @@
 
 #include <functional>
 #include <set>
+#include <variant>
 
 namespace hanse {
 

@@ -34,12 +34,11 @@ enum class advert_origin : std::uint8_t {
   own = 2,     ///< of this node or an engine on it; never evicted
 };
 
-/// What changes a node's reputation, and by how much. One proven lie outweighs 500 deliveries.
+/// What changes a node's reputation, and by how much.
 enum class reputation_event : std::int16_t {
-  delivered = 1,     ///< acknowledged a message
-  failed = -5,       ///< closed the link or did not answer in time
-  misbehaved = -50,  ///< sent what its protocol forbids
-  proven_bad = -500, ///< signed something provably wrong
+  delivered = 1,    ///< acknowledged a message
+  failed = -5,      ///< closed the link or did not answer in time
+  misbehaved = -50, ///< sent what its protocol forbids
 };
 
 /// One observation of a link by the transport. Empty fields were not observed.

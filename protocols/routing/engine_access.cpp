@@ -1,7 +1,6 @@
 #include "hanse/protocols/routing/engine_access.hpp"
 
 #include "hanse/crypto/signatures/signature_collection.hpp"
-#include "hanse/protocols/routing/gate.hpp"
 
 #include <algorithm>
 
@@ -91,13 +90,6 @@ std::vector<std::string_view> engine_access::closed_handlers(const identity& sou
   for (const auto& [name, set] : handler_callers_)
     if (!contains(set, source, node)) closed.emplace_back(name);
   return closed;
-}
-
-expected<unit> engine_access::check_call(const envelope& message, const identity& node) const {
-  const internal::gate engine{host_, std::make_shared<const engine_access>(*this)};
-  const auto decided =
-      engine.decide({.signer = {message.source, node}, .arguments = split_call(message.body.view()).arguments});
-  return decided ? ok() : expected<unit>{decided.why};
 }
 
 engine_advert public_part_of(engine_advert advert) {

@@ -50,9 +50,6 @@ public:
   bool admits(const identity& source, const identity& node) const;
   std::vector<std::string_view> closed_handlers(const identity& source, const identity& node) const;
 
-  /// Asks a gate with these rules about a call, for programs of Hanse 0.4. Error: `permission_denied`.
-  expected<unit> check_call(const envelope& message, const identity& node) const;
-
 private:
   engine_access() = default;
   bool contains(const caller_set& set, const identity& source, const identity& node) const;

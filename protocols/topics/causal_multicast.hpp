@@ -27,6 +27,8 @@
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/wire/capacity.hpp"
 
+#include <variant>
+
 namespace hanse {
 
 /// Limits and timers.

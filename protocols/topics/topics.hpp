@@ -17,6 +17,8 @@
 #include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/topics/topic_ruling.hpp"
 
+#include <variant>
+
 namespace hanse {
 
 /// The protocol of this machine's messages between nodes.

@@ -58,6 +58,7 @@
 #include "hanse/protocols/wire/quota.hpp"
 
 #include <functional>
+#include <variant>
 
 namespace hanse {
 

@@ -3,6 +3,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/hanse.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>

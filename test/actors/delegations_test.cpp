@@ -4,7 +4,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/test/wiring.hpp"
+#include "hanse/lab/world/wiring.hpp"
 #include "hanse/test/world.hpp"
 #include "hanse/transport/router/router.hpp"
 

@@ -5,7 +5,7 @@
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/store/database.hpp"
 #include "hanse/actors/transport/link_shell.hpp"
-#include "hanse/test/forgeries.hpp"
+#include "hanse/lab/world/forgeries.hpp"
 #include "hanse/transport/router/send_windows.hpp"
 
 namespace node_faults_test {

@@ -2,9 +2,10 @@
 #include "actors/gauge.hpp"
 #include "kit/seeds.hpp"
 
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/lab/world/fault_driver.hpp"
+#include "hanse/lab/world/wiring.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
-#include "hanse/test/fault_driver.hpp"
-#include "hanse/test/wiring.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>

@@ -1,6 +1,7 @@
 // The test kit for engines: what it promises to tests that are written with it.
 #include "actors/gauge.hpp"
 
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/domains/config/permissions.hpp"
 #include "hanse/test/world.hpp"
 

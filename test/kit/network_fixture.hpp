@@ -1,8 +1,8 @@
 // The event loop for tests that own their machines and call them between runs. It uses the simulator's network.
 #pragma once
 
-#include "hanse/sim/agenda.hpp"
-#include "hanse/sim/sim_network.hpp"
+#include "hanse/lab/network/agenda.hpp"
+#include "hanse/lab/network/sim_network.hpp"
 
 #include <doctest/doctest.h>
 

@@ -25,7 +25,7 @@ for file in $(comm -23 "$work/installed" "$work/listed"); do
   echo "$file is installed, but $list does not list it."
   if [[ $file == include/* ]]; then
     grep -rlF "${file#include/}" include | sed 's/^/  It is included by /' || true
-    echo "  Each installed header becomes a promise at the next release. If this one is internal, move it to a folder"
+    echo "  If this header is internal, move it to a folder"
     echo "  internal/ and include it only from source files. If programs need it, add it to the list."
   else
     echo "  If users need it, add it to the list. Otherwise, leave it out in cmake/install.cmake."
@@ -34,8 +34,7 @@ done
 for file in $(comm -13 "$work/installed" "$work/listed"); do
   failed=1
   echo "$file is no longer installed."
-  echo "  If a release has installed this file as a header, keep it: test/released/README.md says how."
-  echo "  Otherwise, remove it from $list."
+  echo "  If the manual does not show it, remove it from $list."
 done
 [ $failed = 0 ] || exit 1
 echo "$(wc -l <"$work/installed") files are installed, as listed"

@@ -1,6 +1,6 @@
 // The judges of domains and topics: each finds what it is for, and keeps quiet about histories that are right.
-#include "hanse/sim/checks/domain_invariants.hpp"
-#include "hanse/sim/checks/event_invariants.hpp"
+#include "hanse/lab/checks/domain_invariants.hpp"
+#include "hanse/lab/checks/event_invariants.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
 // Whole runs with a domain and topics: the production machines on simulated nodes, judged; the same seed, the same run.
 #include "sim/scenarios.hpp"
 
+#include "hanse/lab/shrink/shrink.hpp"
 #include "hanse/protocols/topics/topic_event.hpp"
-#include "hanse/sim/scenarios/shrink.hpp"
 
 #include <doctest/doctest.h>
 #include <sstream>

@@ -1,5 +1,5 @@
 // The judge itself: each rule that it knows is broken once, on purpose, and found.
-#include "hanse/sim/checks/invariants.hpp"
+#include "hanse/lab/checks/invariants.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // The rules of the blocklace paper: what they allow by their own words, and what follows in simulated runs.
 #include "protocols/samples.hpp"
 
-#include "hanse/sim/trials/lace_trial.hpp"
+#include "hanse/lab/trials/lace_trial.hpp"
 
 #include <bit>
 #include <doctest/doctest.h>

@@ -1,6 +1,6 @@
 // The checker of linearizability, against public verdicts and against a search through all orders.
+#include "hanse/lab/checks/jepsen.hpp"
 #include "hanse/lab/shrink/contradiction.hpp"
-#include "hanse/sim/checks/jepsen.hpp"
 #include "hanse/sim/checks/linearizability.hpp"
 
 #include "hanse/crypto/random.hpp"
@@ -25,6 +25,13 @@ linearizable verdict_of(const call_history& history, const object_model& model =
   const auto report = check_linearizable(history, model);
   REQUIRE(report);
   return report->verdict;
+}
+
+/// Reads the history of a text that has one test.
+expected<call_history> read_jepsen(std::string_view text, history_keys keys = history_keys::none) {
+  HANSE_TRY(auto tests, read_jepsen_tests(text, keys));
+  REQUIRE(tests.size() == 1);
+  return std::move(tests.front());
 }
 
 /// Tries every order, straight from the definition.

@@ -1,5 +1,5 @@
 // The experiments of papers, with few nodes: what they measure is there, and is what it is called.
-#include "hanse/sim/trials/overlay_trial.hpp"
+#include "hanse/lab/trials/overlay_trial.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // Scenarios that the tests of the simulator share.
 #pragma once
 
-#include "hanse/sim/simulation.hpp"
+#include "hanse/lab/simulation.hpp"
 
 namespace hanse::test {
 

@@ -1,7 +1,7 @@
 // Shrinking: what is left of a schedule is what the failure needs.
 #include "sim/scenarios.hpp"
 
-#include "hanse/sim/scenarios/shrink.hpp"
+#include "hanse/lab/shrink/shrink.hpp"
 
 #include <doctest/doctest.h>
 

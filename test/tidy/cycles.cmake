@@ -1,10 +1,10 @@
 # No folders of apps include each other, directly or through others. layers.cmake includes this.
 # A folder is a floor or one of its direct subfolders, with all that it contains.
 set(folder_pattern "(common|lab|program)(/[a-z_]+)?")
-file(STRINGS ${SOURCE_DIR}/actors/released/moved_headers.txt rows REGEX "^(sim|test)/")
+file(STRINGS ${SOURCE_DIR}/cmake/interface.txt rows REGEX "^[a-z].* ")
 foreach(row IN LISTS rows)
-  string(REGEX MATCH "^([^ ]+) +([^ ]+)" row "${row}")
-  set(place_of_${CMAKE_MATCH_1} ${CMAKE_MATCH_2})
+  string(REGEX MATCH "(.+) (.+)" row "${row}")
+  set(place_of_${CMAKE_MATCH_2} ${CMAKE_MATCH_1})
 endforeach()
 
 set(folders "")

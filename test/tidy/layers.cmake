@@ -106,7 +106,6 @@ foreach(folder crypto protocols transport domains actors apps/common apps/lab ap
 endforeach()
 
 include(${CMAKE_CURRENT_LIST_DIR}/cycles.cmake)
-include(${CMAKE_CURRENT_LIST_DIR}/released.cmake)
 
 if(failures)
   list(JOIN failures "\n  " text)

@@ -92,8 +92,6 @@ mv caf.tar.gz debian/actor-framework_0.18.7.orig.tar.gz
 builds_caf || fail "it does not build Debian's copy"
 licence=hanse/.deps/caf/share/licenses/caf/LICENSE
 cmp caf/LICENSE $licence || fail "it does not keep CAF's licence"
-rm $licence
-{ hanse/scripts/bootstrap >said 2>&1 && cmp caf/LICENSE $licence; } || fail "it does not add the licence to a CAF that it has built"
 
 make_caf newer 1.1.0
 { HANSE_CAF_SOURCE=newer bootstrap && grep -q 1.1.0 hanse/.deps/caf/lib/cmake/CAF/CAFConfig.cmake && [ ! -e asked ]; } ||

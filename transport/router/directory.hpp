@@ -9,6 +9,7 @@
 #include "hanse/transport/router/member_history.hpp"
 
 #include <deque>
+#include <variant>
 
 namespace hanse {
 
@@ -145,7 +146,6 @@ public:
   /// Returns why trust or a constraint has excluded a member of a domain that has a server. None if it has not.
   error exclusion_of_server(const route_request& request) const;
 
-  bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   const directory_options& options() const noexcept { return options_; }
 

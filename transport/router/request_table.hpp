@@ -151,9 +151,6 @@ public:
 
   void audit() const; ///< see crypto/internal/assertions.hpp
 
-  /// Only for programs of earlier releases. Use `get` and the transitions.
-  pending_request* find(message_id id) { return entry(id); }
-
 private:
   pending_request* entry(message_id id);
 

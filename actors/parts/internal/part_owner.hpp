@@ -41,14 +41,11 @@ public:
   expected<unit> start(node& n);
 
   /// Starts domains, blocks and topics unless they run. Waits, so actors use `when_running`.
-  /// Errors: those of the parts, `cancelled` (the node has stopped), `already_exists` (see `note_domains`).
+  /// Errors: those of the parts, `cancelled` (the node has stopped).
   expected<node_parts> run();
 
   /// Calls `then` when these parts run or have failed to start, perhaps in another thread. Never waits.
   void when_running(std::function<void(const expected<unit>&)> then);
-
-  /// Notes a call of node_domains::start. If a program has made it, `run` must not start the domains a second time.
-  void note_domains() { has_domains_ = true; }
 
   /// A node stops in three steps: the topics, whose last events and archives need all the rest, then the router, then
   /// the other parts.
@@ -78,7 +75,7 @@ private:
   node* node_ = nullptr;
   node_transports transports_;
   bool is_temporary_ = false;
-  std::atomic<bool> has_stopped_ = false, has_domains_ = false;
+  std::atomic<bool> has_stopped_ = false;
   const std::shared_ptr<subscriber_ends> subscribers_ = std::make_shared<subscriber_ends>();
 
   std::mutex start_mutex_; ///< held while the parts start

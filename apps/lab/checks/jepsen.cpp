@@ -1,7 +1,5 @@
 #include "hanse/lab/checks/jepsen.hpp"
 
-#include "hanse/lab/checks/internal/jepsen_tests.hpp"
-
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -283,13 +281,6 @@ expected<std::vector<call_history>> read_jepsen_tests(std::string_view text, his
   events.begin_test();
   if (events.earlier_tests.empty()) events.earlier_tests.emplace_back();
   return std::move(events.earlier_tests);
-}
-
-expected<call_history> read_jepsen(std::string_view text, history_keys keys) {
-  HANSE_TRY(auto tests, read_jepsen_tests(text, keys));
-  if (tests.size() == 1) return std::move(tests.front());
-  return error{errc::bad_value, "this text has " + std::to_string(tests.size()) +
-                                    " tests, and each has a history of its own; split it, or use `hanse sim check`"};
 }
 
 std::string write_jepsen(const call_history& history, history_keys keys) {

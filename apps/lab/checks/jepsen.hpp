@@ -14,7 +14,10 @@ enum class history_keys : bool { none, first_argument };
 /// Reads the maps of a history.edn, or the lines "PROCESS :TYPE :OPERATION VALUE" of a history.txt or of a log. The
 /// times of the calls are the numbers of their events. A call without a second event has an unknown outcome. Events of
 /// the nemesis are left out. Errors: `bad_value`, `too_deep`; the detail names the line.
-expected<call_history> read_jepsen(std::string_view text, history_keys keys = history_keys::none);
+///
+/// Returns a history for each test with calls, and at least one history. `lein run test --test-count 2` writes two
+/// tests. In a log, Jepsen announces each test. Among maps, a test begins with `:index 0`, or else with a new list.
+expected<std::vector<call_history>> read_jepsen_tests(std::string_view text, history_keys keys = history_keys::none);
 
 /// Returns the text of a history.edn, with one event on each line. Jepsen's processes make one call at a time, so they
 /// are numbered anew, and `:client` names the caller. A `cas` that returned `false` is written as `:fail`. Results of

@@ -123,17 +123,6 @@ sim_path path_for_all(const scenario& s, const sim_path& plain) {
   return path;
 }
 
-std::vector<link_rule> special_links(const scenario& s) {
-  const link_table table{s};
-  const auto usual = path_for_all(s);
-  std::vector<link_rule> rules;
-  for (std::uint32_t i = 0, from = 0; i < s.groups.size(); from += s.groups[i++].count)
-    for (std::uint32_t j = 0, to = 0; j < s.groups.size(); to += s.groups[j++].count)
-      if (const auto path = table.between(from, to); path != usual)
-        rules.push_back({s.groups[i].name, s.groups[j].name, path});
-  return rules;
-}
-
 bool has_directed_links(const scenario& s) {
   return s.sites || std::ranges::any_of(s.groups, [](const node_group& g) { return g.region != cloud_region{}; }) ||
          std::ranges::any_of(s.links, [](const link_rule& rule) { return rule.from != "*"; });

@@ -45,10 +45,6 @@ private:
 /// Returns the path between nodes for which no other rule holds, or `plain` if the scenario has none.
 sim_path path_for_all(const scenario& s, const sim_path& plain = {});
 
-/// Returns a rule for each pair of groups whose path differs from `path_for_all`. With sites, it is the path between
-/// their first nodes.
-std::vector<link_rule> special_links(const scenario& s);
-
 /// Returns whether a path depends on its sender.
 bool has_directed_links(const scenario& s);
 

@@ -46,10 +46,4 @@ expected<std::vector<record>> disk::scan_keys(std::string_view table, byte_view 
   return found;
 }
 
-expected<unit> disk::copy_to(const std::string& path) {
-  HANSE_TRY(auto copy, database::open(path));
-  for (const auto& [name, entries] : tables) HANSE_CHECK(copy.write(*load(name)));
-  return ok();
-}
-
 } // namespace hanse::test

@@ -30,7 +30,6 @@ public:
   expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit) override;
   expected<std::vector<record>> scan_keys(std::string_view table, byte_view from, byte_view to,
                                           std::size_t limit) override;
-  expected<unit> copy_to(const std::string& path) override;
 
   disk_tables tables;                                        ///< an empty value is a damaged row
   std::function<commit_fate(std::size_t records)> on_commit; ///< decides on each commit; empty: all are written

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/engine_copies.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/disk.hpp"
@@ -158,7 +159,8 @@ struct world::host {
   bool is_own = false;            ///< the world starts it, and not the caller
   bool is_substitute = false;     ///< it has the restored node of another host, and must dial the others itself
   std::uint32_t life = 0;
-  std::optional<member_node> now; ///< empty while it is down
+  std::unique_ptr<node> now; ///< null while it is down
+  node_parts parts;          ///< of `now`
 };
 
 world::world(std::uint64_t seed, const sim_path& path)
@@ -188,7 +190,7 @@ const key_pair& world::key(const std::string& name) {
   return keys_.emplace(name, key_pair::generate(random)).first->second;
 }
 
-member_node& world::start(const std::string& name, set_up engines, node_options options) {
+node& world::start(const std::string& name, set_up engines, node_options options) {
   auto& h = hosts_[name];
   expect(!h.now, "a node is started once");
   h.is_own = true;
@@ -391,15 +393,17 @@ void world::boot(const std::string& name, host& h) {
 
   auto parts = o.parts ? *o.parts : part_options{};
   parts.blocks.table = h.content;
-  auto node = member_node::start(actors(), std::move(o), parts.domains, parts.topics, parts.blocks);
+  o.parts = std::make_shared<part_options>(std::move(parts));
+  auto node = node::start(actors(), std::move(o));
   expect(node.has_value(), "node " + name + " starts" + (node ? "" : ": " + to_string(node.error())));
-  h.now.emplace(*std::move(node));
+  h.now = *std::move(node);
+  h.parts = h.now->parts().value();
   if (h.engines) h.engines(*h.now);
   for (auto& [other, far] : hosts_)
-    if (far.now && far.now->node->id() != h.now->node->id() && h.lan.empty() && far.lan.empty() &&
-        !faulty_->is_twin(name) && !faulty_->is_twin(other)) {
-      if (!h.is_substitute) (void)far.now->node->add(h.now->node->ticket());
-      if (!far.is_substitute) (void)h.now->node->add(far.now->node->ticket());
+    if (far.now && far.now->id() != h.now->id() && h.lan.empty() && far.lan.empty() && !faulty_->is_twin(name) &&
+        !faulty_->is_twin(other)) {
+      if (!h.is_substitute) (void)far.now->add(h.now->ticket());
+      if (!far.is_substitute) (void)h.now->add(far.now->ticket());
     }
   spawn_for(before);
   note(name + " is up");
@@ -410,7 +414,7 @@ void world::crash(const std::string& name) {
   if (!h.now) return;
   note(name + " crashes");
   power_off(name);
-  const auto core = h.now->node->core();
+  const auto core = h.now->core();
   for (const auto& engine : core->locals()) {
     dead_engines_.insert(engine->id());
     end_at_once(engine);
@@ -418,9 +422,9 @@ void world::crash(const std::string& name) {
   for (const auto& shell :
        {caf::actor_cast<caf::strong_actor_ptr>(core->router), caf::actor_cast<caf::strong_actor_ptr>(core->transport),
         caf::actor_cast<caf::strong_actor_ptr>(core->store),
-        caf::actor_cast<caf::strong_actor_ptr>(h.now->domains->handle()),
-        caf::actor_cast<caf::strong_actor_ptr>(h.now->blocks->handle()),
-        caf::actor_cast<caf::strong_actor_ptr>(h.now->topics->handle())})
+        caf::actor_cast<caf::strong_actor_ptr>(h.parts.domains->handle()),
+        caf::actor_cast<caf::strong_actor_ptr>(h.parts.blocks->handle()),
+        caf::actor_cast<caf::strong_actor_ptr>(h.parts.topics->handle())})
     end_at_once(shell);
   end_crashed_actors();
   h.now.reset(); // this stops nothing, because its actors have ended
@@ -438,7 +442,7 @@ bool world::is_up(const std::string& name) const {
   return i != hosts_.end() && i->second.now;
 }
 
-member_node& world::member(const std::string& name) {
+node& world::operator[](const std::string& name) {
   const auto i = hosts_.find(name);
   expect(i != hosts_.end() && i->second.now, "node " + name + " is up");
   return *i->second.now;
@@ -452,11 +456,11 @@ identity world::domain(const std::string& name, const std::vector<std::string>& 
   c.name = name;
   c.introducers = {make_introducer((*this)[members.front()].core()->advert)};
   for (const auto& m : members) {
-    const auto entered = member(m).domains->enter({sign(c, owner), {}, "", ""});
+    const auto entered = (*this)[m].parts()->domains->enter({sign(c, owner), {}, "", ""});
     expect(entered.has_value(), m + " enters the domain " + name);
   }
   for (const auto& m : members) {
-    const auto seen = member(m).domains->await_members(c.domain, members.size(), 60'000);
+    const auto seen = (*this)[m].parts()->domains->await_members(c.domain, members.size(), 60'000);
     expect(seen.has_value(), m + " sees all members of " + name + (seen ? "" : ": " + to_string(seen.error())));
   }
   return c.domain;
@@ -464,7 +468,8 @@ identity world::domain(const std::string& name, const std::vector<std::string>& 
 
 identity world::topic(const identity& domain, const std::string& name, const std::string& by) {
   const auto topic = key("topic " + name);
-  const auto added = member(by).topics->add(sign(topic_advert{topic.identity(), 1, domain, name, {}, {}}, topic));
+  const auto added =
+      (*this)[by].parts()->topics->add(sign(topic_advert{topic.identity(), 1, domain, name, {}, {}}, topic));
   expect(added.has_value(), "the topic " + name + " is made" + (added ? "" : ": " + to_string(added.error())));
   return topic.identity();
 }

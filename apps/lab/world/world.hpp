@@ -10,13 +10,15 @@
 //   int main() { return hanse::test::search<caf::id_block::sales>(seats_are_sold_once); } // prints the first failure
 #pragma once
 
+#include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/hanse.hpp"
-#include "hanse/actors/released/member_node.hpp"
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/network/sim_network.hpp"
 #include "hanse/lab/scenario/computing_costs.hpp"
 #include "hanse/lab/world/seeded_system.hpp"
+
+#include <caf/event_based_actor.hpp>
 
 #include <set>
 #include <stdexcept>
@@ -70,7 +72,7 @@ using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullop
 
 class world {
 public:
-  using set_up = std::function<void(member_node&)>; ///< may also take a hanse::node&
+  using set_up = std::function<void(node&)>;
 
   explicit world(std::uint64_t seed, const sim_path& path = usual_path);
   ~world();
@@ -82,7 +84,7 @@ public:
   /// Starts a node. All nodes know each other, except those with `lan`: these hear the nodes with the same setting, and
   /// reach them unless a partition lies between. `engines` spawns the node's engines,
   /// now and after each restart. The name, key and network in `options` are filled in.
-  member_node& start(const std::string& name, set_up engines = {}, node_options options = {});
+  node& start(const std::string& name, set_up engines = {}, node_options options = {});
 
   /// Stops a node at once: its actors handle nothing more, and what was not durable is lost.
   void crash(const std::string& name);
@@ -94,8 +96,7 @@ public:
 
   std::vector<std::string> node_names() const; ///< of all that `start` has started, ascending
   bool is_up(const std::string& name) const;
-  member_node& member(const std::string& name); ///< valid until the node crashes
-  node& operator[](const std::string& name) { return *member(name).node; }
+  node& operator[](const std::string& name); ///< valid until the node crashes
 
   /// Returns the same key for the same name, for engines that keep their identity over restarts.
   const key_pair& key(const std::string& name);

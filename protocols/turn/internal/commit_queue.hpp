@@ -5,6 +5,8 @@
 #include "hanse/protocols/turn/turn_ready.hpp"
 #include "hanse/protocols/wire/message_clock.hpp"
 
+#include <variant>
+
 namespace hanse::internal {
 
 inline constexpr std::size_t uncommitted_effects_max = 8192; ///< then turns wait for the disk

@@ -3,7 +3,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine_copies.hpp"
-#include "hanse/test/disk.hpp"
+#include "hanse/lab/world/disk.hpp"
 
 namespace durable_test {
 namespace {

@@ -291,7 +291,7 @@ TEST_CASE("among a thousand that wait in line, a handover runs three handlers") 
   t.say("a", "first ");
   for (int node = 0, waiting = 0; waiting < 1000; ++node) { // each node gets half of the free places
     const auto name = "caller" + std::to_string(node);
-    const auto to = t.w.start(name).node->remote<talker_actor>(id_of(t.w, "a"), reliably);
+    const auto to = t.w.start(name).remote<talker_actor>(id_of(t.w, "a"), reliably);
     for (const auto end = std::min(waiting + (512 >> node), 1000); waiting < end; ++waiting)
       compat::anon_send(to, run_atom_v, "k", std::to_string(waiting) + ' ');
     t.w.run_for(10'000);

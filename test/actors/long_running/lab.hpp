@@ -3,7 +3,8 @@
 
 #include "kit/seeds.hpp"
 
-#include "hanse/test/disk.hpp"
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/lab/world/disk.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>

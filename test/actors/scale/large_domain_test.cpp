@@ -1,6 +1,7 @@
 // Large Plumtree domains of real nodes in a simulated network. HANSE_SCALE_SEEDS runs more seeds of the random test,
 // and HANSE_SCALE_MEMBERS makes the crowd that joins at once larger.
 #include "hanse/actors/domain_news.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>

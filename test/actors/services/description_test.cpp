@@ -40,7 +40,7 @@ TEST_CASE("an engine is called through the handle of an interface that its own e
   const auto actor = w.actors().spawn([] {
     return caf::behavior{[](const first::job& j) { return first::receipt{j.text}; }, [](caf::get_atom) { return 7; }};
   });
-  const auto id = w.start("far").node->host(caf::actor_cast<first::counting_actor>(actor))->id;
+  const auto id = w.start("far").host(caf::actor_cast<first::counting_actor>(actor))->id;
   CHECK(w.ask<first::receipt>(w["caller"].remote<first::worker_actor>(id), first::job{"a"}).value().text == "a");
   CHECK(w.ask<std::int32_t>(w["caller"].remote<first::counting_actor>(id), caf::get_atom_v).value() == 7);
 }

@@ -3,6 +3,7 @@
 #include "domains/samples.hpp"
 #include "kit/seeds.hpp"
 
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <caf/typed_response_promise.hpp>
@@ -483,11 +484,11 @@ TEST_CASE("a stranger's first call finds a domain by its identity, whoever owns 
     config.introducers = {make_introducer(w["server"].core()->advert)};
     const auto advert = is_of_group ? *attach(config, test::signed_by(config, {test::two_of_three()}, {1, 2}))
                                     : sign(config, test::key(1));
-    REQUIRE(w.start("keeper").node->parts());
+    REQUIRE(w.start("keeper").parts());
     REQUIRE(w["server"].join(to_ticket(advert), {.psk = is_private ? "correct-horse-battery-staple" : ""}));
     w.run_for(600'000);
 
-    REQUIRE(w.start("caller").node->parts());
+    REQUIRE(w.start("caller").parts());
     w.run_for(1000);
     REQUIRE_FALSE(w["caller"].parts()->domains->advert(config.domain));
     const auto worker = w["caller"].remote<first::worker_actor>(config.domain, {.reliable = is_reliable});

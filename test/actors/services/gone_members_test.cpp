@@ -3,6 +3,7 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/base/messages.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -17,13 +18,13 @@ constexpr time_ms minute_ms = 60'000;
 /// A domain whose members know each other only through it.
 struct club {
   explicit club(const std::vector<std::string>& others, const create_options& options = {}) {
-    lab = w.start("owner").node->create_domain("lab", options).value();
+    lab = w.start("owner").create_domain("lab", options).value();
     for (const auto& name : others) enter(name);
     w.run_for(5000);
   }
 
   void enter(const std::string& name, node_options options = {}) {
-    REQUIRE(w.start(name, {}, std::move(options)).node->join(lab->ticket()));
+    REQUIRE(w.start(name, {}, std::move(options)).join(lab->ticket()));
     ids[name] = w[name].id();
   }
 

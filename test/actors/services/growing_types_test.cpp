@@ -2,6 +2,7 @@
 #include "actors/services/jobs.hpp"
 #include "kit/seeds.hpp"
 
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -15,8 +16,8 @@ TEST_CASE("old and new callers reach old and new engines, and read their answers
   journal done;
   test::world w{test::seed()};
   w.start("caller");
-  const auto older = w.start("old").node->spawn_engine<first::worker_actor, first::worker>({}, &done)->id;
-  const auto newer = w.start("new").node->spawn_engine<second::worker_actor, second::worker>({}, &done)->id;
+  const auto older = w.start("old").spawn_engine<first::worker_actor, first::worker>({}, &done)->id;
+  const auto newer = w.start("new").spawn_engine<second::worker_actor, second::worker>({}, &done)->id;
 
   CHECK(w.ask<first::receipt>(w["caller"].remote<first::worker_actor>(newer), first::job{"a"})->text == "a");
   const auto from_old = w.ask<second::receipt>(w["caller"].remote<second::worker_actor>(older), second::job{"b", 9});
@@ -30,7 +31,7 @@ TEST_CASE("old and new callers reach old and new engines, and read their answers
 TEST_CASE("an old subscriber gets events that have grown, and does not take a new kind of event for one of them") {
   journal done;
   test::world w{test::seed()};
-  const auto lab = w.start("a").node->create_domain("lab");
+  const auto lab = w.start("a").create_domain("lab");
   const auto reader = w.actors().spawn<first::worker_actor::stateful_impl<first::worker>>(&done);
   REQUIRE(lab->topic<first::worker_actor>("jobs").subscribe(first::worker_actor{reader}));
   const auto jobs = lab->topic<second::worker_actor>("jobs");

@@ -2,6 +2,7 @@
 #include "actors/services/jobs.hpp"
 #include "kit/seeds.hpp"
 
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -130,7 +131,7 @@ TEST_CASE("a founder that restarts while its other members are gone admits a new
     r.w.crash("listener");
     r.w.restart("listener");
     const auto lab = r.w["listener"].create_domain("lab");
-    const auto joined = r.w.start("guest").node->join(lab->ticket());
+    const auto joined = r.w.start("guest").join(lab->ticket());
     CHECK_MESSAGE(joined, to_string(joined.error()));
   }
 }

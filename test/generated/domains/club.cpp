@@ -1,7 +1,7 @@
 #include "generated/domains/club.hpp"
 
 #include <hanse/actors/node_parts.hpp>
-#include <hanse/test/disk.hpp>
+#include <hanse/lab/world/disk.hpp>
 
 #include <algorithm>
 
@@ -59,7 +59,7 @@ person& club::start_stranger() {
     options.advertise = {"mem://yesterday"};
   }
   return everybody.emplace_back(
-      person{name, w.start(name, {}, options).node->id(), hanse::level_default, standing::departed});
+      person{name, w.start(name, {}, options).id(), hanse::level_default, standing::departed});
 }
 
 person& club::add_member() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <hanse/actors/domain_news.hpp>
+#include <hanse/actors/node_parts.hpp>
 #include <hanse/hanse.hpp>
 #include <hanse/test/world.hpp>
 

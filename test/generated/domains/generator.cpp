@@ -5,7 +5,7 @@
 #include "generated/domains/club.hpp"
 
 #include <hanse/actors/node_parts.hpp>
-#include <hanse/test/disk.hpp>
+#include <hanse/lab/world/disk.hpp>
 
 #include <algorithm>
 #include <array>

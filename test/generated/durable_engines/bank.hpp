@@ -4,7 +4,7 @@
 #include "generated/durable_engines/account.hpp"
 
 #include <hanse/actors/engine_data.hpp>
-#include <hanse/test/disk.hpp>
+#include <hanse/lab/world/disk.hpp>
 #include <hanse/test/world.hpp>
 
 #include <array>

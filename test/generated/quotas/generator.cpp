@@ -7,6 +7,7 @@
 #include <hanse/actors/base/internal/ask.hpp>
 #include <hanse/actors/carriers/spools.hpp>
 #include <hanse/actors/engine/handles/handle_table.hpp>
+#include <hanse/actors/node_parts.hpp>
 #include <hanse/actors/objects.hpp>
 #include <hanse/actors/turns/internal/durable_engines.hpp>
 #include <hanse/actors/turns/internal/engine_rows.hpp>

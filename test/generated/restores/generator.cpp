@@ -6,7 +6,7 @@
 #include "generated/restores/engines.hpp"
 
 #include <hanse/actors/object_data.hpp>
-#include <hanse/test/disk.hpp>
+#include <hanse/lab/world/disk.hpp>
 
 #include <algorithm>
 #include <array>

@@ -81,7 +81,7 @@ numbers outbox_in(const disk_tables& tables) {
 fleet::fleet(hanse::test::world& world, std::size_t nodes, std::size_t topic_count) : w(world) {
   sites.reserve(site_names.size()); // actors point to them
   for (std::size_t i = 0; i < nodes; ++i) sites.push_back({site_names.at(i)});
-  for (auto& at : sites) at.id = w.start(at.name).node->id();
+  for (auto& at : sites) at.id = w.start(at.name).id();
   const auto domain = done(w, w[sites.front().name].create_domain("lab"), "the founder makes a domain");
   ticket_ = domain.ticket();
   sites.front().is_member = true;
@@ -386,7 +386,7 @@ void fleet::change_domain(const std::string& what, const std::function<bool(hans
 
 site& fleet::add_site() {
   auto& at = sites.emplace_back(site{site_names.at(sites.size())});
-  at.id = w.start(at.name).node->id();
+  at.id = w.start(at.name).id();
   enter_domain(at);
   await_keepers(at);
   return at;

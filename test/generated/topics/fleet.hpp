@@ -3,7 +3,8 @@
 
 #include "generated/topics/story.hpp"
 
-#include <hanse/test/disk.hpp>
+#include <hanse/actors/node_parts.hpp>
+#include <hanse/lab/world/disk.hpp>
 #include <hanse/test/world.hpp>
 
 namespace generated_topics {

@@ -5,7 +5,7 @@
 
 #include <hanse/actors/given_up.hpp>
 #include <hanse/actors/turns/internal/holdings.hpp>
-#include <hanse/test/disk.hpp>
+#include <hanse/lab/world/disk.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <caf/event_based_actor.hpp>

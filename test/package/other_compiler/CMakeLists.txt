@@ -1,7 +1,7 @@
 # ../other_compiler.sh builds this project with the compiler that has not built Hanse.
 cmake_minimum_required(VERSION 3.25)
 project(other_compiler LANGUAGES CXX)
-find_package(hanse 0.8 REQUIRED)
+find_package(hanse REQUIRED)
 
 add_executable(basic_types basic_types.cpp)
 target_link_libraries(basic_types PRIVATE hanse::actors)

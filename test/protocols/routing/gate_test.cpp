@@ -53,11 +53,6 @@ TEST_CASE("gate: a closed handler is refused by its name, also behind Python's w
   CHECK(g.decide({.signer = member, .arguments = words({"list", "pay"})}));
   CHECK_FALSE(g.decide({.signer = member, .arguments = words({"pay"})}));
   CHECK_FALSE(g.decide({.signer = member, .arguments = words({"__call__", "__call__", "pay"})}));
-  envelope call;
-  call.source = member.id;
-  call.body = shared_bytes{words({"pay"})};
-  CHECK(g.access->check_call(call, member.node).code() == errc::permission_denied);
-  CHECK(g.access->check_call(call, treasurer.node));
 }
 
 TEST_CASE("gate: while domains load, a caller waits unless everything is open to it anyway") {

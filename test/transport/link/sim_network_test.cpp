@@ -1,5 +1,5 @@
 // Tests of the simulated network: order, delay, partitions, resets, determinism. Not links over it.
-#include "hanse/sim/sim_network.hpp"
+#include "hanse/lab/network/sim_network.hpp"
 
 #include <doctest/doctest.h>
 

@@ -3,7 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/json_document.hpp"
-#include "hanse/lab/checks/internal/jepsen_tests.hpp"
+#include "hanse/lab/checks/jepsen.hpp"
 #include "hanse/lab/record/history_check.hpp"
 
 #include <CLI/CLI.hpp>

@@ -1,6 +1,7 @@
 // The control commands about nodes, engines, routes and traces, and those that send messages.
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/lab/world/forgeries.hpp"
 #include "hanse/program/runtime/commands/await_disk.hpp"
 #include "hanse/program/runtime/commands/json_body.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
@@ -11,7 +12,6 @@
 #include "hanse/program/runtime/faults/message_faults.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/routing/key_rank.hpp"
-#include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/pool/address.hpp"
 
