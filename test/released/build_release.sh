@@ -1,15 +1,11 @@
 #!/usr/bin/env bash
 # Builds the program of a release from git's history, without optimisation, as .deps/hanse-VERSION/hanse. It does nothing if
 # that file exists. Release 0.1 needs a CAF with the module io (scripts/bootstrap --caf-io).
-# Usage: build_release.sh VERSION…
+# Usage: build_release.sh [VERSION]; by default the last release
 set -euo pipefail
 # shellcheck source=test/released/releases.bash
 . "$(dirname "$0")/releases.bash"
-if [ $# -gt 1 ]; then
-  for version in "$@"; do "$0" "$version"; done
-  exit
-fi
-version=$1
+version=${1:-$last_release}
 home=$repository/.deps/hanse-$version
 [ ! -x "$home/hanse" ] || exit 0
 rm -rf "$home"

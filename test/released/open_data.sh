@@ -1,18 +1,12 @@
 #!/usr/bin/env bash
-# Today's program finds everything that a released program stored (write_data.sh), and goes on from there. It also has every
-# command and option of that program. Usage: open_data.sh HANSE OTHER_CLOCK DIARY_PLUGIN VERSION
+# Today's program finds everything that a released program stored (write_data.sh), and goes on from there.
+# Usage: open_data.sh HANSE OTHER_CLOCK DIARY_PLUGIN VERSION
 released=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/cluster/nodes.bash
 . "$released/../cluster/nodes.bash"
 version=$4
 ln -s "$3" diary.so
 tar --no-same-owner -xpf "$released/data-$version.tar.gz"
-
-while IFS=: read -r command options; do
-  read -ra words <<<"$command"
-  help=$("$hanse" "${words[@]}" --help) || fail "the command '$command' is gone"
-  for word in "${words[@]}" $options; do grep -qwe "$word" <<<"$help" || fail "'hanse $command' has lost $word"; done
-done <commands.txt
 
 # The nodes start an hour after the data was written, when no lease has ended.
 printf '#!/bin/sh\nCLOCK_AHEAD_S=%s LD_PRELOAD=%s exec %s "$@"\n' $(($(cat written_at) + 3600 - $(date +%s))) "$2" "$hanse" >soon

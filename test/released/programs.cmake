@@ -25,7 +25,11 @@ foreach(folder IN ITEMS apps/examples ${PROJECTS})
   add_subdirectory(${folder})
 endforeach()
 
-list(REMOVE_ITEM EXAMPLES bank_plugin raft_plugin) # they only wrap the engines of other examples
+if(weather IN_LIST EXAMPLES) # the tutorial's application, which is otherwise a project of its own
+  list(APPEND EXAMPLES weather_test)
+  set_target_properties(weather weather_test PROPERTIES EXCLUDE_FROM_ALL OFF)
+  add_test(NAME weather COMMAND weather_test)
+endif()
 if(EXAMPLES MATCHES "_calculator") # the two share one test
   list(APPEND EXAMPLES local_calculator networked_calculator)
 endif()

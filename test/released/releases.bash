@@ -1,7 +1,9 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034
 # Sourced by the scripts of this folder: the released commits, and how to get their files.
 released=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 repository=$(dirname "$(dirname "$released")")
+
+last_release=0.9 # today's nodes and interface are compatible with this release only
 
 commit_of() { # commit_of VERSION
   case $1 in
@@ -13,6 +15,7 @@ commit_of() { # commit_of VERSION
   0.6) echo 28473928 ;;
   0.7) echo 0993151a ;;
   0.8) echo 61bc7f65 ;;
+  0.9) echo 2f91253b ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }
@@ -30,16 +33,6 @@ extract() {
 }
 
 at_least() { [ "${1#0.}" -ge "${2#0.}" ]; } # at_least VERSION OTHER
-
-# unchanged VERSION FILE…: whether the release before VERSION has the same files, so that its test has covered them.
-unchanged() {
-  local before
-  before=$(commit_of "0.$((${1#0.} - 1))" 2>/dev/null) && git -C "$repository" diff --quiet "$before" "$(commit_of "$1")" -- "${@:2}"
-}
-
-# covered VERSION FILE…: whether another test builds and runs a program that consists of these files. That is the test of the
-# release before, or one of today's for as long as nobody changes the files.
-covered() { unchanged "$@" || git -C "$repository" diff --quiet "$(commit_of "$1")" -- "${@:2}"; }
 
 # write_template FOLDER NAME VERSION FILE… fills in a release's template as `hanse new engine` does. Later files replace earlier ones.
 write_template() {
