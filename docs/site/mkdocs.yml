@@ -125,7 +125,6 @@ nav:
           - reference/experiments.md
       - Versions:
           - reference/dependencies.md
-          - reference/compatibility.md
   - Design:
       - design/architecture.md
       - design/decisions.md

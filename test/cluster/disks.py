@@ -256,7 +256,7 @@ class FullDisks(Case):
                 self.assertRegex(said, "its migration needs|disk is full")
                 self.assertTrue(Path("disk/a/data/node.db").read_bytes() == old, f"node.db has changed at {times}")
             self.assertTrue(has_started, said)
-            self.assertTrue(times <= 3 or key_size == 300, "the room that compatibility.md names is too small")
+            self.assertTrue(times <= 3 or key_size == 300, "the room that CHANGELOG.md names is too small")
             self.assertTrue(self.start_and_stop()[0])
             with self.database() as db:
                 self.assertEqual(db.execute("SELECT count(*) FROM entry WHERE instr(name, CAST('vkey/' AS BLOB))").fetchone(), (rows,))
