@@ -62,7 +62,6 @@ protected:
   result<subscription> subscribe_actor(const caf::strong_actor_ptr& subscriber, std::span<const handler_types> handlers,
                                        subscribe_options options) const;
   caf::actor_system& system() const noexcept;
-  bool may_name_handlers() const noexcept; ///< see node_services::has_met_0_2
 
 private:
   std::shared_ptr<topic_state> state_;
@@ -77,8 +76,8 @@ template <class Signature>
 struct event_encoder;
 template <class Result, class... Args>
 struct event_encoder<Result(Args...)> {
-  static expected<bytes> encode(std::span<const handler_types> handlers, bool in_any_version, const Args&... args) {
-    return for_handler(encode_body(args...), caf::make_type_id_list<Args...>(), handlers, in_any_version);
+  static expected<bytes> encode(std::span<const handler_types> handlers, const Args&... args) {
+    return for_handler(encode_body(args...), caf::make_type_id_list<Args...>(), handlers);
   }
 };
 template <template <class...> class List, class... Signatures>
@@ -101,7 +100,7 @@ public:
   template <class... Args>
   result<unit> publish(const Args&... args) const {
     using encoder = internal::event_encoder<typename Interface::signatures>;
-    return this->publish_body(encoder::encode(handlers_of<Interface>(), this->may_name_handlers(), args...));
+    return this->publish_body(encoder::encode(handlers_of<Interface>(), args...));
   }
 
   /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That

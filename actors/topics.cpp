@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/actors/migrations/topic_rows.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -47,14 +48,14 @@ bytes bytes_of(std::uint64_t n) {
 /// read the same record before a backup was restored. It rises at half the pace of the clock, which thus catches up.
 std::uint64_t epoch_after(byte_view stored, std::uint64_t now_us) {
   const auto unused = number_of(stored) + topic_epochs_max;
-  if (stored.size() <= 8) return unused; // up to release 0.5, the record had no time
-  const auto began_us = number_of(stored.subspan(8));
+  const auto began_us = number_of(stored.last(std::min<std::size_t>(stored.size(), 8)));
   return unused + (now_us >= began_us ? (now_us - began_us) / 2 : now_us % topic_epochs_max);
 }
 
 /// Returns the first epoch after this start. It is higher than all that the store has seen, whatever the clock says.
 expected<std::uint64_t> begin_life(const node_core& core, std::uint64_t now_us) {
-  HANSE_TRY(const auto before, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_life_table}));
+  HANSE_TRY(auto before, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_life_table}));
+  for (auto& row : before) internal::upgrade_life_row(row, now_us);
   auto life = before.empty() ? now_us : std::max(now_us, epoch_after(before.front().value, now_us));
   if (const auto own = core.services->incarnation(); own.is_new && life > now_us)
     life = internal::rising_number::after_restore(life, now_us, core.services->random().next_u64());
@@ -85,6 +86,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   for (auto& r : adverts) memory.adverts.push_back(std::move(r.value));
   HANSE_TRY(memory.rulings, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_ruling_table}));
   HANSE_TRY(memory.kept, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_kept_table}));
+  for (auto& row : memory.kept) internal::upgrade_kept_row(row);
   HANSE_TRY(memory.keepings,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_keeping_table}));
   HANSE_TRY(memory.replicas,

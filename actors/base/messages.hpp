@@ -7,7 +7,6 @@
 #include "hanse/domains/domain_node.hpp"
 #include "hanse/domains/membership/membership_protocol.hpp"
 #include "hanse/domains/membership/value_index.hpp"
-#include "hanse/domains/released/topic_archive.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/transport/router/directory.hpp"
 
@@ -87,6 +86,12 @@ struct topic_fetch {
   std::uint64_t missed = 0;
 };
 
+/// What this node's replica of a topic's log has.
+struct log_replica_stats {
+  std::uint64_t events = 0, bytes = 0;
+  std::uint64_t lost = 0; ///< events in its holes
+};
+
 /// One topic, for `hanse topic show`.
 struct topic_report {
   topic_info info;
@@ -95,7 +100,7 @@ struct topic_report {
   bool kept = false;            ///< this node takes part whether or not it has subscribers
   bool in_domain = false;
   std::string dissemination;                  ///< the protocol by which its events travel
-  std::optional<topic_archive_stats> archive; ///< none if this node does not keep the topic
+  std::optional<log_replica_stats> archive;   ///< none if this node does not keep the topic
   error why;                                  ///< why there are no topics of its domain here
   std::size_t awaiting_content = 0;           ///< events that wait for their large body, or for that of an earlier one
   std::vector<topic_keeping> keepers = {};    ///< also this node

@@ -207,8 +207,6 @@ public:
   bool has_cut_off(const trace_id& id) const;
 
   node_counters counters;
-  /// A peer of release 0.2 has linked. It refuses an event that names its handler, so only ambiguous ones do that.
-  std::atomic<bool> has_met_0_2{false};
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself

@@ -324,11 +324,7 @@ void domain_shell::look_up_advert(const identity& peer, std::function<void()> th
   compat::request(self_, core_->router, caf::infinite, get_advert_atom_v, peer)
       .then(
           [this, peer, then = std::move(then)](std::vector<bytes>& adverts) {
-            if (!adverts.empty()) {
-              if (as_text(adverts.front()).find(actors_protocol().name) == std::string_view::npos)
-                core_->services->has_met_0_2 = true;
-              node().node_advert(peer, std::move(adverts.front()));
-            }
+            if (!adverts.empty()) node().node_advert(peer, std::move(adverts.front()));
             then();
           },
           [](const caf::error&) {});

@@ -98,7 +98,7 @@ private:
       HANSE_TRY(const auto more, ask(parts_.topics->handle(), domain));
       statements.insert(statements.end(), more.begin(), more.end());
     }
-    // Release 0.6 would refuse the records of log replicas among the statements. Among the hashes, it ignores them.
+    // The records of log replicas stand among the hashes, in full, so every file has them.
     std::copy_if(statements.begin(), statements.end(), std::back_inserter(hashes), has_replica_records);
     std::erase_if(statements, has_replica_records);
     std::transform(statements.begin(), statements.end(), std::back_inserter(hashes), hash_of_statement);

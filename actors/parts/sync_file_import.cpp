@@ -120,8 +120,8 @@ private:
       return r.role == domain_role::member && r.successor == file_.domain();
     };
     if (holdings.items.size() > 1 || std::ranges::none_of(all, leads_there)) return opened.error();
-    return error{opened.code(), "this node has not followed to that successor yet; it needs a file that a release "
-                                "after 0.6 has written without --answers"};
+    return error{opened.code(), "this node has not followed to that successor yet; it needs a file that was written "
+                                "without --answers"};
   }
 
   /// Lets a node that follows by this file go on in the successor, if it has got all members and values.

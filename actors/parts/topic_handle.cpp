@@ -175,11 +175,6 @@ caf::actor_system& untyped_topic<Mode>::system() const noexcept {
 }
 
 template <class Mode>
-bool untyped_topic<Mode>::may_name_handlers() const noexcept {
-  return !state_->parts->core().services->has_met_0_2;
-}
-
-template <class Mode>
 auto untyped_topic<Mode>::keep(bool wanted) const -> result<unit> {
   return perform_on_topic<unit>(mode_, state_, [topic = id(), wanted](const operation& op, const finish<unit>& done) {
     op.ask<void>(op.actors().topics, std::tuple{keep_topic_atom_v, topic, wanted}, [=] {

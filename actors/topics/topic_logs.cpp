@@ -1,6 +1,6 @@
 #include "hanse/actors/topics/topic_logs.hpp"
 
-#include "hanse/actors/topics/topic_archives.hpp"
+#include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -59,8 +59,7 @@ void topic_shell::logs::restore(const std::vector<record>& requests) {
     topic_retention retention;
     msgpack_reader in{r.value};
     internal::read_array(in, retention.age_ms, retention.size_bytes);
-    if (const auto topic = identity::decode(r.key)) // release 0.5 has stored no retention
-      requested_replicas_[*topic] = in.finish() ? retention : topic_retention{};
+    if (const auto topic = identity::decode(r.key); topic && in.finish()) requested_replicas_[*topic] = retention;
   }
   if (!shell_.core_->durable->has_disk()) return;
   const auto labels = internal::read_labels(disk());
@@ -116,8 +115,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   if (after) shell_.publishing_.make_room_for(topic);
   const auto erased_ms = shell_.machine().erased_ms(topic);
   topics_effects out;
-  HANSE_CHECK(
-      shell_.machine().keep(topic, after, shell_.memory_.outlives_node, false, *shell_.core_->key, shell_.now(), out));
+  HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
   // The last replica erases up to the latest event that it has had. Its own clock could reach into later events.
   if (const auto* kept = after ? nullptr : touch(topic)) {
@@ -210,7 +208,7 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
     if (!open_.contains(topic) && !shell_.machine().keepings(topic).empty()) review_later(topic);
 }
 
-/// The keeping of release 0.6 says only that it gets files.
+/// A keeping that release 0.6 has signed may say that it gets files, in place of a record.
 internal::log_peers topic_shell::logs::company_of(const identity& topic) const {
   const auto& machine = shell_.machine_->node;
   const auto records = machine.replica_records(topic);
@@ -299,7 +297,7 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
   std::erase_if(expiries_, [&topic](const auto& expiry) { return expiry.second == topic; });
-  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now()), shell_.now()});
+  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())});
   open_.at(topic).machine->erase_until(erased_ms); // the multicast may still hold erased events
   shell_.archives_->import(topic);
   for (const auto& events : {restore_unlogged(topic, *open_.at(topic).machine), earlier})
@@ -341,7 +339,6 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
     auto& s = found->second;
     auto& stream = shell_.stream_of(s, topic);
     if (stream.is_logged) continue;
-    shell_.archives_->end_replay(token);
     stream.is_logged = true;
     if (!stream.has_start && (was_live || !stream.cursor.marks.empty())) {
       stream.has_start = true;
@@ -459,30 +456,12 @@ expected<kept_topic*> topic_shell::logs::touch_reviewed(const identity& topic) {
   return touch(topic);
 }
 
-bool topic_shell::logs::has_nodes_without_logs(const identity& topic) const {
-  const auto info = shell_.machine().info(topic);
-  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(topic, node); };
-  return info && std::ranges::any_of(info->nodes, lacks_logs);
-}
-
-/// An older node may pass on an event from before its publisher's upgrade, which is in no log.
-bool topic_shell::logs::may_predate_logs(const topic_event& event) const {
-  return event.published_ms < open_.at(event.topic).opened_ms && has_nodes_without_logs(event.topic);
-}
-
 live_origin topic_shell::logs::origin_of(const topic_deliver& d) const {
-  const auto& topic = d.event.topic;
-  const auto hosts = shell_.machine().hosts_of(topic, d.event.chain.publisher);
-  if (d.to == of_earlier_) return live_origin::earlier;
-  const auto lacks_logs = [&](const identity& node) {
-    return node == shell_.core_->services->self ? may_predate_logs(d.event) : shell_.machine().lacks_logs(topic, node);
-  };
-  return !hosts.empty() && std::ranges::all_of(hosts, lacks_logs) ? live_origin::unlogged : live_origin::logged;
+  return d.to == of_earlier_ ? live_origin::earlier : live_origin::logged;
 }
 
 bool topic_shell::logs::fetches_body(const topic_deliver& d) const {
-  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged &&
-         !may_predate_logs(d.event);
+  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged;
 }
 
 void topic_shell::logs::offer(const topic_deliver& d) {
@@ -588,7 +567,7 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
     const bool is_live = is_own || (!entry->gap && entry->events.back().published_ms + internal::tail_age_ms > now);
     machine.follow_log(topic, {entry->range, is_live ? entry->parcel : nullptr, entry->places, is_own}, now, out);
   }
-  // Nodes of 0.5 learn from the multicast's join which old events they need not wait for.
+  // A node that has no log of the topic yet learns from the multicast's join which old events it need not wait for.
   if (log.machine->is_current() && !std::exchange(log.has_told_heads, true))
     for (const auto& [chain, head] : log.machine->log().heads())
       if (const auto seq = std::min(head, log.machine->log().stored_top(chain)); seq != 0)
@@ -657,8 +636,7 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
   for (const auto& hole : kept->holes()) lost += hole.range.last - hole.range.first + 1;
   if (report.kept)
     report.archive = {log.totals().events - std::min(log.totals().events, log.uncommitted_events()),
-                      log.totals().size_bytes, static_cast<std::size_t>(log.totals().entries),
-                      static_cast<std::size_t>(log.uncommitted_events()), lost};
+                      log.totals().size_bytes, lost};
   report.unconfirmed_events = log.unsafe_own_events();
   report.awaited_keepers = kept->awaited_replicas();
   if (kept->failure().code != errc::none) report.why = kept->failure();

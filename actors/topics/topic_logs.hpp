@@ -45,8 +45,6 @@ public:
   /// The machine's clock was set ahead.
   void note_clock_step(time_ms step_ms);
 
-  bool has_nodes_without_logs(const identity& topic) const; ///< of release 0.5
-
   /// Whether the body of a large event comes from its publisher's log, and not from the blocks.
   bool fetches_body(const topic_deliver& d) const;
 
@@ -85,7 +83,6 @@ private:
   };
   struct open_log {
     std::unique_ptr<internal::kept_topic> machine;
-    time_ms opened_ms = 0;
     std::optional<live_run> run = {};
     std::vector<std::function<void()>> after_next_commit = {};
     std::optional<std::pair<bool, std::vector<chain_range>>> recorded = {}; ///< `is_repairing`, and its holes
@@ -111,7 +108,6 @@ private:
   void erase_if_ended(const identity& topic);
   void erase(internal::log_label label);
   void sweep(std::uint64_t number);
-  bool may_predate_logs(const topic_event& event) const;
   internal::live_origin origin_of(const topic_deliver& d) const;
   void end_run(const identity& topic, open_log& log, const shared_bytes& large = {});
   void perform(const identity& topic, open_log& log);

@@ -109,8 +109,7 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
   receipts_[key].awaited.push_back({std::move(p.done), shell_.now()});
 }
 
-/// Returns false if the topic is not kept, or if a large body must be stored as content first. Otherwise such a body is
-/// only in the logs, so it ends with its event.
+/// Returns false if the topic is not kept. A large body is only in the logs, so it ends with its event.
 bool topic_shell::publishing::publish_in_log(const publisher_key& key, const identity& domain, publication& p) {
   const auto& [topic, publisher] = key;
   const auto log = shell_.logs_->touch_reviewed(topic);
@@ -123,7 +122,6 @@ bool topic_shell::publishing::publish_in_log(const publisher_key& key, const ide
       await_secret(key, domain, std::move(p));
       return true;
     }
-    if (shell_.blocks_ && shell_.logs_->has_nodes_without_logs(topic)) return false;
     logged.large.content = p.body;
     if (const auto capability = internal::capability_of(logged.large, eris_block_size::large))
       logged.body = shared_bytes{encode_event_content(*capability)};

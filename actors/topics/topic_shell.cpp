@@ -6,7 +6,7 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/actors/topics/topic_archives.hpp"
+#include "hanse/actors/topics/archive_import.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 
@@ -22,7 +22,7 @@ topic_shell::topic_shell(pointer self, std::shared_ptr<node_core> core, domain_a
                          std::shared_ptr<topic_machine> machine, topic_memory memory)
     : self_(self), core_(std::move(core)), domains_(std::move(domains)), blocks_(std::move(blocks)),
       machine_(std::move(machine)), memory_(std::move(memory)), logs_(std::make_unique<logs>(*this)),
-      archives_(std::make_unique<archives>(*this)) {
+      archives_(std::make_unique<archive_import>(*this)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the topics");
 }
@@ -192,8 +192,6 @@ void topic_shell::perform(topics_effects effects) {
       logs_->pass(std::move(*p));
     } else if (const auto* l = std::get_if<topic_log_body>(&effect)) {
       logs_->receive(*l);
-    } else if (const auto* a = std::get_if<topic_archive_body>(&effect)) {
-      archives_->receive(*a);
     } else if (const auto* v = std::get_if<topic_review>(&effect)) {
       if (v->record) write(topic_replica_table, statement_key(v->record->value), v->record->wire);
       logs_->review_later(v->topic);
@@ -226,7 +224,6 @@ void topic_shell::perform(topics_effects effects) {
   }
   for (const auto& advert : machine().take_forgotten())
     if (!machine().find(advert.topic)) forget(advert);
-  for (const auto& topic : joined) archives_->topic_is_joined(topic);
   send_events();
   if (!posts.empty()) compat::send(self_, core_->router, std::move(posts));
   schedule();
@@ -267,14 +264,13 @@ void topic_shell::follow_clock() {
 
 void topic_shell::tick() {
   run([this](auto& out) { machine().tick(now(), out); });
-  archives_->tick();
   let_idle_go();
   flush();
 }
 
 void topic_shell::schedule() {
   auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
-                        logs_->next_timer(), archives_->next_timer(), unlogged_.next_timer(), idle_check_ms_});
+                        logs_->next_timer(), unlogged_.next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -282,7 +278,7 @@ void topic_shell::schedule() {
 /// Stops the actor as soon as the events that were published here are on the disk, and another node has them.
 void topic_shell::stop() {
   flush();
-  for (const auto& [token, s] : std::exchange(subscriptions_, {})) archives_->drop_replay(token);
+  subscriptions_.clear();
   hand_over(now() + topic_hand_over_ms);
 }
 
@@ -543,7 +539,6 @@ void topic_shell::leave_domains(const std::set<identity>& left) {
   topics_effects out;
   for (const auto& domain : left) {
     if (!left.contains(carrier_of(domain))) continue;
-    archives_->end_replays_in(domain);
     logs_->review_domain_later(domain);
     machine().domain_left(domain, now(), out);
     for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);

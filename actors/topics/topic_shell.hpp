@@ -146,7 +146,7 @@ private:
   };
 
   class logs;     ///< in topic_logs.hpp
-  class archives; ///< of releases up to 0.5
+  class archive_import; ///< in archive_import.hpp
 
   /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.
   class publishing {
@@ -409,7 +409,7 @@ private:
   unlogged unlogged_{*this};
   contents contents_{*this};
   std::unique_ptr<logs> logs_;
-  std::unique_ptr<archives> archives_;
+  std::unique_ptr<archive_import> archives_;
   std::uint64_t epochs_ = 0;                                    ///< used since `memory_.life`
   std::int64_t boot_time_ms_ = core_->services->boot_time_ms(); ///< as of the last flush
 

@@ -2,7 +2,6 @@
 // pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
 // when the subscriber has room. topic_queues.cpp has the events that wait.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 
 #include <algorithm>
@@ -51,7 +50,6 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   const auto wanted = is_resumed ? topic_history_max : std::min(wish.history, topic_history_max);
   const bool is_logged = logs_->find(wish.topic) && machine().company_of(wish.topic).has_joined;
   const auto at_hand = static_cast<std::uint32_t>(is_logged ? 0 : std::min<std::size_t>(wanted, join_history_max));
-  if (wish.topic && at_hand > 0) archives_->expect_replay(token, wish.topic, wanted);
   topics_effects out;
   auto done = wish.topic ? machine().subscribe(wish.topic, token, at_hand, now(), out)
                          : machine().subscribe_tag(wish.domain, wish.tag, token, at_hand, now(), out);
@@ -60,7 +58,6 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
       done = machine().subscribe_tag(domain, wish.tag, token, at_hand, now(), out);
   if (!done) {
     subscriptions_.erase(token);
-    archives_->drop_replay(token);
     return done.error();
   }
   for (const auto& effect : out)
@@ -71,7 +68,6 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     unsubscribe(token);
     return log.error();
   }
-  if (wish.topic) archives_->topic_is_joined(wish.topic); // if it is
   send_events();
   finish_burst();
   if (wish.listener)
@@ -89,7 +85,6 @@ void topic_shell::unsubscribe(std::uint64_t token) {
   while (!s.events.empty()) dequeue(s, s.events.begin());
   to_listeners_.erase(token);
   fetchable_.erase(token);
-  archives_->drop_replay(token);
   run([&](auto& out) { machine().unsubscribe(token, now(), out); });
   finish_burst();
 }
@@ -103,7 +98,6 @@ topic_shell::stream& topic_shell::stream_of(subscription& s, const identity& top
 // --- from the multicast ---
 
 void topic_shell::deliver(topic_deliver& d) {
-  archives_->note_first(d);
   note_hosts(d.event);
   if (!contents_.wait_for_content(d)) deliver_now(d);
 }
@@ -152,7 +146,7 @@ void topic_shell::deliver_now(topic_deliver& d) {
       std::move(e.body)};
   for (const auto token : *d.to) {
     const auto i = subscriptions_.find(token);
-    if (i == subscriptions_.end() || archives_->holds(token, event)) continue;
+    if (i == subscriptions_.end()) continue;
     if (hand(token, i->second, token == d.to->back() ? std::move(event) : event)) continue;
     auto& stream = i->second.streams.at(e.topic);
     auto& skipped = stream.too_old[e.chain];
@@ -406,7 +400,6 @@ topic_fetch topic_shell::take_fetched(std::uint64_t token, subscription& s, std:
   s.fetched_ms = now();
   if (!result.events.empty()) { // there is room again
     readable_.insert(token);
-    archives_->continue_replay_later(token);
     finish_burst();
   }
   return result;

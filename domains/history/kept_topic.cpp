@@ -8,7 +8,6 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms early_retry_ms = 250;
-constexpr time_ms unlogged_timeout_ms = 1000; ///< how long an event of 0.5 waits for other logs to supply its past
 constexpr time_ms early_entry_ttl_ms = 60'000;
 constexpr time_ms drop_warning_pause_ms = 60'000;
 constexpr time_ms timer_delay_max_ms = 60'000; ///< a later timer shows that the node has slept
@@ -98,15 +97,14 @@ void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
   if (!publishing_.is_open(gap->range.chain)) survives(log_->append(gap, now));
 }
 
-/// Returns false if the entry has to wait. No log will supply the past of an event whose publisher had no log. That
+/// Returns false if the entry has to wait. No log will supply the past of an event from before the keeping. That
 /// past becomes a gap, as far as the multicast has passed it.
 bool kept_topic::place(const early_entry& e, time_ms now) {
   const auto& entry = *e.entry;
   if (!log_->lacks_some_of(entry.range, now)) return true;
   if (e.origin == live_origin::earlier ? is_paused() : !has_capacity() || is_full()) return false;
   if (!log_->fits(entry)) {
-    const bool has_waited = readers_.is_current() && now >= e.came_ms + unlogged_timeout_ms && !fetch_.is_busy(now);
-    if (e.origin == live_origin::logged || (e.origin == live_origin::unlogged && !has_waited)) return false;
+    if (e.origin == live_origin::logged) return false;
     for (const auto& [chain, seq] : entry.needs) {
       const auto top = log_->tops().mark_of(chain), last = std::min(seq, context_.host.live_watermark(chain));
       if (top < last)
@@ -172,22 +170,6 @@ void kept_topic::follow_absence(time_ms now) {
     if (agreement == keeper_agreement::all || now >= absence_->over_ms) absence_.reset();
   }
   log_->suspend_expiry(absence_ && context_.peers.retention);
-}
-
-/// Copies a page of the second log, and ends that log when all of it is committed here.
-void kept_topic::take_second_log(time_ms now) {
-  while (second_log_ && !is_committing_ && log_->is_committed()) {
-    auto page = second_log_->read(second_log_at_, log_page_bytes_max, any_date_ms);
-    if (!page) return static_cast<void>(survives(page.error()));
-    if (page->entries.empty() && page->obstacles.empty())
-      context_.out.ended_log = std::exchange(second_log_, nullptr)->label();
-    for (const auto& o : page->obstacles)
-      if (o.gap) second_log_at_.pass(o.range.chain, o.range.last);
-    for (auto& packed : page->entries) {
-      second_log_at_.pass(packed.range.chain, packed.range.last);
-      if (const auto entry = open_entry(context_.host.topic, std::move(packed))) import(*entry, now);
-    }
-  }
 }
 
 void kept_topic::repair_holes(time_ms now) {

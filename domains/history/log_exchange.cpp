@@ -282,8 +282,7 @@ void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
     answer(from, ask, now);
 }
 
-/// If this log lacks earlier events of a chain, a watermark for the last of them precedes the receipt. Release 0.7
-/// takes that watermark for a lesser receipt.
+/// If this log lacks earlier events of a chain, a watermark for the last of them precedes the receipt.
 void kept_topic::give_receipts(const identity& to, const log_ask& ask, log_answer& answer, time_ms now) {
   if (ask.ticket.reader != 0) {
     for (const auto& chain : ask.receipts) answer.receipts.push_back({chain, log_->stored_top(chain)});

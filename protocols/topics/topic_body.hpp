@@ -5,7 +5,7 @@
 
 namespace hanse {
 
-/// Returns the topic whose events a body spreads, repairs or archives. Returns none for rosters and adverts. Reads only
+/// Returns the topic whose events a body spreads, repairs or logs. Returns none for rosters and adverts. Reads only
 /// its header.
 identity topic_of_body(byte_view body);
 

@@ -369,10 +369,6 @@ std::uint64_t topics::mark_of(const identity& topic, const chain_key& chain) con
   return it == impl_->instances_.end() ? 0 : it->second->multicast.mark_of(chain);
 }
 
-void topics::tell_archive(const identity& to, const identity& topic, byte_view body, topics_effects& out) const {
-  impl::wrap(to, topic, topics_channel::archive, body, out);
-}
-
 expected<unit> topics::subscribe(const identity& topic, subscriber_token token, std::uint32_t history, time_ms now,
                                  topics_effects& out) {
   return impl_->subscribe(topic, token, {history, now}, now, out);
@@ -500,13 +496,11 @@ expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader&
   const auto it = instances_.find(topic);
   if (it == instances_.end()) return error{errc::not_found, "not in this topic"};
   auto& i = *it->second;
-  if (channel == topics_channel::archive && body.size() > topic_archive_body_max) return errc::too_long;
-  if (channel == topics_channel::archive || channel == topics_channel::log) {
+  if (channel == topics_channel::retired)
+    return error{errc::unsupported_version, "the sender asks for an archive, so it is too old; upgrade it"};
+  if (channel == topics_channel::log) {
     if (!domain_with(i.domain, from)) return error{errc::permission_denied, "not a member of the domain"};
-    if (channel == topics_channel::log)
-      out.emplace_back(topic_log_body{topic, from, to_bytes(body)});
-    else
-      out.emplace_back(topic_archive_body{topic, from, to_bytes(body)});
+    out.emplace_back(topic_log_body{topic, from, to_bytes(body)});
     return ok();
   }
   const auto result = channel == topics_channel::dissemination ? i.spread->receive(from, body, now, i.spread_effects)

@@ -28,10 +28,8 @@ inline constexpr std::string_view topics_protocol_name = "hanse.topics";
 /// have signed. Reads only its header.
 bool is_dissemination(byte_view body) noexcept;
 
-/// Whether a body of that protocol has records of log replicas, which release 0.6 refuses. Reads only its header.
+/// Whether a body of that protocol has records of log replicas. Reads only its header.
 bool has_replica_records(byte_view body) noexcept;
-
-inline constexpr std::size_t topic_archive_body_max = 700 * 1024; ///< bytes; fits into body_size_max with its frame
 
 /// A full table of adverts keeps a name-only topic for at least this long after its last use at this node.
 inline constexpr std::uint32_t topic_advert_lease_ms = 20'000;
@@ -87,13 +85,7 @@ struct topic_pass {
   parcel_place where;
 };
 
-/// A message from the host of the topic's archive at `from` to the host of ours (domains/released/topic_archive.hpp).
-struct topic_archive_body {
-  identity topic, from;
-  bytes body;
-};
-
-/// The same for the topic's log (domains/history/internal/kept_topic.hpp).
+/// A message from the topic's log at `from` to ours (domains/history/internal/kept_topic.hpp).
 struct topic_log_body {
   identity topic, from;
   bytes body;
@@ -133,9 +125,8 @@ struct topic_ruled {
   bytes stored;
 };
 
-using topics_effect =
-    std::variant<peer_message, topic_deliver, topic_joined, topic_gap, topic_forked, topic_known, topic_pass,
-                 topic_archive_body, peer_faulted, topic_ruled, topic_log_body, topic_kept, topic_review>;
+using topics_effect = std::variant<peer_message, topic_deliver, topic_joined, topic_gap, topic_forked, topic_known,
+                                   topic_pass, peer_faulted, topic_ruled, topic_log_body, topic_kept, topic_review>;
 using topics_effects = std::vector<topics_effect>;
 
 /// The claim that a topic has to its name and tags.
@@ -284,10 +275,10 @@ public:
   // --- keepers and logs ---
 
   /// Tells all members that this node keeps a topic. Without a retention, it ends that. If it is the last keeper,
-  /// that erases the events. `gets_files` holds until then.
+  /// that erases the events.
   /// Errors: `not_found`, `table_full`.
   expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
-                      bool gets_files, const key_pair& key, time_ms now, topics_effects& out);
+                      const key_pair& key, time_ms now, topics_effects& out);
 
   /// Restores what a `topic_kept` had. Errors: those of decode_topic_keeping, `table_full`.
   expected<unit> restore_keeping(byte_view wire);
@@ -323,9 +314,6 @@ public:
 
   topic_company company_of(const identity& topic) const;
 
-  /// Whether a node takes part in the topic with a release that has no logs.
-  bool lacks_logs(const identity& topic, const identity& node) const;
-
   /// Whether a node's log is believed about publishers that have lost their permission since.
   bool may_vouch(const identity& topic, const identity& node) const;
 
@@ -352,9 +340,6 @@ public:
   /// The domain that a body belongs to, received or sent. The host must let it travel within that domain only. Reads
   /// only the header; none if the body is malformed or its topic unknown.
   std::optional<identity> domain_of(byte_view body) const;
-
-  /// Sends `body`, at most topic_archive_body_max bytes, to the host of the topic's archive at `to`.
-  void tell_archive(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;
 
   void peer_up(const identity& peer, time_ms now, topics_effects& out);
   void peer_down(const identity& peer, time_ms now, topics_effects& out);

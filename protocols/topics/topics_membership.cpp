@@ -4,7 +4,7 @@
 //   roster ack 1      [domain, roster version, catalogue]
 //   adverts 2         [[advert, …]]
 //   catalogue want 3  [domain]
-//   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1), archives (2) or logs (3)
+//   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1) or logs (3); 2 is retired
 // The other kinds, and the marks of a roster that belong to them, are in topics_statements.cpp.
 // Among its topics, a roster has a `host_mark` for each engine that publishes from the sender in its own name.
 // A catalogue is a hash of all adverts of a domain that the sender knows. Different hashes show that adverts differ.

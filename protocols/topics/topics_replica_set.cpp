@@ -95,19 +95,18 @@ bool topics::impl::store_keeping(signed_topic_keeping keeping) {
 }
 
 expected<unit> topics::keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
-                            bool gets_files, const key_pair& key, time_ms now, topics_effects& out) {
+                            const key_pair& key, time_ms now, topics_effects& out) {
   const auto* advert = find(topic);
   const auto d = advert ? impl_->domains_.find(advert->value.domain) : impl_->domains_.end();
   if (d == impl_->domains_.end()) return error{errc::not_found, "this node is not in the topic's domain"};
   topic_keeping k{
-      impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{}),
-      gets_files};
+      impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{})};
   bool has_kept = false, has_other_replica = false;
   for (const auto& earlier : keepings(topic)) {
     (earlier.by == k.by ? has_kept : has_other_replica) |= earlier.keeps;
     if (earlier.by != k.by) continue;
     k.at_ms = internal::rising_number::after(earlier.at_ms, now);
-    k.gets_files = k.keeps && (gets_files || earlier.gets_files);
+    k.gets_files = k.keeps && earlier.gets_files;
   }
   const auto inherited_ms = erased_by_ending(topic, false);
   const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic));
@@ -177,12 +176,6 @@ topic_company topics::company_of(const identity& topic) const {
         m != members.end() && !m->second.down_ms && m->second.topics.contains(internal::log_mark()))
       company.near.push_back(node);
   return company;
-}
-
-bool topics::lacks_logs(const identity& topic, const identity& node) const {
-  const auto* advert = find(topic);
-  const auto* d = advert ? impl_->domain_with(advert->value.domain, node) : nullptr;
-  return d && d->members.at(node).topics.contains(topic) && !d->members.at(node).topics.contains(internal::log_mark());
 }
 
 // A node that may publish gains nothing by lying about who else could.

@@ -6,7 +6,7 @@
 //   rulings 6       [domain, digest, [ruling, …]]
 //   keepings 7      [domain, purpose, [keeping, …]]
 //   replicas 8      [domain, purpose, [record, …]]
-// An earlier release ignores the digest of a kind that it does not know, and sends none. So it never gets its messages.
+// A node ignores the digest of a kind that it does not know, and sends none. So it never gets its messages.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

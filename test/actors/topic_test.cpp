@@ -326,8 +326,7 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
     for (const auto& t : all) REQUIRE(a->topics->publish(topic, text(t)));
     const auto archive = a->topics->report(topic)->archive;
     REQUIRE(archive);
-    CHECK(archive->events + archive->unsealed >= 2500);
-    CHECK(archive->segments >= 1);
+    CHECK(archive->events == all.size());
   }
   auto a = host(112, {.data_dir = dir.path}); // what it had at hand is gone: nobody else took part
   REQUIRE(b->node->add(a->node->ticket()));

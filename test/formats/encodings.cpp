@@ -9,7 +9,6 @@
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
-#include "hanse/domains/released/topic_archive.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/domains/values/internal/value_message.hpp"
@@ -301,8 +300,6 @@ void add_content(collection& out) {
   out.add("block_message/search", encode(block_message{blocks_search{1, id(1), 8, id(3), {name}}}));
   out.add("block_message/put", encode(block_message{blocks_put{1, now_ms, {block}}}));
   out.add("block_message/stored", encode(block_message{blocks_stored{1, errc::queue_full, {}}}));
-  out.add("archive_message/ask", encode(archive_message{archive_ask{10}}));
-  out.add("archive_message/answer", encode(archive_message{archive_answer{{{3, content}}, {}, 0}}));
 }
 
 /// What a node finds again after a restart.

@@ -7,8 +7,8 @@
 #include "hanse/domains/history/internal/log_message.hpp"
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
+#include "hanse/domains/migrations/stored_archive.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
-#include "hanse/domains/released/topic_archive.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/domains/values/internal/value_message.hpp"
@@ -124,7 +124,8 @@ std::vector<target> decoders() {
       {"join_message", reads_canonical<decode_join_body>},
       {"overlay_message", reads_canonical<decode_overlay_message>},
       {"bulletin", reads<decode_bulletin>},
-      {"archive_message", reads<decode_archive_message>},
+      {"archive_segment",
+       [](byte_view in) { static_cast<void>(internal::decode_archive_segment({}, shared_bytes::copy_of(in))); }},
       {"log_message", reads_canonical<internal::decode_log_message>},
       {"value_message", reads_canonical<internal::decode_value_message>},
       {"value_entry", [](byte_view in) { static_cast<void>(internal::read_entry({}, in)); }},

@@ -20,9 +20,8 @@ inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail d
 
 /// Where the multicast has an event from.
 enum class live_origin : std::uint8_t {
-  logged,   ///< its publisher has a log, from which its past can be fetched
-  unlogged, ///< from a node of 0.5
-  earlier,  ///< from before this node knew that the topic is kept
+  logged,  ///< its publisher has a log, from which its past can be fetched
+  earlier, ///< from before this node knew that the topic is kept
 };
 
 /// How far the import of an archive of an earlier release is.
@@ -139,9 +138,10 @@ private:
   void place_early(time_ms now);
   void follow_role();
   void follow_absence(time_ms now);
-  void take_second_log(time_ms now);
   void repair_holes(time_ms now);
   void submit(time_ms now);
+
+  void take_second_log(time_ms now); ///< in migrations/second_log.cpp
 
   // log_exchange.cpp
   void poll_soon(time_ms delay_ms, time_ms now);

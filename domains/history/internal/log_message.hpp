@@ -43,7 +43,7 @@ struct log_answer {
 };
 
 /// As the `history` of a log_start_ask, this asks a replica which events had arrived by `began_ms`. The answer's cursor
-/// names all chains, and its date says for which time that holds. An earlier release answers with the date 0.
+/// names all chains, and its date says for which time that holds.
 inline constexpr std::uint64_t log_arrivals_wanted = UINT32_MAX;
 
 /// Asks where a subscription begins. Two measures of its age cover both a slow network and a clock that is ahead.

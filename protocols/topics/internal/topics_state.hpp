@@ -20,7 +20,7 @@ enum class topics_kind : std::uint8_t {
   keepings = 7,
   replicas = 8
 };
-enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, archive = 2, log = 3 };
+enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, retired = 2, log = 3 };
 inline constexpr std::uint8_t topics_version = 1;
 
 /// The kinds of signed statements about topics. A node asks for them in this order, so that it hears of an erasure

@@ -1,7 +1,6 @@
 """Generates histories of a kept topic with real nodes, through the Python package and the shell.
 
-Usage: run.sh HANSE processes.py [--as-0.5] [SEEDS [FIRST]]. The seed decides what is drawn, but not the timing.
-With --as-0.5 it uses no cursors, gaps or retention, so it also runs with the program and the package of that release."""
+Usage: run.sh HANSE processes.py [SEEDS [FIRST]]. The seed decides what is drawn, but not the timing."""
 
 import asyncio
 import collections
@@ -22,7 +21,6 @@ import hanse
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "scripts"))
 from node_process import NodeProcess
 
-AS_0_5 = "--as-0.5" in sys.argv
 ALL = 1_000_000
 STEPS = 10
 PATIENCE_SECONDS = 60
@@ -72,7 +70,7 @@ def clerk_of(topic):
 
         def __init__(self, context):
             self.context, self.store = context, context.store
-            context.subscribe(topic, ALL, **({} if AS_0_5 else {"on_gap": "_missed"}))
+            context.subscribe(topic, ALL, on_gap="_missed")
 
         def news(self, publisher, number):
             self._take(number)
@@ -105,7 +103,7 @@ class PythonReader:
         self.events = self.task = None
 
     async def move_to(self, site):
-        options = {} if AS_0_5 else {"gaps": True}
+        options = {"gaps": True}
         if self.task:
             self.task.cancel()
             await asyncio.wait([self.task])
@@ -132,7 +130,7 @@ class PythonReader:
 
 
 class ShellReader:
-    """Runs `hanse sub` again and again for a few events, with a cursor in a file. Release 0.5 can run it only once."""
+    """Runs `hanse sub` again and again for a few events, with a cursor in a file."""
 
     def __init__(self, story, reading):
         self.story, self.reading, self.site = story, reading, None
@@ -144,8 +142,6 @@ class ShellReader:
         self.site = site
 
     async def follow(self):
-        if AS_0_5:
-            return await self.read()
         while True:
             await self.read("--cursor", self.cursor, "--gaps", "--count", max(3, len(self.story.events) // 4))
             await asyncio.sleep(0.1)
@@ -172,7 +168,6 @@ class Story:
     # The share of the seeds that have each feature.
     FEATURES = {"burst": 0.6, "turns": 0.8, "python_reader": 0.8, "shell_reader": 0.5, "paused_reader": 0.5, "moved_reader": 0.6,
                 "keeper": 0.6, "retention": 0.2, "many_topics": 0.1, "kill": 0.7, "stop": 0.5, "freeze": 0.3, "alone": 0.7}
-    NEWER_THAN_0_5 = {"shell_reader", "moved_reader", "retention"}
 
     def __init__(self, seed, folder):
         self.draw, self.folder = random.Random(seed), folder
@@ -221,17 +216,14 @@ class Story:
         for name in names:
             topic = await lab.topic(name)
             self.topics[name] = topic.identity
-            if AS_0_5:
-                site.ask("topic_keep", topic=topic.identity, wanted=True)
-            else:
-                await topic.keep(**retention)
+            await topic.keep(**retention)
 
     async def calm_down(self):
-        """Starts all nodes, and waits until they know that the topics are kept. Release 0.5 only has to know the topics."""
+        """Starts all nodes, and waits until they know that the topics are kept."""
         async def knows_topics(site):
             process = await site.shell("topic", "list", stdout=asyncio.subprocess.PIPE)
             listed = json.loads((await process.communicate())[0])["topics"]
-            return set(self.topics.values()) <= {topic["topic"] for topic in listed if AS_0_5 or topic["keepers"]}
+            return set(self.topics.values()) <= {topic["topic"] for topic in listed if topic["keepers"]}
 
         for site in self.sites:
             await self.start(site)
@@ -418,8 +410,7 @@ class Story:
         await asyncio.gather(*(site.node.join(ticket) for site in self.sites[1:]))
         await self.keep(self.any_site(), ["news"])
         await self.calm_down()
-        chosen = [name for name, share in self.FEATURES.items() if self.draw.random() < share]
-        chosen = [name for name in chosen if not (AS_0_5 and name in self.NEWER_THAN_0_5)] or ["kill"]
+        chosen = [name for name, share in self.FEATURES.items() if self.draw.random() < share] or ["kill"]
         for _ in range(STEPS):
             await self.publish(self.any_site())
             feature = self.draw.choice(chosen)
@@ -464,7 +455,7 @@ async def run(seed, folder):
 def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that no node stays behind
     logging.getLogger("hanse").setLevel(logging.CRITICAL)  # turns fail on purpose
-    numbers = [int(word) for word in sys.argv[1:] if word != "--as-0.5"]
+    numbers = [int(word) for word in sys.argv[1:]]
     count, first = numbers + [10, 1][len(numbers):]
     has_failed = False
     for seed in range(first, first + count):

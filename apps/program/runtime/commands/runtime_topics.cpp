@@ -35,7 +35,7 @@ json json_of(const topic_report& r, const std::set<identity>& holders) {
   j["listed"] = r.info.standing.is_listed;
   if (const auto& advert = r.info.advert.value; !advert.name.empty() && !holders.contains(advert.topic))
     j.update({{"name", ""}, {"wanted_name", advert.name}});
-  j["archive"] = r.archive ? HANSE_MEMBERS(*r.archive, events, bytes, segments, unsealed, lost) : json(nullptr);
+  j["archive"] = r.archive ? HANSE_MEMBERS(*r.archive, events, bytes, lost) : json(nullptr);
   auto& keepers = j["keepers"] = json::array();
   for (const auto& keeping : r.keepers)
     keepers.push_back({{"node", to_string(keeping.by)},

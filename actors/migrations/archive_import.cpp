@@ -1,5 +1,5 @@
-// Imports the archive of an earlier release, and shows a log as an archive.
-#include "hanse/actors/topics/topic_archives.hpp"
+// Reads the segments of a stored archive one by one, and appends their events to the topic's log.
+#include "hanse/actors/topics/archive_import.hpp"
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
@@ -13,56 +13,6 @@ constexpr std::chrono::milliseconds import_pause{20};
 constexpr std::uint32_t copy_wait_ms = 3000;        ///< for content that another member may have by chance
 constexpr std::uint32_t publisher_wait_ms = 60'000; ///< for a large body that its publisher still has to keep
 constexpr std::size_t uncommitted_import_bytes = 8 << 20;
-constexpr std::size_t shown_bytes_max = 32 << 20; ///< of a log; an older node waits only 2 s for its answer
-constexpr std::size_t shown_segment_bytes = 256 * 1024;
-constexpr std::uint64_t shown_lease_ms = 24 * 3'600'000;
-
-/// The latest events of a log, in the form of an archive.
-struct shown_archive {
-  std::vector<std::pair<bytes, std::uint32_t>> segments; ///< with their numbers of events
-  std::vector<bytes> bodies;
-  archive_loss loss; ///< the events before them, if they do not reach back as far as was asked
-};
-
-expected<shown_archive> show(const internal::topic_log& log, std::uint64_t count, time_ms now) {
-  const auto& topic = log.label().topic;
-  const auto& totals = log.totals();
-  const auto fitting = std::max<std::uint64_t>(shown_bytes_max / (1 + totals.size_bytes / (1 + totals.events)), 1);
-  HANSE_TRY(const auto start, log.cursor_before(std::clamp<std::uint64_t>(count, 1, fitting), UINT64_MAX, now, false));
-  auto at = start.value_or(topic_cursor{topic});
-  shown_archive shown;
-  for (const auto& [chain, seq] : at.marks)
-    if (count > fitting && shown.loss.last.size() < archive_lost_chains_max) shown.loss.last.push_back({chain, seq});
-  archive_segment segment;
-  std::uint32_t events = 0;
-  const auto seal = [&] {
-    if (events != 0) shown.segments.emplace_back(encode_archive_segment(topic, std::exchange(segment, {})), events);
-    events = 0;
-  };
-  for (std::size_t size = 0, segment_size = 0; size < 2 * shown_bytes_max;) {
-    HANSE_TRY(auto page, log.read(at, internal::log_page_bytes_max, internal::any_date_ms));
-    if (page.entries.empty() && page.obstacles.empty()) break;
-    for (const auto& o : page.obstacles)
-      if (o.gap) at.pass(o.range.chain, o.range.last);
-    for (auto& packed : page.entries) {
-      HANSE_TRY(const auto entry, internal::open_entry(topic, std::move(packed)));
-      const auto& wire = entry->parcel->wire;
-      if (events + entry->places.size() > archive_segment_events_max ||
-          segment_size + wire.size() > shown_segment_bytes)
-        seal();
-      segment_size = (events == 0 ? 0 : segment_size) + wire.size() + 16 * entry->places.size();
-      for (const auto place : entry->places)
-        segment.runs.push_back({static_cast<std::uint32_t>(segment.parcels.size()), place, 1});
-      segment.parcels.push_back(wire);
-      events += static_cast<std::uint32_t>(entry->places.size());
-      if (!entry->large.content.empty()) shown.bodies.push_back(to_bytes(entry->large.content.view()));
-      size += entry->size();
-      at.pass(entry->range.chain, entry->range.last);
-    }
-  }
-  seal();
-  return shown;
-}
 
 void warn_of_loss(node_services& services, const identity& topic, const error& why) {
   services.log(log_level::warning, "archive_content_lost",
@@ -71,29 +21,21 @@ void warn_of_loss(node_services& services, const identity& topic, const error& w
 
 } // namespace
 
-// --- importing ---
-
-void topic_shell::archives::restore(const std::vector<record>& records) {
+void topic_shell::archive_import::restore(const std::vector<record>& records) {
   if (!shell_.blocks_) return;
   for (const auto& r : records) {
     const byte_view key{r.key};
     const auto topic = identity::decode_unchecked(key.first(std::min(key.size(), identity::size_bytes)));
     if (!topic) continue;
-    auto& a = own_.try_emplace(*topic, own_archive{topic_archive{*topic}}).first->second;
-    if (auto done = a.rows.restore(key, r.value); !done) shell_.refuse("archive_not_restored", *topic, done.error());
-  }
-  for (auto& [topic, a] : own_) {
-    archive_effects replies;
-    static_cast<void>(a.rows.ask(topic, {UINT32_MAX}, shell_.now(), replies)); // its first asker finds quota
-    for (const auto& reply : replies) {
-      auto told = decode_archive_message(std::get<archive_reply>(reply).body);
-      if (auto* loss = told ? std::get_if<archive_loss>(&*told) : nullptr) a.loss = std::move(*loss);
-      if (auto* segments = told ? std::get_if<archive_answer>(&*told) : nullptr) a.segments = std::move(*segments);
-    }
+    auto& a = own_[*topic];
+    if (const auto done = a.rows.read_row(key, r.value); done)
+      a.keys.push_back(r.key);
+    else
+      shell_.refuse("archive_not_restored", *topic, done.error());
   }
 }
 
-void topic_shell::archives::import(const identity& topic) {
+void topic_shell::archive_import::import(const identity& topic) {
   const auto a = own_.find(topic);
   if (a == own_.end()) return;
   shell_.logs_->touch(topic)->set_import_stage(a->second.is_second_pass ? internal::import_stage::remote
@@ -102,7 +44,7 @@ void topic_shell::archives::import(const identity& topic) {
 }
 
 /// Until the blocks know the domain, they would say that they lack every segment.
-void topic_shell::archives::await_blocks(const identity& topic) {
+void topic_shell::archive_import::await_blocks(const identity& topic) {
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, list_atom_v)
       .then(
           [this, topic](const block_report& report) {
@@ -118,7 +60,7 @@ void topic_shell::archives::await_blocks(const identity& topic) {
 
 /// Calls `then` with the content, or with no bytes if it is missing. The topic waits for the first pass, so that one
 /// searches only this node's blocks. So does the second, once the content of a source has not come within `wait_ms`.
-void topic_shell::archives::load(const identity& topic, wanted_content wanted) {
+void topic_shell::archive_import::load(const identity& topic, wanted_content wanted) {
   const auto domain = shell_.logs_->find(topic)->log().label().domain;
   if (const auto& a = own_.at(topic); !a.is_second_pass || a.silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
   shell_.ask_for_secret(domain, [this, topic, domain, wanted](const expected<unit>&) {
@@ -129,7 +71,7 @@ void topic_shell::archives::load(const identity& topic, wanted_content wanted) {
   });
 }
 
-void topic_shell::archives::load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token) {
+void topic_shell::archive_import::load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token) {
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v, token, wanted.wait_ms)
       .then(
           [this, topic, wanted, token](const content_part& part) {
@@ -142,7 +84,7 @@ void topic_shell::archives::load_more(const identity& topic, const wanted_conten
           [this, topic, wanted](const caf::error& why) { end_load(topic, wanted, to_hanse(why)); });
 }
 
-void topic_shell::archives::end_load(const identity& topic, const wanted_content& wanted, const error& why) {
+void topic_shell::archive_import::end_load(const identity& topic, const wanted_content& wanted, const error& why) {
   if (why.code == errc::cancelled || why.code == errc::table_full || why.code == errc::queue_full) {
     shell_.self_->run_delayed(50 * import_pause, [this, topic] { import_more(topic); });
     return;
@@ -159,8 +101,8 @@ void topic_shell::archives::end_load(const identity& topic, const wanted_content
   import_more(topic);
 }
 
-void topic_shell::archives::read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire) {
-  const auto segment = decode_archive_segment(topic, wire);
+void topic_shell::archive_import::read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire) {
+  const auto segment = internal::decode_archive_segment(topic, wire);
   if (!segment) return;
   std::vector<std::shared_ptr<const event_parcel>> parcels;
   for (const auto& parcel_wire : segment->parcels) {
@@ -185,7 +127,7 @@ void topic_shell::archives::read_segment(const identity& topic, own_archive& arc
 }
 
 /// A large event whose body is missing becomes a hole.
-void topic_shell::archives::import_run(const identity& topic, const imported_run& run, const shared_bytes& body) {
+void topic_shell::archive_import::import_run(const identity& topic, const imported_run& run, const shared_bytes& body) {
   auto& log = *shell_.logs_->touch(topic);
   const auto& [chain, first, last] = run.range;
   const auto entry = shell_.logs_->make_entry(topic, run.range, run.parcel, body);
@@ -196,7 +138,7 @@ void topic_shell::archives::import_run(const identity& topic, const imported_run
 }
 
 /// The archive goes only when all of it is committed to the log. After a crash, the import begins again.
-void topic_shell::archives::import_more(const identity& topic) {
+void topic_shell::archive_import::import_more(const identity& topic) {
   const auto found = own_.find(topic);
   if (found == own_.end()) return;
   auto& a = found->second;
@@ -209,9 +151,10 @@ void topic_shell::archives::import_more(const identity& topic) {
     if (run.body) break;
     import_run(topic, run, {});
   }
-  const bool is_read = a.runs.empty() && a.next == a.segments.entries.size();
+  const auto next = a.rows.segments.upper_bound(a.last_read);
+  const bool is_read = a.runs.empty() && next == a.rows.segments.end();
   if (is_read)
-    for (const auto& [chain, seq] : std::exchange(a.loss.last, {}))
+    for (const auto& [chain, seq] : std::exchange(a.rows.lost_ends, {}))
       log->import(internal::gap_entry({chain, 1, seq}, gap_reason::lost, shell_.now()), shell_.now());
   if (!is_read && log->log().uncommitted_bytes() > uncommitted_import_bytes) {
     shell_.self_->run_delayed(import_pause, [this, topic] { import_more(topic); });
@@ -219,7 +162,7 @@ void topic_shell::archives::import_more(const identity& topic) {
     const bool goes_on = a.lacks_content && !std::exchange(a.is_second_pass, true);
     log->set_import_stage(goes_on ? internal::import_stage::remote : internal::import_stage::none);
     for (const auto token : log->subscribers()) shell_.readable_.insert(token);
-    a.next = 0;
+    a.last_read = 0;
     if (goes_on) return import_more(topic);
     shell_.core_->services->log(
         log_level::info, "archive_imported",
@@ -236,95 +179,28 @@ void topic_shell::archives::import_more(const identity& topic) {
     };
     load(topic, {*run.body, event_content_max, publisher, wait_ms, take});
   } else {
-    const auto take = [this, topic](own_archive& archive, const shared_bytes& wire) {
-      ++archive.next;
+    const auto take = [this, topic, number = next->first](own_archive& archive, const shared_bytes& wire) {
+      archive.last_read = number;
       read_segment(topic, archive, wire);
     };
-    load(topic, {a.segments.entries[a.next].content, archive_segment_max, topic, copy_wait_ms, take});
+    load(topic, {next->second, internal::archive_segment_max, topic, copy_wait_ms, take});
   }
 }
 
-void topic_shell::archives::forget(const identity& topic) {
+void topic_shell::archive_import::forget(const identity& topic) {
   auto archive = own_.extract(topic);
   const auto* advert = shell_.machine().find(topic);
   if (!archive || !advert) return;
-  archive_effects erasures;
-  archive.mapped().rows.forget(erasures);
   std::vector<record> records;
-  for (auto& erasure : erasures)
-    records.push_back({std::string{topic_archive_table}, std::move(std::get<archive_write>(erasure).key), {}});
-  const auto release = [this, domain = advert->value.domain, segments = std::move(archive.mapped().segments.entries)] {
+  for (auto& key : archive.mapped().keys) records.push_back({std::string{topic_archive_table}, std::move(key), {}});
+  const auto release = [this, domain = advert->value.domain, segments = std::move(archive.mapped().rows.segments)] {
     for (const auto& segment : segments) // a segment that stays ends with its lease
-      compat::request(shell_.self_, shell_.blocks_, caf::infinite, remove_atom_v, get_request{domain, segment.content},
+      compat::request(shell_.self_, shell_.blocks_, caf::infinite, remove_atom_v, get_request{domain, segment.second},
                       false)
           .then([](std::uint64_t) {}, [](const caf::error&) {});
   };
   compat::request(shell_.self_, shell_.core_->store, caf::infinite, write_atom_v, std::move(records))
       .then(release, [](const caf::error&) {}); // the store stops the node
-}
-
-// --- for older nodes ---
-
-void topic_shell::archives::tell(const identity& to, const identity& topic, const archive_message& message) {
-  shell_.run([&](auto& out) { shell_.machine().tell_archive(to, topic, encode(message), out); });
-}
-
-void topic_shell::archives::receive(const topic_archive_body& body) {
-  auto message = decode_archive_message(body.body);
-  if (!message) return shell_.refuse("archive_body_refused", body.from, message.error());
-  const auto* ask = std::get_if<archive_ask>(&*message);
-  if (!ask) return archive_told(body.topic, body.from, *message);
-  if (const auto done = answer(body.from, body.topic, ask->count); !done)
-    shell_.refuse("archive_body_refused", body.from, done.error());
-}
-
-/// The last segment travels in the answer. The others, and the large bodies, go into the blocks for a day.
-expected<unit> topic_shell::archives::answer(const identity& to, const identity& topic, std::uint32_t count) {
-  const auto* kept = shell_.logs_->find(topic);
-  if (!kept || kept->log().label().kind != internal::log_kind::whole || !shell_.blocks_) {
-    tell(to, topic, archive_answer{});
-    return ok();
-  }
-  const auto& totals = kept->log().totals();
-  const auto size = std::min<std::uint64_t>(count, totals.events) * (totals.size_bytes / (1 + totals.events));
-  if (answered_.take(to, shell_.now(), 4096 + std::min<std::uint64_t>(size, shown_bytes_max)) != 0)
-    return errc::rate_limited;
-  HANSE_TRY(auto shown, show(kept->log(), count, shell_.now()));
-  const auto reply = std::make_shared<archive_answer>();
-  if (!shown.segments.empty() && shown.segments.back().first.size() <= shown_segment_bytes) {
-    reply->tail = shared_bytes{std::move(shown.segments.back().first)};
-    reply->tail_events = shown.segments.back().second;
-    shown.segments.pop_back();
-  }
-  reply->entries.resize(shown.segments.size());
-  const auto open = std::make_shared<std::size_t>(1);
-  const auto finish = [this, to, topic, reply, open, loss = std::move(shown.loss)] {
-    if (--*open != 0) return;
-    std::erase_if(reply->entries, [](const archive_entry& e) { return e.events == 0; }); // the reader counts the hole
-    if (!loss.last.empty()) tell(to, topic, loss);
-    tell(to, topic, *reply);
-  };
-  const auto put = [&](bytes content, std::function<void(const eris_capability&)> then) {
-    ++*open;
-    std::vector<bytes> data;
-    data.push_back(std::move(content));
-    compat::request(shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
-                    put_request{.domain = kept->log().label().domain, .lease_ms = shown_lease_ms}, std::move(data))
-        .then(
-            [then = std::move(then), finish](const content_kept& stored) {
-              then(stored.content);
-              finish();
-            },
-            [finish](const caf::error&) { finish(); });
-  };
-  for (std::size_t i = 0; i < shown.segments.size(); ++i)
-    put(std::move(shown.segments[i].first),
-        [reply, i, events = shown.segments[i].second](const eris_capability& content) {
-          reply->entries[i] = {events, content};
-        });
-  for (auto& body : shown.bodies) put(std::move(body), [](const eris_capability&) {});
-  finish();
-  return ok();
 }
 
 } // namespace hanse
