@@ -54,8 +54,6 @@ endif()
 
 if(HANSE_BUILD_PROGRAM)
   add_subdirectory(protocols)
-  hanse_add_plugin(rumour_0_7 SOURCES rumour_0_7.cpp) # only to see that it compiles
-  hanse_compile_quickly(rumour_0_7)
 endif()
 
 # With another preset than release, benchmarks are only built to see that they compile.

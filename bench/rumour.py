@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Measures what a simulated rumour costs. Usage: bench/rumour.py HANSE RUMOUR.so [--beside HANSE_0_7 PLUGIN.so]
+"""Measures what a simulated rumour costs. Usage: bench/rumour.py HANSE RUMOUR.so
 
-RUMOUR.so is the example's plug-in, and PLUGIN.so is rumour_0_7.cpp, built against release 0.7.
+RUMOUR.so is the example's plug-in.
 Exit status 1 if a ratio or the memory misses its aim."""
 
 import argparse
@@ -38,26 +38,17 @@ def measure(hanse: Path, plugin: Path, scenario: dict[str, Any], nodes: int) -> 
     return cost
 
 
-def as_in_release_0_7(scenario: dict[str, Any]) -> dict[str, Any]:
-    [group] = scenario["nodes"]
-    return {key: value for key, value in scenario.items() if key != "figures"} | {"nodes": [group | {"engines": group["engines"][1:]}]}
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("hanse", type=Path)
     parser.add_argument("plugin", type=Path)
-    parser.add_argument("--beside", nargs=2, type=Path)
     options = parser.parse_args()
     scenario = json.loads(re.sub("(?m)^//.*", "", EXAMPLE.read_text()))
 
     print("| program | nodes | messages | processor time | memory |\n| --- | --- | --- | --- | --- |")
-    few, many, most = (measure(options.hanse, options.plugin, scenario, nodes) for nodes in (256, 1000, 10_000))
+    _, many, most = (measure(options.hanse, options.plugin, scenario, nodes) for nodes in (256, 1000, 10_000))
     results = [("time for each message, 10,000 to 1,000 nodes", most.seconds / most.messages / (many.seconds / many.messages), 2.0),
                ("GiB for 10,000 nodes", most.gibibytes, 8.0)]
-    if options.beside:
-        before = measure(options.beside[0], options.beside[1], as_in_release_0_7(scenario), 256)
-        results.append(("time for 256 nodes, to that of 0.7", few.seconds / before.seconds, 0.05))
     for name, value, aim in results:
         print(f"{name}: {value:.3g} (at most {aim})")
     return int(any(value > aim for _, value, aim in results))

@@ -90,15 +90,6 @@ if [ -f bank.engine ]; then
   until_says 'deposit;withdrawal;' on a engine get bank entries
 fi
 
-# The formats of pictures, and the keys of answers, that 0.1 had.
-says 'digraph lace' on a domain graph lab --format dot
-on a domain graph lab --out lab.html
-says '<table>' cat lab.html
-says '"octets": 13' on a --json get "$(cat folder.capability)" -o again/
-says '"quota_octets"' on a --json block stat
-says '"byzantine": false' on a --json domain members lab
-says '"octets_in"' on a --json top --once --interval 0.2
-
 # A newcomer joins by the old ticket and gets the old history, events and content.
 joins() { # joins NODE TICKET_OR_FILE
   new_nodes '' "$1"

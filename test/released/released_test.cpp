@@ -306,44 +306,4 @@ TEST_CASE("a configuration of 0.1 keeps its values, and an old key beside its su
   CHECK(app::parse_node_config(config.dump(), "config.json").code() == errc::bad_config);
 }
 
-TEST_CASE("a failure that 0.1 saved has the same schedule today") {
-  const auto file = simulated(R"({
-    "groups": [{"name": "core", "count": 2}, {"name": "edge"}], "domain": {"auth": "none"},
-    "topics": [{"name": "news"}, {"name": "audit"}],
-    "schedule": [
-      {"at_ms": 1, "do": "send", "node": "core0", "to": "edge0", "x": 64, "y": 500, "z": 44, "flag": true},
-      {"at_ms": 2, "do": "loss", "node": "any", "to": "core1", "x": 200, "y": 900},
-      {"at_ms": 3, "do": "clock_jump", "node": "core1", "x": 3599000},
-      {"at_ms": 4, "do": "clock_jump", "node": "core1", "x": 3602000},
-      {"at_ms": 5, "do": "byzantine", "node": "edge0"},
-      {"at_ms": 6, "do": "publish", "node": "core0", "x": 1, "y": 8}]})");
-  REQUIRE_MESSAGE(file, to_string(file ? error{} : file.error()));
-  using kind = sim::action_kind;
-  const std::vector<sim::action> schedule{{1, kind::send, 0, 2, 64, 500, 44, true},
-                                          {2, kind::loss, sim::any_node, 1, 200, 900},
-                                          {3, kind::clock_jump, 1, 0, 1000, 0, 0, true},
-                                          {4, kind::clock_jump, 1, 0, 2000},
-                                          {5, kind::byzantine, 2},
-                                          {6, kind::publish, 0, 0, 1, 8}};
-  CHECK(file->schedule == schedule);
-  CHECK(app::to_json(*file)["domain"]["psk"] == false);
-}
-
-TEST_CASE("the links of a cluster of 0.1 keep their latency, loss and rate") {
-  const auto old = json::parse(R"({"link": {"latency_ms": 20, "jitter_ms": 2, "loss_percent": 0.3},
-    "steps": [{"do": "parallel", "steps": [{"do": "shape_link", "latency_ms": 100, "rate_mbit": 1}]}]})");
-  CHECK(app::upgrade_scenario_keys(old) == json::parse(R"({"links": [{"latency_ms": [18, 22], "loss_permille": 3}],
-    "steps": [{"do": "parallel", "steps": [{"do": "shape_link", "latency_ms": 100, "bytes_per_second": 125000}]}]})"));
-}
-
-TEST_CASE("old keys with wrong values are refused") {
-  for (const auto* text :
-       {R"({"nodes": -1})", R"({"groups": 7, "schedule": 1})", R"({"nodes": 2, "link": []})",
-        R"({"groups": [{"name": 1}], "schedule": [1, {"do": 2, "x": "a", "node": {}}]})",
-        R"({"nodes": 2, "link": {"loss_percent": "x"}})", R"({"nodes": 2, "domain": {"auth": 1}})"}) {
-    CAPTURE(text);
-    CHECK(simulated(text).code() == errc::bad_config);
-  }
-}
-
 } // namespace released_test

@@ -3,8 +3,8 @@
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
+#include "hanse/common/config/migrations/old_config.hpp"
 #include "hanse/common/json/object_reader.hpp"
-#include "hanse/common/json/old_keys.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 #include "hanse/transport/carriers/relay.hpp"
@@ -32,8 +32,7 @@ std::string bracket(const std::string& key, std::size_t index) {
 
 fs::path resolve(const std::string& text, const fs::path& base) {
   if (text.empty()) return {};
-  std::error_code ignored; // Release 0.2 took "~" for a folder of that name, and its data may still be there.
-  const fs::path path = text.starts_with('~') && !fs::exists(base / text, ignored) ? expand_home(text) : text;
+  const fs::path path = is_in_folder_named_tilde(text, base) ? text : expand_home(text);
   return path.is_absolute() ? path : (base / path).lexically_normal();
 }
 

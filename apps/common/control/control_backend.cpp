@@ -1,7 +1,5 @@
 #include "hanse/common/control/control_backend.hpp"
 
-#include "hanse/common/json/old_keys.hpp"
-
 namespace hanse::app {
 
 using nlohmann::json;
@@ -42,15 +40,11 @@ control_result control_backend::answer(const expected<json_document>& document, 
   if (is_program && !found->second.for_programs)
     return error{errc::permission_denied, "\"" + name + "\" is for the node's owner, at its control socket"};
   control_request request{in, file};
-  if (progress)
-    request.progress = [name, progress = std::move(progress)](const json& line) {
-      return progress(with_old_keys(name, line));
-    };
+  if (progress) request.progress = std::move(progress);
   request.input = std::move(input);
   request.is_program = is_program;
   try {
-    HANSE_TRY(auto answer, found->second.answer(request));
-    return with_old_keys(name, std::move(answer));
+    return found->second.answer(request);
   } catch (const std::exception& e) {
     return error{errc::internal, e.what()}; // a bug of the backend must not end the node
   }

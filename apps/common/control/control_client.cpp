@@ -1,8 +1,6 @@
 // See control_client.hpp. The deadline covers connecting, writing and waiting together.
 #include "hanse/common/control/control_client.hpp"
 
-#include "hanse/common/json/body_text.hpp"
-
 #include <cstdlib>
 
 namespace hanse::app {
@@ -15,13 +13,18 @@ std::string environment(const char* name) {
   return value ? value : "";
 }
 
-/// Rewrites a request with the key "msgpack" for a node of version 0.2, which takes bodies only as plain JSON.
-control_result with_json_body(nlohmann::json request) {
-  if (request["msgpack"].is_string()) spell_out_body(request, "body");
-  request.erase("msgpack");
-  if (to_line(request).find(R"({"$)") == std::string::npos) return request;
-  return error{errc::unsupported_version,
-               R"(a node of version 0.2 knows neither --handler nor spellings such as "$bytes"; upgrade the node)"};
+/// This program sends only commands and arguments that it knows, so a node that refuses one of them is older.
+control_result with_age_explained(const nlohmann::json& request, control_result answer) {
+  if (answer.code() != errc::bad_value) return answer;
+  const auto older = [](const std::string& unknown) {
+    return error{errc::unsupported_version,
+                 "the node is older than this program, and does not know \"" + unknown + "\"; restart it"};
+  };
+  const auto lines = '\n' + answer.error().detail;
+  if (lines.starts_with("\nunknown command \"")) return older(request.value("command", ""));
+  for (const auto& [key, value] : request.items())
+    if (lines.find('\n' + key + ": unknown key") != lines.npos) return older(key);
+  return answer;
 }
 
 } // namespace
@@ -69,9 +72,7 @@ control_result control_session::ask(const nlohmann::json& request, std::chrono::
       else
         list = std::move(value);
   }
-  if (result || result.error().detail.find("msgpack: unknown key") == std::string::npos) return result;
-  HANSE_TRY(const auto older, with_json_body(request));
-  return exchange(older, timeout, file, on_progress);
+  return with_age_explained(request, std::move(result));
 }
 
 control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,

@@ -12,7 +12,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::size_t engine_file_size_max = 64 * 1024; ///< bytes without the data; parameters take most of it
-constexpr int encrypted_engine_format = 3;              ///< an earlier release refuses it, and asks for an upgrade
+constexpr int encrypted_engine_format = 3;
 
 json request_about(const json& engine, const char* command) {
   return {{"command", command}, {"engine", engine}};
@@ -56,14 +56,6 @@ control_result with_plain_key(json head, const passphrase_source& passphrase) {
   head["hanse-engine"] = head["has_data"].get<bool>() ? 2 : 1;
   for (const auto* member : {"key", "has_data"}) head.erase(member);
   return head;
-}
-
-/// Sends a request with one more argument, or without it to a node of an earlier release.
-control_result ask_with(const node_asker& node, const json& request, const char* key, const fs::path& path) {
-  auto longer = request;
-  longer[key] = path.string();
-  auto answer = node(longer);
-  return is_unknown_to_node(answer) ? node(request) : answer;
 }
 
 /// Writes the file under a hidden name.
@@ -154,12 +146,8 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
   }
   if (::access(file.parent_path().c_str(), W_OK) != 0) return io_failure(file, errno);
   const auto hidden = temporary_name_beside(file);
-  const auto left =
-      ask_with(node, {{"command", "export_engine"}, {"engine", engine}, {"to", leaving_for_file}}, "temporary", hidden);
-  if (is_unknown_to_node(left) && passphrase)
-    return error{errc::unsupported_version, "this node can only write the key unencrypted; upgrade it"};
-  if (is_unknown_to_node(left))
-    return node({{"command", "export_engine"}, {"engine", engine}, {"file", file.string()}});
+  const auto left = node(
+      {{"command", "export_engine"}, {"engine", engine}, {"to", leaving_for_file}, {"temporary", hidden.string()}});
   if (!left)
     return left.error() != errc::in_doubt && may_have_arrived(left.error()) ? interrupted_export(left.error()) : left;
   const auto& exported = left->at("engine");
@@ -170,7 +158,7 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
       fs::resize_file(hidden, 0, ignored); // the node removes it at its start, and so knows that it was not renamed
       return interrupted_export(named.error());
     }
-    if (!named && !is_unknown_to_node(named))
+    if (!named)
       written = named.error();
     else
       written = ::rename(hidden.c_str(), file.c_str()) == 0 ? sync_tree(file) : io_failure(file, errno);
@@ -192,10 +180,11 @@ control_result import_engine_from(const node_asker& node, const fs::path& file, 
   auto request = request_about(engine, "import_engine");
   if (takes_over) request["take_over"] = true;
   if (has_data(engine)) HANSE_CHECK(send_engine_data(node, request, in));
-  auto answer = ask_with(node, request, "source", file);
+  request["source"] = file.string();
+  auto answer = node(request);
   if (!answer && answer.error() == errc::stale && !has_data(engine)) {
-    request["from_file"] = true; // nodes of release 0.3 do not know this argument
-    if (auto again = ask_with(node, request, "source", file); !is_unknown_to_node(again)) answer = std::move(again);
+    request["from_file"] = true;
+    answer = node(request);
   }
   if (!answer && answer.error() != errc::in_doubt && may_have_arrived(answer.error()))
     return error{errc::in_doubt, "the import was interrupted (" + to_string(answer.error()) +

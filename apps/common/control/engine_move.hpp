@@ -8,9 +8,6 @@ namespace hanse::app {
 /// Sends a request to one node, and returns its answer.
 using node_asker = std::function<control_result(const nlohmann::json& request)>;
 
-/// Whether a node of an earlier release has refused a command or an argument that it does not know.
-bool is_unknown_to_node(const control_result& answer);
-
 /// Whether a request may have taken effect, though it has failed.
 bool may_have_arrived(const error& e);
 

@@ -140,9 +140,6 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
                                        const scenario_variables& variables = {}, std::optional<std::uint64_t> seed = {},
                                        std::uint32_t nodes = 0, const std::string& fidelity = {});
 
-/// Returns the scenario with today's keys in place of those of earlier releases, as upgrade_config_keys does.
-nlohmann::json upgrade_scenario_keys(nlohmann::json scenario);
-
 /// Looks for every key of a scenario, so that object_reader::schema_of learns them.
 void read_every_key(object_reader& in);
 

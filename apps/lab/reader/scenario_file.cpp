@@ -707,7 +707,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   });
   if (!problems.empty()) return problems.to_error();
 
-  const auto document = original.with_root(upgrade_scenario_keys(std::move(root)));
+  const auto document = original.with_root(std::move(root));
   object_reader in{problems, document.root(), ""};
   scenario_file f;
   f.scenario.name = file.stem().string();

@@ -33,11 +33,6 @@ void expect_agreement(world& w, const std::string& event, const std::vector<std:
               "correct replicas agree in \"" + event + '"');
 }
 
-void expect_prefixes(world& w, const std::string& event, const std::vector<std::string>& entry) {
-  expect_none(w, sim::find_fork(events_to_judge(w, event), entry),
-              "the logs of \"" + event + "\" are prefixes of each other");
-}
-
 void expect_progress(world& w, const std::vector<std::string>& replicas, const std::string& event, time_ms within_ms) {
   std::set<std::string> silent;
   for (const auto& node : replicas)

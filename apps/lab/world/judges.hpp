@@ -13,10 +13,6 @@ std::vector<engine_report> correct_events(world& w, const std::string& event);
 void expect_agreement(world& w, const std::string& event, const std::vector<std::string>& by,
                       const std::vector<std::string>& same);
 
-/// Expects that of any two replicas' logs, one is a prefix of the other. Each report of `event` adds an entry to its
-/// replica's log, and `entry` names the fields that make up that entry.
-void expect_prefixes(world& w, const std::string& event, const std::vector<std::string>& entry);
-
 /// Runs the world until each correct node of `replicas` has reported the event anew, which must be within this time.
 void expect_progress(world& w, const std::vector<std::string>& replicas, const std::string& event, time_ms within_ms);
 

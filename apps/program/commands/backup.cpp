@@ -38,9 +38,8 @@ expected<unit> write_backup_piece(const fs::path& folder, std::optional<database
       HANSE_TRY(auto value, from_hex(r.at(2).get<std::string>()));
       records.push_back({r.at(0).get<std::string>(), std::move(key), std::move(value)});
     }
-    if (!db) { // nodes up to 0.6 name no format
-      HANSE_TRY(db,
-                database::open_as(folder / "node.db", piece.value("format", database::first_version_with_checksums)));
+    if (!db) {
+      HANSE_TRY(db, database::open_as(folder / "node.db", piece.at("format").get<int>()));
     }
     return db->write(records);
   }

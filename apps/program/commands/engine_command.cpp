@@ -141,7 +141,7 @@ control_result export_from_here(const command_context& c, const engine_move_opti
   }
   if (!is_asked_remotely(c)) return export_engine_to(node, o.engine, file, passphrase);
   json request{{"command", "export_engine"}, {"engine", o.engine}, {"file", file.string()}};
-  if (passphrase) request["passphrase"] = to_hex(*passphrase); // earlier releases refuse this argument
+  if (passphrase) request["passphrase"] = to_hex(*passphrase);
   return node(request);
 }
 
@@ -155,7 +155,7 @@ control_result import_to_here(const command_context& c, const engine_move_option
   const auto ask_passphrase = [&o] { return get_passphrase({o.passphrase_file, false, export_passphrase_prompt}); };
   if (!is_asked_remotely(c)) return import_engine_from(node, file, o.takes_over, ask_passphrase);
   json request{{"command", "import_engine"}, {"file", file.string()}};
-  if (o.takes_over) request["take_over"] = true; // earlier releases do not know this argument
+  if (o.takes_over) request["take_over"] = true;
   if (auto answer = node(request); answer.code() != errc::wrong_passphrase) return answer;
   HANSE_TRY(const auto passphrase, ask_passphrase());
   request["passphrase"] = to_hex(passphrase);
@@ -186,9 +186,10 @@ bool move_all_engines(command_context& c, const std::string& to) {
   if (!known) return false;
   for (const auto& e : known->at("engines"))
     if (e.value("local", false) && !field(e, "type").empty()) names[field(e, "identity")] = field(e, "name");
-  if (const auto stored = asker_of(c.socket())({{"command", "stored_engines"}})) // release 0.2 has none
-    for (const auto& e : stored->at("engines"))
-      if (e.at("state") == "leaving" || is_kept_for_program(e)) names[field(e, "identity")] = field(e, "name");
+  const auto stored = c.ask("list the engines", {{"command", "stored_engines"}});
+  if (!stored) return false;
+  for (const auto& e : stored->at("engines"))
+    if (e.at("state") == "leaving" || is_kept_for_program(e)) names[field(e, "identity")] = field(e, "name");
   for (const auto& [id, name] : names)
     if (const auto moved = move_from_here(c, id, to); !moved) {
       c.fail("move the engine " + name, moved.error());

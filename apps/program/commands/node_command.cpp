@@ -310,11 +310,10 @@ void node_backup(command_context& c, const backup_options& o) {
     const json result{{"directory", directory.string()}};
     return c.print(result, [&] { print_members(c, result); });
   }
-  const auto let_node_write = [&] {
-    return ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
-  };
-  auto done = split_node_address(c.socket()).second.empty() ? fetch_backup(c.socket(), directory) : let_node_write();
-  if (is_unknown_to_node(done)) done = let_node_write();
+  const bool is_direct = split_node_address(c.socket()).second.empty();
+  const auto done =
+      is_direct ? fetch_backup(c.socket(), directory)
+                : ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
   if (!done) return c.fail_to_ask("make a backup", done.error());
   c.print(*done, [&] { print_members(c, *done); });
 }

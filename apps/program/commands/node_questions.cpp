@@ -118,7 +118,7 @@ void print_counters(command_context& c, const json& answer) {
   text_table table{{"counter", ">value"}};
   const auto flat = answer.flatten();
   for (const auto& [key, value] : flat.items())
-    if (!value.is_null() && !key.starts_with("/octets/")) // null: an empty object; octets: the old name of bytes
+    if (!value.is_null()) // an empty object is flattened to null
       table.add({printable(key.substr(std::min<std::size_t>(1, key.size()))), printable(value.dump())});
   table.print(c.out);
 }

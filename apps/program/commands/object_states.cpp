@@ -106,13 +106,6 @@ std::vector<json> parts_of(const std::vector<state_line>& states) {
   return parts;
 }
 
-/// Tries an argument with a request that changes nothing, because a node of 0.6 refuses newer arguments.
-bool node_takes(command_context& c, json request, const std::string& argument, const json& value) {
-  request[argument] = value;
-  const auto answer = ask_node(c.socket(), request, state_import_timeout);
-  return answer || answer.error().detail.find(argument + ": unknown key") == std::string::npos;
-}
-
 void print_states(command_context& c, const json& answer) {
   c.print(answer, [&] {
     for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
@@ -135,8 +128,7 @@ void list_states_of_backup(command_context& c, const states_options& o) {
 void list_states(command_context& c, const states_options& o) {
   if (!o.backup.empty()) return list_states_of_backup(c, o);
   json request{{"command", "engine_states"}, {"engine", o.engine}, {"prefix", o.prefix}};
-  if (o.with_digests || (::isatty(STDOUT_FILENO) == 1 && node_takes(c, request, "digests", true)))
-    request["digests"] = true;
+  if (o.with_digests || ::isatty(STDOUT_FILENO) == 1) request["digests"] = true;
   if (const auto answer = c.ask("list the states", request, state_page_timeout)) print_states(c, *answer);
 }
 
@@ -168,23 +160,19 @@ void set_states(command_context& c, const set_states_options& o) {
   auto parts = parts_of(*states);
   json request{{"command", "engine_set_states"}, {"engine", o.engine}, {"states", json::array()}};
   if (!c.ask("set the states", request)) return; // it waits for a node that is still starting
-  const bool is_collected = parts.size() > 1 && node_takes(c, request, "more", true);
-  const bool tells_age = node_takes(c, request, "age_ms", 0);
-  if (o.is_forced) request["force"] = true; // a node of 0.6 refuses this argument
-  std::size_t written = 0;
+  const bool is_collected = parts.size() > 1;
+  if (o.is_forced) request["force"] = true;
   auto result = json::object();
   for (auto& part : parts) {
     if (is_collected) request["more"] = &part != &parts.back();
-    if (tells_age) request["age_ms"] = age_of_input(o.file);
+    request["age_ms"] = age_of_input(o.file);
     request["states"] = std::move(part);
-    const auto doing =
-        written == 0 ? std::string{"set the states"} : "set more than the first " + std::to_string(written) + " states";
-    const auto answer = c.ask(doing, request, state_import_timeout);
+    const auto answer = c.ask("set the states", request, state_import_timeout);
     if (!answer) return;
     if (answer->contains("import")) request["import"] = answer->at("import");
-    written += answer->value("written", std::size_t{0});
     result = *answer;
   }
+  const auto written = result.value("written", std::size_t{0});
   result["written"] = written;
   const auto has_digest = [](const state_line& line) { return !line.digest.empty(); };
   warn_after_import(c, result, states->empty() || std::ranges::any_of(*states, has_digest));

@@ -3,7 +3,6 @@
 #include "hanse/common/base/terminal_text.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/control/stop_signals.hpp"
-#include "hanse/common/json/old_keys.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/watch/observer.hpp"
@@ -106,7 +105,7 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
       return c.fail("watch", {code, field(why, "detail")});
     return c.fail("watch", no_node_at(field(all.at(0), "socket")));
   }
-  c.print(with_old_keys("look", view), [&] {
+  c.print(view, [&] {
     const auto width = std::max<std::size_t>(style_of_stdout().width, 100);
     for (const auto& line : draw_top(view, width, 0)) c.out << line.text << '\n';
   });

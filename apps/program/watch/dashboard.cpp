@@ -4,7 +4,6 @@
 
 #include "hanse/common/base/templates.hpp"
 #include "hanse/common/control/http_server.hpp"
-#include "hanse/common/json/old_keys.hpp"
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/program/watch/lace_picture.hpp"
@@ -117,7 +116,7 @@ private:
     const auto path = path_of(req, res);
     if (!path) return;
     if (path->empty()) return serve_page(res);
-    if (*path == "api/now") return answer(res, with_old_keys("look", look()));
+    if (*path == "api/now") return answer(res, look());
     if (*path == "api/traces") return answer(res, newest_traces(nodes_.sockets(), answer_wait, &stopping_));
     if (*path == "api/trace") return trace(req, res);
     if (*path == "api/why") return why(req, res);

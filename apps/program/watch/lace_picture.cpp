@@ -7,7 +7,6 @@
 #include "hanse/common/json/json_members.hpp"
 
 #include <algorithm>
-#include <iomanip>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -124,51 +123,7 @@ path{fill:none;stroke-width:1.5}.own{stroke:var(--own)}.merge{stroke:var(--merge
 .bad circle{fill:var(--bad);stroke:var(--bad);stroke-width:4}.liar circle{fill:var(--bad);fill-opacity:.55}
 )";
 
-std::string lace_as_dot(const json& graph) {
-  std::ostringstream out;
-  out << "digraph lace {\n  rankdir=BT;\n  node [shape=circle, fontsize=10];\n";
-  const auto &creators = graph.at("creators"), &blocks = graph.at("blocks");
-  for (std::size_t c = 0; c < creators.size(); ++c) {
-    out << "  subgraph cluster_" << c << " {\n    label=" << std::quoted(printable(label_of(creators[c]))) << ";\n";
-    for (std::size_t i = 0; i < blocks.size(); ++i) {
-      const auto& b = blocks[i];
-      if (b.at("creator") != c) continue;
-      out << "    b" << i << " [label=" << std::quoted(field(b, "seq"))
-          << ", tooltip=" << std::quoted(printable(field(b, "text")))
-          << (b.value("is_fork", false) ? ", color=red, fontcolor=red" : "") << "];\n";
-    }
-    out << "  }\n";
-  }
-  for (std::size_t i = 0; i < blocks.size(); ++i)
-    for (const auto& p : blocks[i].at("preds")) out << "  b" << i << " -> b" << p.get<std::size_t>() << ";\n";
-  out << "}\n";
-  return std::move(out).str();
-}
-
-std::string lace_as_html(const json& graph) {
-  const auto title = markup_text(field(graph, "name") + " " + field(graph, "domain"));
-  std::ostringstream out;
-  out << "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>" << title << "</title>\n"
-      << "<style>body{background:var(--bg);color:var(--fg);font:14px system-ui}td,th{padding-right:2em;text-align:left}"
-      << "</style>\n<p>" << title << "</p>\n<table><tr><th>member<th>level<th>online<th>identity\n";
-  for (const auto& m : graph.at("members"))
-    out << "<tr><td>" << markup_text(printable(label_of(m))) << "<td>" << field(m, "level") << "<td>"
-        << (m.value("online", false) ? "yes" : "no") << "<td>" << field(m, "identity") << '\n';
-  out << "</table>\n" << draw_lace(graph) << "</html>\n";
-  return std::move(out).str();
-}
-
 } // namespace
-
-std::string draw_lace(const json& graph, const std::string& format) {
-  if (format == "dot") return lace_as_dot(graph);
-  return format == "html" ? lace_as_html(graph) : draw_lace(graph);
-}
-
-std::string lace_format_of(std::string_view file) {
-  if (file.ends_with(".dot")) return "dot";
-  return file.ends_with(".html") ? "html" : "svg";
-}
 
 json json_of(const lace_drawing& drawing, const std::function<std::string(const identity&)>& name_of) {
   auto creators = json::array();

@@ -16,10 +16,4 @@ nlohmann::json json_of(const lace_drawing& drawing, const std::function<std::str
 /// Returns an SVG document with a light and a dark theme.
 std::string draw_lace(const nlohmann::json& graph);
 
-/// `format` is "svg", "html" (a page with the picture and a table of the members) or "dot" (for Graphviz).
-std::string draw_lace(const nlohmann::json& graph, const std::string& format);
-
-/// The format that the name of a file asks for; "svg" unless it ends in ".html" or ".dot".
-std::string lace_format_of(std::string_view file);
-
 } // namespace hanse::app

@@ -66,9 +66,6 @@ control_result query_node(const fs::path& socket, milliseconds wait, const stop_
       request["count"] = watched_engines_max;
     if (request["command"] == "findings") request["timeout_ms"] = left().count() / 4;
     auto answer = session.ask(request, left());
-    if (answer.code() == errc::bad_value && request.erase("count") > 0) answer = session.ask(request, left()); // 0.2
-    if (answer.code() == errc::bad_value && request["command"] == "findings") // before 0.6
-      answer = session.ask({{"command", "doctor"}}, left());
     const auto fatal = !answer && (answer.error() == errc::timed_out || answer.error() == errc::link_closed ||
                                    answer.error() == errc::cancelled || answers.empty());
     if (fatal) return answer.error();

@@ -3,7 +3,6 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
-#include "hanse/common/json/old_keys.hpp"
 #include "hanse/common/json/units.hpp"
 #include "hanse/program/commands/content/content_tree.hpp"
 #include "hanse/program/commands/request_command.hpp"
@@ -144,7 +143,7 @@ void put_directory(command_context& c, const put_options& o, transfer& t) {
   json answer{{"content", *content},       {"bytes", done.bytes},
               {"files", done.files},       {"directories", done.directories},
               {"left_out", done.left_out}, {"replicas_least", done.replicas}};
-  c.print(with_old_keys("content_put", answer), [&] { c.out << *content << std::endl; });
+  c.print(answer, [&] { c.out << *content << std::endl; });
   check_replicas(c, o.replicas, done.replicas, done.refusal);
 }
 
@@ -183,9 +182,8 @@ void get_directory(command_context& c, const get_options& o, transfer& t) {
   auto got = get_tree(t.client, o.content, o.output, t.done);
   t.meter.clear();
   if (!got) return c.fail_to_ask("get the directory", got.error());
-  c.print(
-      with_old_keys("content_get", {{"files", done.files}, {"directories", done.directories}, {"bytes", done.bytes}}),
-      [&] { c.err << done.files << " files, " << done.directories << " directories in " << o.output << '\n'; });
+  c.print({{"files", done.files}, {"directories", done.directories}, {"bytes", done.bytes}},
+          [&] { c.err << done.files << " files, " << done.directories << " directories in " << o.output << '\n'; });
 }
 
 /// Gives a file its name, unless another file has got it meanwhile.

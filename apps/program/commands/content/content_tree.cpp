@@ -371,8 +371,6 @@ expected<std::string> put_tree(const content_client& client, const fs::path& dir
   ::shutdown(ours.get(), SHUT_WR); // if the parts are incomplete, the node removes them before it answers
   const auto answer = asked.get();
   if (!directories && (answer || directories.error() != errc::link_closed)) return directories.error();
-  if (!answer && answer.error().detail.starts_with("parts: unknown key"))
-    return error{errc::unsupported_version, "the node still runs release 0.2; restart it with this program"};
   if (!answer) return answer.error();
   done.directories = *directories;
   done.bytes = answer->at("bytes").get<std::uint64_t>();

@@ -94,7 +94,7 @@ private:
     const auto sent = sending_.get();
     if (sent) return true;
     const auto& why = sent.error();
-    const auto first = sent_.numbers.front(), last = takes_batches_ ? sent_.numbers.back() : first;
+    const auto first = sent_.numbers.front(), last = sent_.numbers.back();
     c_.fail_to_ask("publish", why);
     stop_at(first);
     if (why == errc::in_doubt || why == errc::timed_out || why == errc::link_closed || why == errc::cancelled)
@@ -118,16 +118,11 @@ private:
   expected<unit> send_request() {
     auto request = publish_request(o_);
     auto& bodies = sent_.bodies;
-    const bool is_batch = takes_batches_ && bodies.size() > 1;
-    if (is_batch)
+    if (bodies.size() > 1)
       request["batch"] = bodies;
     else
       request["msgpack"] = bodies.front();
     const auto answer = ask_node(c_.socket(), request, pub_timeout);
-    if (!answer && is_batch && is_unknown_key(answer.error(), "batch")) {
-      takes_batches_ = false;
-      return ok();
-    }
     if (!answer) return answer.error();
     const auto count = static_cast<std::ptrdiff_t>(std::min(answer->value("published", std::size_t{1}), bodies.size()));
     bodies.erase(bodies.begin(), bodies.begin() + count);
@@ -147,8 +142,7 @@ private:
   const publish_options& o_;
   bool has_node_ = false, has_failed_ = false;
   line_batch next_;
-  line_batch sent_;           ///< belongs to `sending_` while that is valid
-  bool takes_batches_ = true; ///< likewise; false: the node is of version 0.5 or older
+  line_batch sent_; ///< belongs to `sending_` while that is valid
   std::future<expected<unit>> sending_;
 };
 

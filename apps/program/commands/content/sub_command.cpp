@@ -13,7 +13,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::uint64_t sub_small_fetch = 256; ///< what a node of version 0.5 allows, and what fits a message of --node
+constexpr std::uint64_t sub_small_fetch = 256; ///< events that fit a message of --node
 constexpr std::uint32_t sub_wait_ms = 1000;    ///< short, because a node that stops waits for its requests
 constexpr std::chrono::seconds sub_timeout{10};
 
@@ -89,17 +89,9 @@ private:
       request["cursor"] = to_string(cursor_);
     else if (began_ms_ != 0)
       request["began_ms"] = began_ms_;
-    auto opened = session.ask(request, sub_timeout);
-    if (!opened && is_unknown_key(opened.error(), "notices")) {
-      if (!o_.cursor_file.empty())
-        return error{errc::unsupported_version, "a node of version 0.5 or older has no cursors; upgrade the node"};
-      has_notices_ = false;
-      request.erase("notices");
-      opened = session.ask(request, sub_timeout);
-    }
-    if (!opened) return opened.error();
-    if (began_ms_ == 0) HANSE_CHECK(begin(*opened));
-    subscription_ = opened->at("subscription").get<std::uint64_t>();
+    HANSE_TRY(const auto opened, session.ask(request, sub_timeout));
+    if (began_ms_ == 0) HANSE_CHECK(begin(opened));
+    subscription_ = opened.at("subscription").get<std::uint64_t>();
     session_.emplace(std::move(session));
     return ok();
   }
@@ -114,7 +106,7 @@ private:
   }
 
   control_result fetch() {
-    const bool is_direct = has_notices_ && split_node_address(c_.socket()).second.empty();
+    const bool is_direct = split_node_address(c_.socket()).second.empty();
     const std::uint64_t most = is_direct ? events_at_once_max : sub_small_fetch;
     const auto ask = [&] {
       return session_->ask({{"command", "topic_events"},
@@ -127,13 +119,11 @@ private:
     auto answer = ask();
     const auto code = answer.code(); // a process that was suspended finds its deadline passed
     const bool has_ended = code == errc::not_found || code == errc::link_closed || code == errc::timed_out;
-    if (answer || !has_ended || !has_notices_ || !subscribe()) return answer;
+    if (answer || !has_ended || !subscribe()) return answer;
     return ask();
   }
 
   expected<unit> print(json& answer) {
-    if (!has_notices_ && answer.value("missed", 0) != 0)
-      c_.err << "hanse: missed " << answer.at("missed") << " events, which came too fast or which no node has kept\n";
     for (auto& item : answer.at("events"))
       HANSE_CHECK(item.contains("start") ? take_start(item) : item.contains("gap") ? take_gap(item) : take_event(item));
     flush();
@@ -166,7 +156,7 @@ private:
   }
 
   expected<unit> take_event(json& e) {
-    if (has_notices_ && e.value("causal", false)) {
+    if (e.value("causal", false)) {
       HANSE_TRY(const bool is_new, pass(text_at(e, "topic"), e, e.at("seq").get<std::uint64_t>()));
       if (!is_new) return ok();
     }
@@ -222,7 +212,6 @@ private:
   std::optional<control_session> session_;
   std::uint64_t subscription_ = 0;
   time_ms began_ms_ = 0;
-  bool has_notices_ = true; ///< false: the node is of version 0.5 or older
   bool has_place_ = false;  ///< the cursor comes from the file or the node, or has passed an event
   topic_cursor cursor_;
   std::map<std::string, topic_cursor> cursors_of_tag_;

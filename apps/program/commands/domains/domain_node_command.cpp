@@ -290,18 +290,15 @@ void add_questions(CLI::App& domain, command_context& context) {
                    c.out << key << std::string(15 - std::strlen(key), ' ') << field(answer, key) << '\n';
                });
   auto out = std::make_shared<std::string>();
-  auto format = std::make_shared<std::string>();
   auto graph = about_domain(domain, context, "graph", "Draw a domain's blocklace", " --out lab.svg", "draw the domain",
-                            [out, format](command_context& c, const json& answer) {
-                              const auto picture = draw_lace(answer, format->empty() ? lace_format_of(*out) : *format);
+                            [out](command_context& c, const json& answer) {
+                              const auto picture = draw_lace(answer);
                               if (out->empty())
                                 c.out << picture;
                               else if (auto written = replace_file(*out, picture, 0644); !written)
                                 c.fail("write " + *out, written.error());
                             });
-  graph->add_option("--out", *out, "The file to write; by default standard output");
-  graph->add_option("--format", *format, "svg, html (a page with the members) or dot; by default as --out ends, or svg")
-      ->check(CLI::IsMember(std::vector<std::string>{"svg", "html", "dot"}));
+  graph->add_option("--out", *out, "The SVG file to write; by default standard output");
   graph.add<std::uint32_t>("--blocks", "blocks", "The newest blocks to draw")
       ->default_str("500")
       ->check(CLI::Range(1, 2000));

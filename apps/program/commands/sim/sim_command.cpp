@@ -116,7 +116,7 @@ expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
-  auto document = upgrade_scenario_keys(original.root());
+  auto document = original.root();
   for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
   if (document.contains("contacts")) document["contacts"] = file.scenario.contacts;
   if (file.scenario.domain) document["domain"]["introducers"] = file.scenario.domain->introducers;

@@ -109,31 +109,21 @@ private:
     auto items = json::array();
     std::size_t size = 0;
     for (const auto& a : answers) {
-      if (auto item = describe_answer(a)) items.push_back(*std::move(item));
+      items.push_back(describe_answer(a));
       size += a.body.size();
-      if (items.empty() || (size <= client_line_bytes && &a != &answers.back())) continue;
+      if (size <= client_line_bytes && &a != &answers.back()) continue;
       program_.progress({{"answers", std::exchange(items, json::array())}});
       size = 0;
     }
   }
 
-  /// Returns none if the call goes again, in the form that an older engine takes.
-  std::optional<json> describe_answer(const answer& a) {
+  json describe_answer(const answer& a) {
     std::unique_lock guard{mutex_};
-    auto asked = asked_.extract(a.token);
-    if (asked && a.fault) {
-      auto& body = asked.mapped().message.body;
-      const bool may_repeat = a.fault->outcome != request_outcome::failed;
-      if (auto older = may_repeat ? body_for_older_engine(body.view(), error_of(*a.fault)) : std::nullopt) {
-        body = shared_bytes{*std::move(older)};
-        core_.posts->add(asked_.insert(std::move(asked)).position->second, nullptr);
-        return std::nullopt;
-      }
-    }
+    const auto asked = asked_.extract(a.token);
     guard.unlock();
     json result = json::object();
     if (a.token != 0) result["id"] = a.token;
-    if (as_msgpack_ && asked && a.from && a.from != asked.mapped().message.destination) result["from"] = a.from;
+    if (as_msgpack_ && asked && a.from && a.from != asked.mapped()) result["from"] = a.from;
     auto fault = a.fault;
     if (const auto body = fault ? ok() : add_checked_body(result, a.body.view(), as_msgpack_); !body)
       fault = {body.code(), body.error().detail, 0, {}, request_outcome::in_doubt};
@@ -183,7 +173,7 @@ private:
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
     auto made = make_post(item, id);
     const bool is_large = made && made->message.body.size() > body_size_max;
-    if (made && !is_large && id != 0) asked_.emplace(id, *made);
+    if (made && !is_large && id != 0) asked_.emplace(id, made->message.destination);
     guard.unlock();
     if (!made)
       add_answer(failed(id, fault_of(made.error())));
@@ -238,7 +228,7 @@ private:
   std::atomic<bool> is_announced_ = false;
   std::vector<post> posts_;                       ///< of the line that is being read
   std::mutex mutex_;                              ///< guards the member below
-  std::unordered_map<std::uint64_t, post> asked_; ///< calls of the program without an answer
+  std::unordered_map<std::uint64_t, identity> asked_; ///< the destinations of the program's open calls
 };
 
 /// A path could lead to any server on this machine, so only a node that listens at one dials one for a program.

@@ -133,14 +133,4 @@ expected<unit> add_body(json& item, const char* key, byte_view body, bool as_msg
   return ok();
 }
 
-std::optional<bytes> body_for_older_engine(byte_view body, const error& refusal) {
-  if (refusal != errc::schema_mismatch || !refusal.detail.starts_with("the body fits no handler of the engine") ||
-      arguments_of(body).size() != body.size())
-    return std::nullopt;
-  const auto plain = decode_json_body(body);
-  auto older = plain ? encode_json_body(*plain) : plain.error();
-  if (!older || std::ranges::equal(*older, body) || !check_body(*older, body_size_max)) return std::nullopt;
-  return *std::move(older);
-}
-
 } // namespace hanse::app

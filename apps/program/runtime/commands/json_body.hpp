@@ -1,5 +1,5 @@
 // The two forms of a body at the node's sockets. "msgpack" is the body itself in hexadecimal, and loses nothing. "body"
-// is plain JSON, for scenarios and clients of version 0.2: identities are their text, other bytes are "0x…",
+// is plain JSON, for scenarios and scripts: identities are their text, other bytes are "0x…",
 // infinity and NaN are spelt with "$float", and any other object becomes a list of pairs.
 #pragma once
 
@@ -20,9 +20,5 @@ const nlohmann::json& read_body_keys(object_reader& in);
 
 /// Adds `body` to `item`, as the member "msgpack" or as plain JSON under `key`. Errors: those of msgpack_reader.
 expected<unit> add_body(nlohmann::json& item, const char* key, byte_view body, bool as_msgpack);
-
-/// An engine on a node of version 0.2 takes no maps, and no "0x…" for bytes. If `refusal` may be for this reason,
-/// returns the body as plain JSON would have made it, for one more attempt.
-std::optional<bytes> body_for_older_engine(byte_view body, const error& refusal);
 
 } // namespace hanse::app

@@ -8,7 +8,7 @@
 
 namespace hanse::app {
 
-/// A page fits into the 2 MiB that Hanse 0.2 reads in one line, so its clients get all lists that they got before.
+/// A page fits into a line of 2 MiB, so that a client needs little memory for one.
 inline constexpr std::size_t list_page_bytes_max = (2 << 20) - 1024;
 
 /// Returns {name: [json_of(item), …]} for the items whose `key_of`, a text that differs for all of them, comes behind

@@ -10,6 +10,7 @@
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
 #include "hanse/program/runtime/hosting/engine_rekeying.hpp"
+#include "hanse/program/runtime/migrations/old_moves.hpp"
 #include "hanse/program/runtime/moves/runtime_moves.hpp"
 #include "hanse/program/runtime/objects/failed_messages.hpp"
 #include "hanse/program/runtime/objects/object_reports.hpp"
@@ -59,8 +60,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   HANSE_CHECK(complete_move(h, e.id));
   forget_replaced_states(h.node(), e.id);
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
-  const auto first_key = h.keys().of_name(e.name); // release 0.3 has left it when the engine moved away
-  if (const auto key = h.keys().load(first_key); key && key->identity() == e.id) HANSE_CHECK(remove_file(first_key));
+  HANSE_CHECK(remove_key_left_by_0_3(h, e));
   return h.records().remove(e.id);
 }
 

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
+#include "hanse/program/runtime/migrations/old_moves.hpp"
 #include "hanse/program/runtime/moves/runtime_moves.hpp"
 #include "hanse/program/runtime/moves/staged_restore.hpp"
 

@@ -11,6 +11,7 @@
 #include "hanse/common/tasks/tasks.hpp"
 #include "hanse/program/runtime/commands/names.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
+#include "hanse/program/runtime/migrations/old_moves.hpp"
 #include "hanse/program/runtime/moves/staged_restore.hpp"
 #include "hanse/program/runtime/objects/remembered_exports.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
@@ -34,7 +35,7 @@ struct exported_engine {
   streamed_rows rows() const { return has_only_keys ? streamed_rows::idempotency_keys : streamed_rows::data; }
 };
 
-/// Release 0.2 reads format 1, so an engine without data can still move to such a node.
+/// Format 2 says that a stream of rows follows.
 json describe_export(const exported_engine& x) {
   auto j = settings_of(x.engine);
   j.update({{"hanse-engine", x.has_data || x.has_only_keys ? 2 : 1},
@@ -67,16 +68,6 @@ expected<exported_engine> parse_export(const std::string& text) try {
   return x;
 } catch (const json::exception& x) { // thrown if a key is missing or has another type
   return error{errc::bad_value, x.what()};
-}
-
-/// The file in which release 0.2 noted that an engine has left: its identity, or the whole exported engine.
-fs::path exported_file_of(engine_host& h, const engine_record& e) {
-  return h.records().directory() / (e.name + ".exported");
-}
-
-bool is_noted_as_exported(engine_host& h, const engine_record& e) {
-  const auto text = read_text_file(exported_file_of(h, e), control_line_max);
-  return text && text->find(to_string(e.id)) != text->npos;
 }
 
 /// Lets the node be its own client, for requests that name a file.
@@ -181,24 +172,15 @@ json answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeat
           {"repeated", is_repeated}};
 }
 
-/// Writes NAME.exported. Its key is encrypted like the node's other keys.
-expected<unit> keep_exported_copy(engine_host& h, const exported_engine& x) {
-  auto copy = describe_export(x);
-  const auto& passphrase = h.keys().passphrase();
-  if (passphrase) {
-    HANSE_TRY(copy, with_encrypted_key(copy, *passphrase));
-  }
-  return replace_file(exported_file_of(h, x.engine), copy.dump(passphrase ? -1 : 2) + '\n', 0600);
-}
-
 /// Stops an engine, and writes it to a file of mode 0600 or into the answer. In the second case, the node keeps it
-/// until `finish_export`. A caller that names no node `to` does not finish, so NAME.exported keeps its copy instead.
+/// until `finish_export`.
 control_result export_engine(guarded_engines& engines, control_backend& own, const node_life& life,
                              control_request& r) {
   const auto name = r.in.required_text("engine"), to = r.in.text("to");
   const auto file = absolute_path(r.in, "file"), temporary = absolute_path(r.in, "temporary");
   if (!temporary.empty() && !fs::path{temporary}.filename().string().starts_with(".hanse-"))
     r.in.problem("temporary", "the node may remove this file, so its name must begin with .hanse-");
+  if (file.empty() && to.empty()) r.in.problem("to", R"(expected either "to" or "file")");
   const auto passphrase = passphrase_of_file(r.in, file);
   HANSE_CHECK(r.check());
   if (!file.empty()) return export_engine_to(own_asker(own, life), name, file, passphrase);
@@ -215,13 +197,6 @@ control_result export_engine(guarded_engines& engines, control_backend& own, con
     x.engine.to = to;
     if (to == leaving_for_file) x.engine.temporary = temporary;
     HANSE_CHECK(h->records().save(x.engine));
-    if (to.empty() && !x.has_data) {
-      x.has_only_keys = false; // such a caller reads no stream
-      HANSE_CHECK(keep_exported_copy(*h, x));
-      x.engine.place = engine_place::gone;
-      HANSE_CHECK(h->records().save(x.engine));
-      HANSE_CHECK(complete_move(*h, x.engine.id));
-    }
     return answer_with_engine(*h, x, false);
   });
 }
@@ -442,7 +417,7 @@ control_result end_arrival(engine_host& h, const engine_record& arriving, bool t
                              {"reason", "it takes calls from the members of " + to_string(callers->domain) +
                                             ", and refuses them all until this node joins that domain"}});
   if (started && takes_over) (*started)["generation"] = generation;
-  if (started && is_noted_as_exported(h, e)) HANSE_CHECK(remove_file(exported_file_of(h, e)));
+  if (started) HANSE_CHECK(remove_export_note(h, e));
   return started;
 }
 
@@ -565,22 +540,15 @@ expected<unit> complete_move(engine_host& h, const identity& engine) {
   auto& e = *found;
   h.imports().erase(engine);
   if (e.place == engine_place::here && e.file.empty() && e.temporary.empty()) return ok(); // no move has begun
-  std::error_code failed;
   if (e.place == engine_place::leaving && !e.temporary.empty()) {
     e.place = place_after_export(e);
     if (e.place != engine_place::leaving) e.to.clear();
   } else if (e.place == engine_place::here && e.temporary.empty() && is_export_of(e.file, e.id, e.version)) {
     // The client removes it if the node may not.
     (void)remove_file(e.file);
-  } else if (!e.temporary.empty() && fs::exists(e.temporary, failed)) { // of release 0.3
-    if (e.place == engine_place::arriving) {
-      e.place = engine_place::here;
-      e.imported = e.version;
-      HANSE_CHECK(h.records().save(e));
-    }
-    HANSE_CHECK(e.place == engine_place::gone ? rename_file(e.temporary, e.file) : remove_file(e.temporary));
+  } else if (!e.temporary.empty()) {
+    HANSE_CHECK(complete_move_of_0_3(h, e));
   }
-  if (failed) return io_failure(e.temporary, failed.value());
   e.file = e.temporary = fs::path{};
   if (e.place == engine_place::arriving) e.place = engine_place::gone;
   HANSE_CHECK(h.records().save(e));
@@ -591,27 +559,13 @@ expected<unit> complete_move(engine_host& h, const identity& engine) {
   return erase_engine_data(h.node(), engine);
 }
 
-expected<unit> adopt_earlier_moves(engine_host& h) {
-  for (auto [id, e] : std::map{h.records().all()}) {
-    if (e.version != 0 || !is_noted_as_exported(h, e)) continue;
-    e.place = engine_place::gone;
-    HANSE_CHECK(h.records().save(e));
-  }
-  std::vector<fs::path> imported;
-  for (const auto& entry : fs::directory_iterator{h.records().directory()})
-    if (entry.path().string().ends_with(".engine.json")) imported.push_back(entry.path());
-  for (const auto& file : imported) {
-    HANSE_TRY(const auto text, read_text_file(file, control_line_max));
-    const auto x = parse_export(text);
-    if (!x) return error{x.code(), file.string() + ": " + x.error().detail};
-    if (auto e = record_for_arrival(h, *x, true)) { // otherwise the engine is here already
-      HANSE_CHECK(begin_arrival(h, *e, x->key));
-      e->place = engine_place::here;
-      HANSE_CHECK(h.records().save(*e));
-    }
-    HANSE_CHECK(remove_file(file));
-  }
-  return ok();
+expected<unit> store_exported_engine(engine_host& h, const std::string& text) {
+  HANSE_TRY(const auto x, parse_export(text));
+  auto e = record_for_arrival(h, x, true);
+  if (!e) return ok(); // the engine is here already
+  HANSE_CHECK(begin_arrival(h, *e, x.key));
+  e->place = engine_place::here;
+  return h.records().save(*e);
 }
 
 } // namespace hanse::app

@@ -18,7 +18,7 @@ void await_fencing(node& host);
 /// Completes or undoes what a move has left of an engine, as its record says. Error: `io_error`.
 expected<unit> complete_move(engine_host& h, const identity& engine);
 
-/// Turns the files in which earlier releases noted their moves into records.
-expected<unit> adopt_earlier_moves(engine_host& h);
+/// Records an exported engine without data as being here, unless this node knows a later copy. Does not start it.
+expected<unit> store_exported_engine(engine_host& h, const std::string& text);
 
 } // namespace hanse::app
