@@ -3,8 +3,8 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -62,7 +62,7 @@ expected<unit> open_data_dir(node_options& options, const node_tuning& tuning) {
   HANSE_CHECK(check_writable(options.data_dir));
   if (options.key) return ok();
   const auto file = std::filesystem::path{options.data_dir} / "node.key";
-  auto key = load_key_file(file);
+  auto key = load_edited_key_file(file);
   if (key.code() == errc::not_found) {
     key = key_pair::generate(*tuning.environment.random);
     if (auto written = write_key_file(file, *key, {}, *tuning.environment.random); !written) key = written.error();

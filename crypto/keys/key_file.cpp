@@ -3,8 +3,6 @@
 #include "hanse/crypto/keys/internal/key_text.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 
-#include <algorithm>
-
 namespace hanse {
 
 expected<unit> write_key_file(const std::filesystem::path& path, const key_pair& key,
@@ -18,12 +16,8 @@ expected<unit> write_key_file(const std::filesystem::path& path, const key_pair&
 }
 
 expected<key_pair> load_key_file(const std::filesystem::path& path, const passphrase_source& passphrase) {
-  HANSE_TRY(auto text, read_private_text(path, key_file_size_max));
-  constexpr std::byte line_end{'\n'};
-  const auto is_blank_line = [&](std::byte before, std::byte next) { return before == line_end && next == line_end; };
-  text.erase(std::unique(text.begin(), text.end(), is_blank_line), text.end());
-  if (!text.empty() && text.front() == line_end) text.erase(text.begin());
-  return internal::parse_key_text(text, passphrase);
+  HANSE_TRY(const auto text, read_private_file(path, key_file_size_max));
+  return internal::parse_key_text(internal::tidy_key_text(text), passphrase);
 }
 
 } // namespace hanse

@@ -1,7 +1,7 @@
 // Private keys on disk: PKCS#8 PEM, encrypted by PBES2 (scrypt, AES-256-CBC) or plain, below a line with the identity.
 // Reads its own files only, not PEM files of other programs. RFC 5958, 7468, 7914, 8018, 8410.
 //
-// Apart from its encoding, blank lines and spaces around lines, the file is exactly this text:
+// Apart from blank lines, spaces around lines and whatever precedes it, the file is exactly this ASCII text:
 //
 //   Hanse-Identity: hk1…
 //   -----BEGIN ENCRYPTED PRIVATE KEY-----      or BEGIN PRIVATE KEY

@@ -3,7 +3,9 @@
 
 #include "hanse/crypto/internal/sodium.hpp"
 #include "hanse/crypto/keys/internal/pkcs8.hpp"
+#include "hanse/crypto/keys/migrations/old_passphrases.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
+#include "hanse/crypto/text.hpp"
 
 namespace hanse::internal {
 
@@ -79,44 +81,11 @@ expected<key_text_parts> take_apart(std::string_view text) {
   return damaged;
 }
 
-/// Encodes UTF-8 as Windows does for a file: UTF-16, little-endian, with a byte order mark.
-secret_bytes as_windows_utf16(byte_view text) {
-  secret_bytes out;
-  const auto add_unit = [&](std::uint32_t code) {
-    out.insert(out.end(), {static_cast<std::byte>(code & 0xff), static_cast<std::byte>(code >> 8 & 0xff)});
-  };
-  add_unit(0xfeff);
-  for (std::size_t i = 0; i < text.size();) {
-    auto code = std::to_integer<std::uint32_t>(text[i++]);
-    auto following = code < 0xc0 ? 0 : code < 0xe0 ? 1 : code < 0xf0 ? 2 : 3;
-    if (following > 0) code &= 0x3fU >> following;
-    for (; following > 0 && i < text.size(); --following)
-      code = code << 6 | (std::to_integer<std::uint32_t>(text[i++]) & 0x3f);
-    if (code >= 0x10000) add_unit(0xd800 | (code - 0x10000) >> 10);
-    add_unit(code < 0x10000 ? code : 0xdc00 | (code & 0x3ff));
-  }
-  return out;
-}
-
-/// Returns the passphrase, and then what releases up to 0.2 read from a file that was saved on Windows with it: they
-/// locked the key with the byte order mark and the carriage return.
-std::vector<secret_bytes> spellings_of(const secret_bytes& passphrase) {
-  std::vector<secret_bytes> all;
-  for (const auto* ending : {"", "\r"}) {
-    auto line = passphrase;
-    append_text(line, ending);
-    auto marked = to_secret("\xef\xbb\xbf");
-    append_text(marked, as_text(line));
-    all.insert(all.end(), {line, marked, as_windows_utf16(line)});
-  }
-  return all;
-}
-
 expected<secret_bytes> decrypt(byte_view der, const passphrase_source& passphrase) {
   HANSE_TRY(const auto fields, decode_encrypted_pkcs8(der));
   if (!passphrase) return error{errc::wrong_passphrase, "the key file is encrypted"};
   HANSE_TRY(const auto phrase, passphrase());
-  for (const auto& spelling : spellings_of(phrase)) {
+  for (const auto& spelling : with_spellings_of_0_2(phrase)) {
     const auto plain = decrypt_pkcs8(fields, spelling);
     if (!plain && plain.code() != errc::wrong_passphrase) return plain.error();
     if (!plain) continue;
@@ -141,6 +110,21 @@ expected<secret_bytes> render_key_text(const key_pair& key, std::optional<byte_v
   random.fill(fields.iv);
   HANSE_CHECK(encrypt_pkcs8(fields, plain, *passphrase));
   return render(id_text, encrypted_label, encode_encrypted_pkcs8(fields));
+}
+
+secret_bytes tidy_key_text(byte_view text) {
+  auto rest = as_text(text);
+  if (const auto begin = rest.find(identity_label); begin != rest.npos) rest.remove_prefix(begin);
+  secret_bytes lines;
+  while (!rest.empty()) {
+    const auto size = std::min(rest.find_first_of("\r\n"), rest.size() - 1) + 1;
+    if (const auto line = trim_spaces(rest.substr(0, size)); !line.empty()) {
+      append_text(lines, line);
+      append_text(lines, "\n");
+    }
+    rest.remove_prefix(size);
+  }
+  return lines;
 }
 
 expected<key_pair> parse_key_text(byte_view text, const passphrase_source& passphrase) {

@@ -3,7 +3,6 @@
 #include "hanse/crypto/keys/private_file.hpp"
 
 #include "hanse/crypto/keys/internal/file_sync.hpp"
-#include "hanse/crypto/text.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -12,6 +11,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 namespace hanse {
@@ -111,7 +111,29 @@ expected<secret_bytes> read_file(int fd, std::size_t size_max) {
   return text;
 }
 
+/// Returns false if the two files still have different access lists.
+bool copy_access_list(const std::filesystem::path& from, int to) {
+  constexpr const char* attribute = "system.posix_acl_access";
+  const auto has_none = [] { return errno == ENODATA || errno == EOPNOTSUPP; };
+  bytes list(std::size_t{64} * 1024); // the most that an attribute can have
+  const auto size = ::getxattr(from.c_str(), attribute, list.data(), list.size());
+  if (size >= 0) return ::fsetxattr(to, attribute, list.data(), static_cast<std::size_t>(size), 0) == 0;
+  return has_none() && (::fremovexattr(to, attribute) == 0 || has_none()); // its folder may have given it a list
+}
+
 } // namespace
+
+expected<unit> take_over_access(int file, const std::filesystem::path& replaced, unsigned mode_max) {
+  struct stat old {};
+  if (::stat(replaced.c_str(), &old) != 0) return error{errc::io_error, system_error(replaced.c_str()).detail};
+  const bool has_same_readers = (mode_max & ~S_IRWXU) != 0 && ::fchown(file, static_cast<uid_t>(-1), old.st_gid) == 0 &&
+                                copy_access_list(replaced, file);
+  // File systems without modes, such as FAT, refuse the call. Their files all have the same readers.
+  if (::fchmod(file, old.st_mode & mode_max & (has_same_readers ? ACCESSPERMS : S_IRWXU)) != 0 && errno != EPERM &&
+      errno != EOPNOTSUPP)
+    return error{errc::io_error, system_error(replaced.c_str()).detail};
+  return ok();
+}
 
 expected<unit> sync_folder(const std::filesystem::path& path) {
   auto folder = path.parent_path();
@@ -129,19 +151,6 @@ expected<secret_bytes> read_private_file(const std::filesystem::path& path, std:
   if (file.get() < 0) return system_error("open");
   HANSE_CHECK(check_file(file.get()));
   return read_file(file.get(), size_max);
-}
-
-expected<secret_bytes> read_private_text(const std::filesystem::path& path, std::size_t size_max) {
-  HANSE_TRY(const auto data, read_private_file(path, size_max));
-  secret_bytes text, lines;
-  HANSE_CHECK(decode_text(as_text(data), path.string(), [&](std::string_view part) { append_text(text, part); }));
-  for (auto rest = as_text(text); !rest.empty();) {
-    const auto size = std::min(rest.find('\n'), rest.size() - 1) + 1;
-    append_text(lines, trim_spaces(rest.substr(0, size)));
-    append_text(lines, "\n");
-    rest.remove_prefix(size);
-  }
-  return lines;
 }
 
 expected<unit> write_private_file(const std::filesystem::path& path, byte_view content, random_source& random) {

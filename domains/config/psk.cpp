@@ -2,6 +2,7 @@
 #include "hanse/domains/config/psk.hpp"
 
 #include "hanse/crypto/keys/private_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -18,7 +18,6 @@ SAVED = {
     "CR": lambda text: text.replace("\n", "\r").encode(),
     "PowerShell": lambda text: ("\ufeff" + text.replace("\n", "\r\n")).encode("utf-16-le"),
     "UTF-16 big-endian": lambda text: ("\ufeff" + text).encode("utf-16-be"),
-    "UTF-16 without a mark": lambda text: text.encode("utf-16-le"),
     "blank lines": lambda text: ("\n \n" + text.replace("\n", "\n\n") + "\n").encode(),
     "no final newline": lambda text: text.rstrip("\n").encode(),
 }
@@ -99,10 +98,24 @@ class TextFiles(Lab):
                 if form != "UTF-16 big-endian":
                     ok("id", "show", key, "--check", env={**os.environ, "HANSE_PASSPHRASE": "pässword 🔑"})
 
+    def test_a_key_that_was_locked_with_bytes_that_are_no_text_opens_by_its_file(self):
+        for content in "secret".encode("utf-16-le"), b"\xff\xfe\x00\xdcrandom":
+            ok("id", "show", write("key", locked_key(content)), "--check", "--passphrase-file", write("file", content))
+            self.assert_refused("file:1: .*save the file as UTF-8", "id", "new", "--out", "new", "--passphrase-file", "file")
+
+    def test_a_long_text_keeps_the_characters_that_span_two_pieces(self):
+        body = "x" + "🚀" * 5000
+        ok("pub", "rockets", "--stdin", input=SAVED["PowerShell"](f'["{body}"]\n["x{body}"]\n'))
+        events = ok("--json", "sub", "rockets", "--history", "2", "--count", "2").splitlines()
+        self.assertEqual([json.loads(event)["body"] for event in events], [[body], ["x" + body]])
+
     def test_what_cannot_be_read_is_refused_with_file_line_and_cause(self):
         text = '{\n"name": "Zoë"\n}\n'
         for content, pattern in [(text.encode("latin-1"), "file:2: .*not UTF-8"),
                                  (text.encode("utf-32"), "file:1: .*UTF-32"),
+                                 (text.encode("utf-16-le"), "file:1: .*UTF-16 without a byte order mark"),
+                                 (text.encode("utf-16-be"), "file:1: .*UTF-16 without a byte order mark"),
+                                 (text.replace("ë", "\ud83d").encode("utf-16", "surrogatepass"), "file:2: .*half a character"),
                                  (text.encode("utf-16")[:-1], "file:3: .*UTF-16"),
                                  (text.replace('"name"', "“name”").encode(), "file:2: .*typographic")]:
             self.assert_refused(pattern, "sim", "run", write("file", content))

@@ -1,6 +1,8 @@
 // See own_system.hpp.
 #include "hanse/actors/engine/sessions/own_system.hpp"
 
+#include "hanse/domains/config/text_decoder.hpp"
+
 #include <fstream>
 
 namespace hanse::internal {
@@ -15,7 +17,7 @@ expected<std::string> read_own_secret(const std::string& path) {
   std::ifstream file{path};
   std::string line;
   if (!std::getline(file, line)) return bad_own_peers("cannot read a secret from the file " + path);
-  if (line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
+  line = std::string{without_byte_order_mark(line)};
   line.erase(line.find_last_not_of(" \t\r") + 1);
   return line;
 }

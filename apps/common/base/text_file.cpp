@@ -7,6 +7,7 @@
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/domains/config/text_decoder.hpp"
 
 #include <algorithm>
 #include <array>

@@ -337,7 +337,6 @@ expected<json> parse_json(std::string_view text, std::size_t depth_max) {
 
 std::string plain_json(std::string_view text) {
   std::string plain{text};
-  if (text.starts_with("\xef\xbb\xbf")) plain.replace(0, 3, 3, ' ');
   auto comma = plain.npos; // that follows an item and may be the last one
   char previous = ',';
   for (std::size_t at = 0; at < plain.size(); ++at) {

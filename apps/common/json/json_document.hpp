@@ -70,7 +70,7 @@ std::string to_line(const nlohmann::json& value, int indent = -1);
 /// Parses JSON, including what to_line() writes. Errors: `too_deep`, `bad_value`.
 expected<nlohmann::json> parse_json(std::string_view text, std::size_t depth_max = json_depth_max);
 
-/// Replaces comments, commas after a last item, and a byte order mark by spaces. Every line keeps its number.
+/// Replaces comments, and commas after a last item, by spaces. Every line keeps its number.
 std::string plain_json(std::string_view text);
 
 /// Whether all texts and keys in `value` are UTF-8.

@@ -3,7 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/config/node_config.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
@@ -34,7 +34,7 @@ expected<std::string> provide_key(const fs::path& file, random_source& random) {
     HANSE_CHECK(write_key_file(file, fresh, std::nullopt, random));
     return to_string(fresh.identity());
   }
-  HANSE_TRY(const auto key, load_key_file(file));
+  HANSE_TRY(const auto key, load_edited_key_file(file));
   return to_string(key.identity());
 }
 

@@ -2,7 +2,7 @@
 
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/json_field.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/cluster.hpp"
 
 namespace hanse::app {
@@ -67,7 +67,7 @@ bool may_be_given(const identity& id, const std::vector<group_engine>& engines, 
   const auto has_key = [&](const group_engine& engine) {
     const auto file = field(engine.settings, "key_file");
     if (!file.starts_with('/')) return false; // it lies in the node's new directory
-    const auto key = load_key_file(file);
+    const auto key = load_edited_key_file(file);
     return !key || key->identity() == id;
   };
   const auto has_tickets = [](const scenario_node& n) { return n.config.contains("peers"); };

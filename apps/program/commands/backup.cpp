@@ -5,7 +5,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/common/json/json_document.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/router.hpp"
 
@@ -116,7 +116,7 @@ private:
 
   /// An encrypted key can only be checked as far as its passphrase is not needed.
   void check_key(const fs::path& file) {
-    const auto key = load_key_file(file);
+    const auto key = load_edited_key_file(file);
     if (!key && key.code() != errc::wrong_passphrase && key.code() != errc::bad_permissions)
       report(file, " is no usable key: " + to_string(key.error()));
   }

@@ -4,8 +4,9 @@
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/domains/config/private_text.hpp"
+#include "hanse/domains/config/text_decoder.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
@@ -38,11 +39,12 @@ expected<secret_bytes> ask_terminal(const passphrase_options& options) {
   return first;
 }
 
-/// A passphrase, and the bytes that releases up to 0.2 took for it.
+/// A passphrase, and the bytes that it was decoded from. Releases up to 0.2 locked keys with those bytes.
 struct given_passphrase {
   secret_bytes text;
   secret_bytes literal;
   std::size_t line = 1; ///< of the text in its file
+  expected<unit> decoded = ok(); ///< after an error, only `literal` is of use
 };
 
 /// Returns the first line of a file that is not blank. Reads no further, because the file may be a pipe.
@@ -72,7 +74,8 @@ expected<given_passphrase> read_passphrase_file(const fs::path& file) {
     const auto n = ::read(fd.get(), &c, 1);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return io_failure(file, errno);
-    if (!has_text) HANSE_CHECK(n == 0 ? decoder.finish() : decoder.add({&c, 1}));
+    if (!has_text) given.decoded = n == 0 ? decoder.finish() : decoder.add({&c, 1});
+    has_text = has_text || !given.decoded;
     if (n == 0) break;
     has_literal = has_literal || c == '\n';
     if (!has_literal) given.literal.push_back(static_cast<std::byte>(c));
@@ -82,7 +85,7 @@ expected<given_passphrase> read_passphrase_file(const fs::path& file) {
 
 /// `HANSE_PASSPHRASE=$(cat FILE)` keeps the byte order mark and the carriage return of a file from Windows.
 given_passphrase from_variable(std::string_view value) {
-  auto text = value.substr(value.starts_with("\xef\xbb\xbf") ? 3 : 0);
+  auto text = without_byte_order_mark(value);
   text = text.substr(0, text.find_last_not_of("\r\n") + 1);
   return {to_secret(text), to_secret(value)};
 }
@@ -105,6 +108,7 @@ expected<secret_bytes> checked_passphrase(const secret_bytes& passphrase) {
 
 expected<secret_bytes> get_passphrase(const passphrase_options& options) {
   HANSE_TRY(const auto given, find_passphrase(options));
+  HANSE_CHECK(given.decoded);
   if (!options.file.empty() && trim_spaces(as_text(given.text)) != as_text(given.text))
     std::cerr << "hanse: " << printable(options.file.string()) << ':' << given.line
               << ": the spaces at the ends of this line are part of the passphrase, so type them, too\n";
@@ -118,13 +122,14 @@ expected<key_pair> load_key(const fs::path& file, const passphrase_options& opti
     if (used) *used = passphrase;
     return checked_passphrase(passphrase);
   };
-  auto key = load_key_file(file, [&]() -> expected<secret_bytes> {
+  auto key = load_edited_key_file(file, [&]() -> expected<secret_bytes> {
     HANSE_TRY(given, find_passphrase(options));
+    HANSE_CHECK(given.decoded);
     return use(given.text);
   });
   for (const auto& other : {given.literal, to_secret(trim_spaces(as_text(given.text)))})
     if (!key && other != given.text)
-      if (auto opened = load_key_file(file, [&] { return use(other); })) return opened;
+      if (auto opened = load_edited_key_file(file, [&] { return use(other); })) return opened;
   if (key) return key;
   const auto& [code, detail] = key.error();
   if (detail.find((options.file.empty() ? file : options.file).string()) != detail.npos) return key;

@@ -3,6 +3,7 @@
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/domains/config/text_decoder.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/protocols/signed/evidence.hpp"
 

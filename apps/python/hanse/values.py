@@ -20,10 +20,7 @@ from .errors import BadType, BadValue, Error
 try:
     import msgpack as msgpack  # type: ignore
 except ImportError:
-    try:
-        from pip._vendor import msgpack  # type: ignore  # for programs that were set up when this package needed no other
-    except ImportError:
-        raise ImportError("hanse needs msgpack: `apt install python3-msgpack` or `pip install msgpack`") from None
+    raise ImportError("hanse needs msgpack: `apt install python3-msgpack` or `pip install msgpack`") from None
 
 DEPTH_MAX = 320  # levels of lists and dicts, with the list of arguments; as in C++
 MESSAGE_BYTES_MAX = 960 << 10

@@ -16,6 +16,9 @@ inline constexpr unsigned key_file_scrypt_log2_n_max = 20;
 expected<secret_bytes> render_key_text(const key_pair& key, std::optional<byte_view> passphrase, unsigned log2_n,
                                        random_source& random);
 
+/// Undoes what editors and mail add: blank lines, spaces around lines, other line ends, and text before the identity.
+secret_bytes tidy_key_text(byte_view text);
+
 /// Errors: those of `load_key_file` about the content.
 expected<key_pair> parse_key_text(byte_view text, const passphrase_source& passphrase);
 

@@ -1,14 +1,14 @@
 #include "hanse/program/runtime/hosting/engine_key_files.hpp"
 
 #include "hanse/common/base/text_file.hpp"
-#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/domains/config/private_text.hpp"
 
 namespace hanse::app {
 
 namespace fs = std::filesystem;
 
 expected<key_pair> engine_key_files::load(const fs::path& file) const {
-  return load_key_file(file, [this]() -> expected<secret_bytes> {
+  return load_edited_key_file(file, [this]() -> expected<secret_bytes> {
     if (passphrase_) return *passphrase_;
     return error{errc::wrong_passphrase, "the engine's key is encrypted, the node's is not"};
   });
