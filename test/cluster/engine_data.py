@@ -241,11 +241,13 @@ class EngineData(Case):
         a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")
         key = a.data / "engines/sums.key"
         shutil.copy(key, self.folder)
-        exported = a.ask("export_engine", engine="sums")["engine"]
+        exported = a.ask("export_engine", engine="sums", to=b.identity)["engine"]
+        a.ask("finish_export", engine=exported)
         shutil.move(self.folder / key.name, key)  # release 0.2 has left it there
         key.with_suffix(".key.moved").unlink()
         earlier = {key: exported[key] for key in ("hanse-engine", "identity", "seed", "name", "type", "parameters", "advert_version")}
         (a.data / f"engines/{exported['identity']}.json").unlink()
+        (a.data / "engines/sums.exported").write_text(json.dumps(earlier))
         (b.data / "engines/sums.engine.json").write_text(json.dumps(earlier))
         for _ in range(2):
             self.restart(a, b)

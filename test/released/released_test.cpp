@@ -129,10 +129,6 @@ map_op checkpoint_of_0_1() {
   return op;
 }
 
-expected<app::scenario_file> simulated(std::string_view text) {
-  return app::parse_scenario(text, "old.json", app::scenario_runner::simulator);
-}
-
 } // namespace
 
 TEST_CASE("the blocks of 0.1 are whole after a kill, a full disk or a power failure at any write of the migration") {

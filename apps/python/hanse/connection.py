@@ -9,6 +9,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import socket
 import threading
 import weakref
@@ -22,6 +23,8 @@ from .values import utf8
 Line = dict[str, Any]
 
 LINE_BYTES_MAX = 16 << 20  # the node refuses longer lines
+# This package sends only commands and arguments that it knows, so a node that refuses one of them is older.
+UNKNOWN_TO_NODE = re.compile(r'\Aunknown command "(\w+)"|^(\w+): unknown key', re.MULTILINE)
 READ_BYTES = 1 << 16
 REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node; others wait here
 RETRY_SECONDS = 0.1  # between attempts to connect
@@ -47,6 +50,9 @@ def error_in(line: Line) -> Error:
     why = line["error"]
     if (why["code"], why["detail"]) == ("cancelled", "the node is stopping"):
         return Error("link_closed", why["detail"])
+    if why["code"] == "bad_value" and "done" in line and (unknown := UNKNOWN_TO_NODE.search(why["detail"])):
+        detail = f'the node is older than this package, and does not know "{unknown[1] or unknown[2]}"; restart it'
+        return with_outcome(Error("unsupported_version", detail), "unhandled")
     return with_outcome(Error(why["code"], why["detail"]), why.get("outcome", "in_doubt"))
 
 
@@ -186,10 +192,7 @@ class Connection:
 
     def _take(self, line: Line) -> None:
         if "channel" not in line:
-            why = error_in(line)
-            if "channel: unknown key" in why.detail:
-                why = Error("unsupported_version", "the node is older than this package; upgrade and restart the node")
-            self.close(why)
+            self.close(error_in(line))
         elif self.failure:
             return
         elif line["done"]:

@@ -254,7 +254,6 @@ class DurableEngine(Engine):
             self._context._unwarned = name
         self._turns: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()  # None ends the thread
         self._open_turn: Turn | None = None
-        self._takes_outcomes = False  # a node of 0.5 does not
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
@@ -294,13 +293,11 @@ class DurableEngine(Engine):
             self._context._own_turn = turn
             turn.holds_failed_objects = self._context._holds_failed_objects
             deadlines.enter(message)
-            if "start" in message:
-                self._takes_outcomes = bool(message.get("takes_outcomes"))
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn:
                 try:
                     commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()}
-                    if "start" in message and self._takes_outcomes and self._handlers.refuses_late_requests:
+                    if "start" in message and self._handlers.refuses_late_requests:
                         commit["refuses_late"] = True
                     if message.get("brings_objects"):
                         commit["object_handlers"] = list(self._handlers.of_objects())
@@ -321,7 +318,7 @@ class DurableEngine(Engine):
             report_failure(BadValue(failure.code, f"the engine's own timer or message {body!r:.200} fits no handler: {failure.detail}"))
 
     def _why_of(self, failure: BaseException) -> Line:
-        return why_of(failure) | ({"outcome": outcome_of_raising(failure)} if self._takes_outcomes else {})
+        return why_of(failure) | {"outcome": outcome_of_raising(failure)}
 
     def _perform(self, message: Line) -> Any:
         if "start" not in message:

@@ -163,9 +163,6 @@ class Engine:
                     session.close()
                     raise
                 return session
-            if "hanse.description" in session.failure.detail and request["protocols"] != self.protocols:
-                request = {**request, "protocols": self.protocols}  # nodes before 0.5 refuse it
-                continue
             if session.failure.code not in passing or self._link.loop.time() >= deadline:
                 raise session.failure
             await asyncio.sleep(RETRY_SECONDS)

@@ -107,7 +107,7 @@ class Remote:
             try:  # a program would not see the name of the handler
                 return await Remote(self._caller, self._engine, DESCRIPTION_PROTOCOL, self._timeout, False)(handler=handler)
             except Error as e:
-                if e.code not in ("unsupported_protocol", "permission_denied"):  # the second from a node before 0.5
+                if e.code != "unsupported_protocol":
                     raise
         try:
             body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
@@ -115,7 +115,7 @@ class Remote:
                 raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
             caller = self._caller()
             route = await caller._routes.to(self, caller)
-            key = self._key_member(caller, route.session)
+            key = self._key_member(caller)
         except Error as e:  # other calls may have ended with the same object
             raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
         timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
@@ -123,7 +123,7 @@ class Remote:
             async with asyncio.timeout(timeout):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
                                                    "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key,
-                                                   **traces.member_for(route.session.announced.result())})
+                                                   **traces.member()})
         except TimeoutError:
             route.is_doubtful = True
             if self._reliable:
@@ -143,15 +143,13 @@ class Remote:
             results = self._interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
-    def _key_member(self, caller: OwnEngine, session: Session) -> Line:
+    def _key_member(self, caller: OwnEngine) -> Line:
         """Returns the idempotency key as a member of a call. Raises `Error` if it would not protect that call."""
         key = self._idempotency_key
         if key is None:
             return {}
         if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
             raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**63 - 1")
-        if not session.announced.result().get("takes_idempotency_keys"):
-            raise Error("unsupported_version", "the node is too old to take an idempotency key from a program; upgrade and restart the node")
         self._key_link = self._key_link or caller._link
         if caller._link is not self._key_link:
             raise WrongLoop("wrong_loop", "an idempotency key holds for one caller, and each event loop and `async with` block of a node "

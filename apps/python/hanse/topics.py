@@ -98,12 +98,7 @@ class Subscription:
         start: Line = {"history": self._history, "began_ms": self._began_ms}
         if self._has_place:
             start = {"cursor": str(self.cursor or self._given_cursor)}
-        try:
-            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._waiting)
-        except Error as e:
-            if "notices: unknown key" in e.detail:
-                raise Error("unsupported_version", "the node is older than this package; upgrade and restart the node") from None
-            raise
+        opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._waiting)
         assert self.link.current
         self._opened = self.link.current, opened["subscription"]
         self._topic = opened["topic"]
@@ -267,7 +262,7 @@ class Topic:
             if not self._domain or is_node_away or abs(time.time() - self._renewed) < RENEW_SECONDS:
                 return
             self._renewed = time.time()
-            with contextlib.suppress(Error):  # an older node forgets no topic, and the caller meets any other cause
+            with contextlib.suppress(Error):  # the caller meets the same cause, and reports it
                 await link.ask("topic_create", domain=self._domain, name=self.name, renews=True)
 
     async def publish(self, *values: Any, handler: str | None = None) -> None:

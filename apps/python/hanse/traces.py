@@ -14,7 +14,7 @@ def enter(message: Line) -> None:
     _parent.set(message.get("traceparent"))
 
 
-def member_for(announcement: Line) -> Line:
-    """Returns what a call needs to join the current trace. The call may go through another node, which may be too old for that."""
+def member() -> Line:
+    """Returns what a call needs to join the current trace."""
     parent = _parent.get()
-    return {"traceparent": parent} if parent and announcement.get("takes_traces") else {}
+    return {"traceparent": parent} if parent else {}

@@ -24,7 +24,7 @@ class Turn:
         self._known: dict[str, bytes] = {}  # what the turn has read or written; empty if the key has no value
         self._known_bytes = 0
         self._end_of_scan: tuple[str, str] | None = None  # a prefix and a start for which the store has no key
-        self._promise: int | None = message.get("promise")  # a node of 0.5 brings none
+        self._promise: int | None = message.get("promise")  # the number of the first promise, which saves a round trip
         self.session = session
         self.message = message
         self.holds_failed_objects = False

@@ -295,16 +295,6 @@ class IdempotencyKeys(NodeTest):
         self.assertRaisesRegex(hanse.Error, "idempotency key", pickle.dumps, once)
         self.assertEqual(await self.refusal_of(asyncio.to_thread(asyncio.run, once.sell(1))), "wrong_loop")
 
-    async def test_a_key_is_refused_at_an_older_node_and_other_calls_go_on(self):
-        take = hanse.session.Session._take
-
-        def take_as_from_an_older_node(session, line):
-            take(session, {member: value for member, value in line.items() if member != "takes_idempotency_keys"})
-
-        with unittest.mock.patch.object(hanse.session.Session, "_take", take_as_from_an_older_node):
-            self.assertEqual(await self.refusal_of(self.node.remote("tickets", idempotency_key=7).sell(1)), "unsupported_version")
-            self.assertEqual(await self.node.remote("tickets").sell(1), 1)
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -247,11 +247,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
   const auto began = steady_now();
-  HANSE_TRY(auto a, wait_for_answer_or_fault(*n.node, life, p, timeout));
-  if (auto older = a.fault ? body_for_older_engine(m.body.view(), error_of(*a.fault)) : std::nullopt) {
-    m.body = shared_bytes{*std::move(older)};
-    HANSE_TRY(a, wait_for_answer_or_fault(*n.node, life, p, timeout));
-  }
+  HANSE_TRY(const auto a, wait_for_answer_or_fault(*n.node, life, std::move(p), timeout));
   if (a.fault && !(reports_failure && outcome_of(*a.fault) == request_outcome::failed)) return error_of(*a.fault);
   result["elapsed_us"] = since_us(began);
   result["id"] = std::to_string(a.id);
