@@ -237,13 +237,8 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
 }
 
 expected<eris_key> node_blocks::secret_of(const put_request& wish) {
-  if (wish.is_private) {
-    eris_key secret{};
-    core_->services->random().fill(secret);
-    return secret;
-  }
   HANSE_TRY(const auto answer, ask<std::vector<bytes>>(*core_, domains_, get_secret_atom_v, wish.domain));
-  return secret_from(answer);
+  return secret_for(wish, *core_, answer);
 }
 
 expected<content_kept> node_blocks::put_parts(const put_request& wish,

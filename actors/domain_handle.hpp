@@ -17,10 +17,15 @@
 
 namespace hanse {
 
+/// By default, content is encrypted with a secret of this node. So the node stores equal content once, and nobody else
+/// can test whether it has put a given file.
 struct put_options {
   std::uint32_t replicas = 0; ///< how many other members must also keep it
   std::uint64_t lease_ms = 0; ///< from now; 0: forever here, and at others for as long as they allow
-  bool is_private = false;    ///< encrypted with a random key, so that not even members can recognise it
+  bool is_private = false;    ///< encrypt it with a random secret, so that it shares no block with any other put
+  /// Encrypt it with the domain's secret, so that equal content of all members shares its blocks. Each member can then
+  /// confirm a guess of the content. This excludes `is_private`.
+  bool is_shared = false;
 };
 
 /// Use it as `domain_handle` or `async_domain`. Cheap to copy. Dropping it leaves the node in the domain. After the
@@ -104,8 +109,7 @@ public:
   /// Fetches up to 16 MiB from this node or other members. Errors: `not_found`, `too_long`, `decryption_failed`.
   result<bytes> get(const eris_capability& content) const;
 
-  /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived. For an actor
-  /// they need a thread, so in the test kit only a `domain_handle` has them. Errors also: `io_error`.
+  /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived, and keeps its permissions. For an actor they need a thread, so in the test kit only a `domain_handle` has them. Errors also: `io_error`.
   result<eris_capability> put_file(std::filesystem::path file, const put_options& options = {}) const;
   result<unit> get_file(const eris_capability& content, std::filesystem::path file) const;
 

@@ -2,6 +2,7 @@
 #include "hanse/actors/blocks/block_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/crypto/encryption/mac.hpp"
 
 #include <algorithm>
 
@@ -23,10 +24,21 @@ error no_such(std::uint64_t token) {
 
 // --- storing ---
 
-expected<eris_key> secret_from(const std::vector<bytes>& answer) {
+expected<eris_key> secret_for(const put_request& wish, const node_core& core, const std::vector<bytes>& of_domain) {
+  if (wish.is_private && wish.is_shared)
+    return error{errc::bad_value, "content is either private or shared; choose one of them"};
   eris_key secret{};
-  if (answer.empty() || answer.front().size() != secret.size()) return errc::internal;
-  std::ranges::copy(answer.front(), secret.begin());
+  if (wish.is_private) {
+    core.services->random().fill(secret);
+  } else if (wish.is_shared) {
+    if (of_domain.empty() || of_domain.front().size() != secret.size()) return errc::internal;
+    std::ranges::copy(of_domain.front(), secret.begin());
+  } else {
+    // The node's key outlasts restarts and restores. Each domain gets another secret, so that a member of two domains
+    // cannot see that the node has put the same file into both.
+    const auto key = core.key->with_seed([](auto seed) { return mac_key::derive("hanse-node-convergence-v1", seed); });
+    secret = mac(key, {wish.domain.wire()});
+  }
   return secret;
 }
 
@@ -116,16 +128,10 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
     };
     answer_spread(*token, false);
   };
-  if (wish.is_private) {
-    eris_key secret;
-    core_->services->random().fill(secret);
-    with_secret(secret);
-    return promise;
-  }
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, wish.domain)
       .then(
-          [with_secret, promise](const std::vector<bytes>& answer) mutable {
-            const auto secret = secret_from(answer);
+          [this, wish, with_secret, promise](const std::vector<bytes>& answer) mutable {
+            const auto secret = secret_for(wish, *core_, answer);
             if (!secret) return promise.deliver(to_caf(secret.error()));
             with_secret(*secret);
           },

@@ -50,8 +50,9 @@ struct block_setup {
   std::uint64_t quota_bytes = 0; ///< for domains without a quota of their own
 };
 
-/// Reads a domain_actor's answer to `get_secret_atom`.
-expected<eris_key> secret_from(const std::vector<bytes>& answer);
+/// Returns the convergence secret of a put. `of_domain` is a domain_actor's answer to `get_secret_atom`.
+/// Error: `bad_value` if the put is both private and shared.
+expected<eris_key> secret_for(const put_request& wish, const node_core& core, const std::vector<bytes>& of_domain);
 
 class block_shell {
 public:

@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <fcntl.h>
 #include <system_error>
 #include <unistd.h>
 
@@ -37,13 +38,19 @@ expected<unit> get_file(node_blocks& blocks, const get_request& request, const s
   std::array<std::byte, 8> suffix{};
   random.fill(suffix);
   const auto temporary = file.parent_path() / (".hanse-" + to_hex(suffix) + ".tmp");
-  const content_stream out{std::fopen(temporary.c_str(), "wbxe"), std::fclose};
-  if (!out) return content_file_error(file);
+  std::error_code ignored;
+  const bool replaces = std::filesystem::exists(file, ignored);
+  const int opened = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, replaces ? 0600 : 0666);
+  if (opened < 0) return content_file_error(file);
+  const content_stream out{::fdopen(opened, "wb"), std::fclose};
+  if (!out) ::close(opened);
   const auto write = [&]() -> expected<unit> {
+    if (!out) return content_file_error(file);
     HANSE_CHECK(blocks.get(request, [&](byte_view part) -> expected<unit> {
       if (std::fwrite(part.data(), 1, part.size(), out.get()) != part.size()) return content_file_error(file);
       return ok();
     }));
+    if (std::filesystem::exists(file, ignored)) HANSE_CHECK(take_over_access(opened, file));
     if (std::fflush(out.get()) != 0 || ::fsync(::fileno(out.get())) != 0 ||
         std::rename(temporary.c_str(), file.c_str()) != 0)
       return content_file_error(file);

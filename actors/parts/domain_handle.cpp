@@ -106,7 +106,7 @@ expected<eris_capability> with_all_replicas(const content_kept& kept, const put_
 }
 
 put_request request_of(const identity& domain, const put_options& options) {
-  return {domain, options.is_private, options.lease_ms, options.replicas};
+  return {domain, options.is_private, options.lease_ms, options.replicas, options.is_shared};
 }
 
 void fetch_whole(const operation& op, const get_request& request, const finish<bytes>& done) {

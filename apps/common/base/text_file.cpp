@@ -118,13 +118,25 @@ expected<std::string> read_text_tail(const fs::path& file, std::size_t bytes) {
   return read_rest(fd.get(), 2 * bytes + 1, file); // it may grow while it is read
 }
 
-expected<unit> write_new_file(const fs::path& file, std::string_view content, unsigned mode) {
-  HANSE_TRY(const auto fd, open_file(file, O_WRONLY | O_CREAT | O_EXCL, mode));
+namespace {
+
+/// If `replaced` is not empty, the new file gets its permissions, as far as `mode` allows them.
+expected<unit> create_file(const fs::path& file, std::string_view content, unsigned mode, const fs::path& replaced) {
+  HANSE_TRY(const auto fd, open_file(file, O_WRONLY | O_CREAT | O_EXCL, replaced.empty() ? mode : mode & 0600));
   auto written = write_all(fd.get(), as_byte_view(content), file);
+  if (written && !replaced.empty())
+    if (const auto taken = take_over_access(fd.get(), replaced, mode); !taken)
+      written = error{taken.code(), file.string() + ": " + taken.error().detail};
   if (written && internal::sync_descriptor(fd.get()) != 0) written = io_failure(file, errno);
   if (written) written = sync_folder(file);
   if (!written) ::unlink(file.c_str());
   return written;
+}
+
+} // namespace
+
+expected<unit> write_new_file(const fs::path& file, std::string_view content, unsigned mode) {
+  return create_file(file, content, mode, {});
 }
 
 fs::path temporary_name_beside(const fs::path& file) {
@@ -142,7 +154,7 @@ expected<unit> replace_file(const fs::path& file, std::string_view content, unsi
   auto target = fs::canonical(file, failed);
   if (failed) target = file;
   const auto temporary = temporary_name_beside(target);
-  if (const auto written = write_new_file(temporary, content, mode); !written)
+  if (const auto written = create_file(temporary, content, mode, failed ? fs::path{} : target); !written)
     return error{written.code(), file.string() + written.error().detail.substr(temporary.string().size())};
   if (::rename(temporary.c_str(), target.c_str()) == 0) return sync_folder(target);
   auto failure = io_failure(file, errno);

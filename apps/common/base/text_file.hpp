@@ -41,7 +41,7 @@ expected<unit> write_new_file(const std::filesystem::path& file, std::string_vie
 std::filesystem::path temporary_name_beside(const std::filesystem::path& file);
 
 /// Creates or replaces a file, by renaming a temporary one. Follows a symbolic link, and writes into a device or a pipe
-/// such as /dev/stdout. Error: `io_error`.
+/// such as /dev/stdout. A replaced file keeps those of its permissions that `mode` allows. Error: `io_error`.
 expected<unit> replace_file(const std::filesystem::path& file, std::string_view content, unsigned mode = 0644);
 
 /// Makes a file, or a directory with all that it contains, durable with its name. Error: `io_error`.

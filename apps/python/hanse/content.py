@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import io
 import os
 import secrets
@@ -17,8 +18,13 @@ from .errors import BadType, Error, FileFailed
 from .values import utf8
 
 PART_BYTES = 1 << 20  # read at once
+ACCESS_LIST = "system.posix_acl_access"
 
 Content = bytes | bytearray | memoryview | IO[bytes] | IO[str]
+
+
+def put_options(domain: str, replicas: int, shared: bool) -> Line:
+    return {"domain": domain, "replicas": replicas} | ({"shared": True} if shared else {})
 
 
 async def put(link: Link, content: Content, options: Line) -> str:
@@ -121,18 +127,49 @@ async def get(link: Link, options: Line) -> bytes:
 
 
 async def get_file(link: Link, path: str | os.PathLike[str], options: Line) -> None:
-    """Replaces the file at `path` only when all of the content is there."""
+    """Replaces the file at `path` only when all of the content is there. The file keeps its permissions."""
     part = Path(path).parent / f".hanse-{secrets.token_hex(8)}.part"
     try:
-        with open(part, "xb") as file:
+        mode = 0o600 if os.path.exists(path) else 0o666
+        with open(part, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
             try:
                 await link.exchange({"command": "content_get", **options}, file.fileno())
+                if os.path.exists(path):
+                    _take_over_access(file.fileno(), path)
                 await asyncio.to_thread(os.fsync, file.fileno())
                 os.replace(part, path)
             finally:
                 part.unlink(missing_ok=True)
     except OSError as e:
         raise _write_failure(e)
+
+
+def _take_over_access(file: int, replaced: str | os.PathLike[str]) -> None:
+    """Gives a file the group, the access list and the mode of the file that it replaces, or else to its owner alone."""
+    old = os.stat(replaced)
+    kept = 0o777
+    try:
+        os.fchown(file, -1, old.st_gid)
+        if _has_access_list(replaced):
+            os.setxattr(file, ACCESS_LIST, os.getxattr(replaced, ACCESS_LIST))
+        elif _has_access_list(file):  # from its folder
+            os.removexattr(file, ACCESS_LIST)
+    except OSError:
+        kept = 0o700
+    try:
+        os.fchmod(file, old.st_mode & kept)
+    except OSError as e:
+        if e.errno not in (errno.EPERM, errno.EOPNOTSUPP):  # file systems without modes, such as FAT, answer so
+            raise
+
+
+def _has_access_list(file: int | str | os.PathLike[str]) -> bool:
+    try:
+        return ACCESS_LIST in os.listxattr(file)
+    except OSError as e:
+        if e.errno != errno.EOPNOTSUPP:
+            raise
+        return False
 
 
 def _write_failure(e: OSError) -> Exception:

@@ -106,9 +106,9 @@ class Domain:
                     known[key] = value
                 yield key, value
 
-    async def put_file(self, path: str | os.PathLike[str], *, replicas: int = 0) -> str:
-        """Stores a file, with copies at `replicas` other members. Returns its capability."""
-        return await content.put_file(self._node._link, path, {"domain": self.identity, "replicas": replicas})
+    async def put_file(self, path: str | os.PathLike[str], *, replicas: int = 0, shared: bool = False) -> str:
+        """Stores a file, with copies at `replicas` other members. Returns its capability. `shared` is as for `Node.put`."""
+        return await content.put_file(self._node._link, path, content.put_options(self.identity, replicas, shared))
 
     async def get_file(self, capability: str, path: str | os.PathLike[str]) -> None:
         """Fetches content from the members, and creates or replaces the file at `path`."""

@@ -195,10 +195,10 @@ class Node:
         finally:
             subscription.close()
 
-    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int = 0) -> str:
+    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int = 0, shared: bool = False) -> str:
         """Stores bytes, or what a file object reads, in a domain, with copies at `replicas` other members. Returns its
-        capability."""
-        return await transfers.put(self._link, content, {"domain": domain, "replicas": replicas})
+        capability. With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it."""
+        return await transfers.put(self._link, content, transfers.put_options(domain, replicas, shared))
 
     async def get(self, capability: str, *, domain: str = "") -> bytes:
         """Fetches content from the members of a domain."""

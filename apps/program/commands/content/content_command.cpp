@@ -26,7 +26,7 @@ constexpr double smoothing = 0.3; // weight of the newest rate; larger means tha
 struct put_options {
   std::string what, domain, lease;
   std::uint32_t replicas = 0;
-  bool is_private = false;
+  bool is_private = false, is_shared = false;
 };
 
 struct get_options {
@@ -159,6 +159,7 @@ void put(command_context& c, const put_options& o) {
   }
   transfer t{c, o.domain};
   t.client.is_private = o.is_private;
+  t.client.is_shared = o.is_shared;
   t.client.lease_ms = lease_ms;
   t.client.replicas = o.replicas;
   std::error_code ignored;
@@ -379,7 +380,8 @@ void add_content_commands(CLI::App& program, command_context& context) {
   p.add_option("--domain", put_to.domain, "The domain to store it in; needed only if the node is in several");
   p.add_option("--replicas", put_to.replicas, "How many other members store it, too")->check(CLI::Range(0, 64));
   p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
-  p.add_flag("--private", put_to.is_private, "Encrypt it so that members cannot recognise content that they know");
+  auto* alone = p.add_flag("--private", put_to.is_private, "Share no block even with this node's other content");
+  p.add_flag("--shared", put_to.is_shared, "Share blocks with equal content of other members, who can then confirm a guess of it")->excludes(alone);
 
   auto [g, get_from] =
       add_command(program, context, "get", "Fetch content by its capability, from several members at once", get,

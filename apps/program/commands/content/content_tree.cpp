@@ -27,6 +27,15 @@ using nlohmann::json;
 constexpr mode_t mode_mask = 0777;
 constexpr std::size_t file_getters_max = 4; // files that are fetched at once; each takes a connection to the node
 
+// A manifest has the modes of its entries, but not its own. So a root with an unusual mode gets one more entry, an empty
+// file with that mode. A new version of the manifest would make such trees unreadable for nodes of 0.9.
+constexpr std::string_view root_mode_name = ".hanse-root-mode";
+constexpr std::uint16_t usual_root_mode = 0755;
+
+bool is_root_mode(const manifest_entry& e) {
+  return e.name == root_mode_name && e.kind == manifest_kind::file && e.size == 0;
+}
+
 error at_path(const fs::path& path, const error& e) {
   return {e.code, path.string() + ": " + (e.detail.empty() ? std::string{to_string(e.code)} : e.detail)};
 }
@@ -50,11 +59,13 @@ json get_request_for(const content_client& client, const std::string& content, s
 }
 
 json put_request_for(const content_client& client) {
-  return {{"command", "content_put"},
+  json request{{"command", "content_put"},
           {"domain", client.domain},
           {"private", client.is_private},
           {"lease_ms", client.lease_ms},
           {"replicas", client.replicas}};
+  if (client.is_shared) request["shared"] = true;
+  return request;
 }
 
 /// Lets several threads update a summary and report progress.
@@ -112,6 +123,10 @@ expected<scanned_directory> scan_tree(const fs::path& directory, std::size_t dep
     const auto path = directory / name;
     struct stat is {};
     if (::lstat(path.c_str(), &is) != 0) return io_failure(path, errno);
+    if (depth == 0 && name == root_mode_name) {
+      if (S_ISREG(is.st_mode) && is.st_size == 0) continue; // `hanse get` of 0.9 has written it
+      return at_path(path, {errc::bad_value, "Hanse needs this name for the mode of the directory; rename it"});
+    }
     if (S_ISDIR(is.st_mode)) {
       HANSE_TRY(auto below, scan_tree(path, depth + 1, cancel, done));
       scanned.below.push_back(std::move(below));
@@ -135,16 +150,28 @@ public:
 
   /// Returns the number of directories.
   expected<std::uint64_t> put(const fs::path& directory, scanned_directory tree) {
+    HANSE_TRY(const auto root_mode, put_root_mode(directory));
     manifest_entry root;
-    HANSE_CHECK(put_directory(directory, tree, root));
+    HANSE_CHECK(put_directory(directory, tree, root, root_mode));
     HANSE_CHECK(check_tree_copies(directory, entries_, listed_));
     HANSE_CHECK(parts_.finish());
     return directories_;
   }
 
 private:
+  /// Returns the entry that records the mode of the root, if it needs one.
+  expected<std::optional<manifest_entry>> put_root_mode(const fs::path& directory) {
+    struct stat is {};
+    if (::stat(directory.c_str(), &is) != 0) return io_failure(directory, errno);
+    manifest_entry e{std::string{root_mode_name}, manifest_kind::file, static_cast<std::uint16_t>(is.st_mode & mode_mask), 0, {}};
+    if (e.mode == usual_root_mode) return std::optional<manifest_entry>{};
+    HANSE_TRY(const auto empty, memory_file({}));
+    HANSE_TRY(e.content, parts_.send(empty.get(), directory, e.size));
+    return std::optional{std::move(e)};
+  }
+
   /// Sets the size and the capability in `entry`.
-  expected<unit> put_directory(const fs::path& directory, scanned_directory& scanned, manifest_entry& entry) {
+  expected<unit> put_directory(const fs::path& directory, scanned_directory& scanned, manifest_entry& entry, const std::optional<manifest_entry>& root_mode = {}) {
     auto below = scanned.below.begin();
     for (auto& e : scanned.manifest.entries) {
       const auto path = directory / e.name;
@@ -152,6 +179,7 @@ private:
       entry.size += e.size;
     }
     const auto count = scanned.manifest.entries.size();
+    if (root_mode) scanned.manifest.entries.push_back(*root_mode);
     const auto encoded = encode(std::move(scanned.manifest));
     if (!encoded) return at_path(directory, encoded.error());
     HANSE_TRY(const auto file, memory_file(*encoded));
@@ -211,17 +239,27 @@ public:
     ::umask(umask_);
   }
 
-  /// Removes what it has written if it fails.
-  expected<unit> get(const std::string& content, const fs::path& path) {
+  /// Removes what it has written if it fails. `is_new` says that the caller has created the directory, with mode 0700.
+  expected<unit> get(const std::string& content, const fs::path& path, bool is_new) {
     HANSE_TRY(const auto all, count(content, path, 0));
     HANSE_CHECK(check_tree_copies(path, all.entries, listed_));
     done_.files_in_all = all.files;
     done_.bytes_in_all = all.bytes;
     HANSE_TRY(const auto root, open_file(path, O_RDONLY | O_DIRECTORY));
     root_ = root.get();
+    struct stat before {};
+    if (::fstat(root_, &before) != 0) return io_failure(path, errno);
+    // A directory that exists is closed before the first file arrives. A new one gets its mode last, because that may
+    // forbid writing.
+    const mode_t too_open = root_mode_ && !is_new ? before.st_mode & ~*root_mode_ & (S_IRWXG | S_IRWXO) : 0;
+    if (too_open != 0 && ::fchmod(root_, before.st_mode & ~too_open) != 0)
+      return at_path(path, {errc::permission_denied, "it is more open than the stored directory, and cannot be closed; name a new directory"});
     auto written = write(content, root_, path, 0);
-    if (!written)
-      for (const auto& name : created_) discard_tree(path / name);
+    const mode_t mode = (root_mode_.value_or(usual_root_mode) & ~umask_) | (before.st_mode & S_ISGID);
+    if (written && is_new && ::fchmod(root_, mode) != 0) written = io_failure(path, errno);
+    if (written) return written;
+    for (const auto& name : created_) discard_tree(path / name);
+    if (too_open != 0) ::fchmod(root_, before.st_mode);
     return written;
   }
 
@@ -230,10 +268,20 @@ private:
     std::uint64_t entries = 0, files = 0, bytes = 0;
   };
 
+  /// Returns the entries that are to be written, and notes the mode of the root.
+  expected<directory_manifest> fetch_entries(const std::string& content, const fs::path& path, std::size_t depth) {
+    HANSE_TRY(auto manifest, fetch_manifest(client_, content, path, depth));
+    if (const auto e = std::ranges::find_if(manifest.entries, is_root_mode); depth == 0 && e != manifest.entries.end()) {
+      root_mode_ = e->mode;
+      manifest.entries.erase(e);
+    }
+    return manifest;
+  }
+
   /// Counts a directory and everything below it, copies included. Fetches each directory once.
   expected<totals> count(const std::string& content, const fs::path& path, std::size_t depth) {
     if (const auto known = totals_.find(content); known != totals_.end()) return known->second;
-    HANSE_TRY(const auto manifest, fetch_manifest(client_, content, path, depth));
+    HANSE_TRY(const auto manifest, fetch_entries(content, path, depth));
     totals all{manifest.entries.size(), 0, 0};
     listed_ += all.entries;
     for (const auto& e : manifest.entries) {
@@ -248,7 +296,7 @@ private:
   }
 
   expected<unit> write(const std::string& content, int directory, const fs::path& path, std::size_t depth) {
-    HANSE_TRY(const auto manifest, fetch_manifest(client_, content, path, depth));
+    HANSE_TRY(const auto manifest, fetch_entries(content, path, depth));
     ++done_.directories;
     std::vector<const manifest_entry*> files;
     for (const auto& e : manifest.entries) {
@@ -319,6 +367,7 @@ private:
   std::map<std::string, totals> totals_; ///< of each directory, by its capability
   std::uint64_t listed_ = 0;             ///< entries in the manifests, without copies
   int root_ = -1;
+  std::optional<mode_t> root_mode_; ///< if the tree records one
   std::mutex mutex_;
   std::vector<std::string> created_; ///< in the root; guarded by the mutex
 };
@@ -381,12 +430,12 @@ expected<std::string> put_tree(const content_client& client, const fs::path& dir
 
 expected<unit> get_tree(const content_client& client, const std::string& content, const fs::path& directory,
                         tree_summary& done) {
-  const bool is_new = ::mkdir(directory.c_str(), 0777) == 0;
+  const bool is_new = ::mkdir(directory.c_str(), 0700) == 0;
   if (!is_new && errno != EEXIST) return io_failure(directory, errno);
   std::error_code ignored;
   if (!is_new && (!fs::is_directory(directory, ignored) || !fs::is_empty(directory, ignored)))
     return error{errc::already_exists, directory.string() + " already exists, and is not an empty directory"};
-  auto got = tree_getter{client, done}.get(content, directory);
+  auto got = tree_getter{client, done}.get(content, directory, is_new);
   if (!got && is_new) ::rmdir(directory.c_str());
   return got;
 }

@@ -16,7 +16,7 @@ inline constexpr std::chrono::seconds transfer_silence{60};
 struct content_client {
   std::filesystem::path socket;
   std::string domain; ///< empty: the node's only domain
-  bool is_private = false;
+  bool is_private = false, is_shared = false; ///< as in put_options
   std::uint64_t lease_ms = 0; ///< 0: this node keeps it for ever
   std::uint32_t replicas = 0;
   progress_watch on_progress = {}; ///< receives progress lines, see docs/reference/control.md
@@ -47,7 +47,7 @@ struct tree_summary {
 expected<std::string> put_tree(const content_client& client, const std::filesystem::path& directory,
                                tree_summary& done);
 
-/// Fetches a tree into `directory`, which must be empty or not exist. Creates nothing outside of it. Errors: those of
+/// Fetches a tree into `directory`, which must be empty or not exist. If it exists, it never gains permissions. Creates nothing outside of it. Errors: those of
 /// content_client::get, `bad_type` (the content is no directory), `already_exists`, `too_deep`, `too_long` (the tree
 /// repeats directories too often), `io_error`. After an error, it removes what it has created.
 expected<unit> get_tree(const content_client& client, const std::string& content,

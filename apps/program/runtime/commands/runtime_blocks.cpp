@@ -117,6 +117,7 @@ control_result content_put(const node_parts& n, const node_life& life, control_r
   constexpr std::uint64_t lease_max_ms = 400ull * 24 * 3600 * 1000; // block_store_config
   put_request wish;
   wish.is_private = r.in.flag("private");
+  wish.is_shared = r.in.flag("shared");
   wish.lease_ms = r.in.number("lease_ms", 0, lease_max_ms, 0);
   wish.replicas = r.in.count("replicas", 0, 64, 0);
   const auto has_parts = r.in.flag("parts");
