@@ -208,7 +208,7 @@ class EngineData(Case):
         a.ask("import_engine", file=str(self.file), passphrase=b"right".hex())
         self.pay(a)
 
-    def test_a_node_with_a_passphrase_warns_of_an_export_without_one(self):
+    def test_an_export_keeps_the_passphrase_of_its_node(self):
         secret = self.folder / "secret"
         secret.write_text("secret")
         secret.chmod(0o600)
@@ -216,8 +216,20 @@ class EngineData(Case):
         subprocess.run([PROGRAM, "id", "new", "--out", key, "--passphrase-file", secret], check=True, stdout=subprocess.DEVNULL)
         a = self.node("a", key_file=str(key), passphrase_file=str(secret))
         a.ask("spawn_engine", name="sums", type="calculator")
-        self.assertIn("--encrypt", self.shell(a, "engine", "export", "sums", "--out", self.file).stderr)
-        self.ok(a, "engine", "import", self.file)
+        b = self.node("b")
+        self.ok(a, "engine", "export", "sums", "--out", self.file)
+        self.assertNotIn("seed", json.loads(self.file.read_text()))
+        self.ok(a, "engine", "import", self.file, "--passphrase-file", secret)
+        a.ask("export_engine", engine="sums", file=str(self.file))
+        with self.assertRaisesRegex(Refusal, "wrong_passphrase"):
+            b.ask("import_engine", file=str(self.file))
+        self.ok(a, "engine", "import", self.file, "--passphrase-file", secret)
+
+        # The command was interrupted after it had written the file.
+        self.file.write_text(json.dumps(a.ask("export_engine", engine="sums", to="file")["encrypted"]))
+        self.ok(a, "engine", "export", "sums", "--out", self.file)
+        self.ok(b, "engine", "import", self.file, "--passphrase-file", secret)
+        self.assertEqual([a.state_of("sums"), b.state_of("sums")], ["", "running"])
 
     def test_an_engine_on_its_way_needs_force_to_run_again(self):
         a, b, c = map(self.node, "abc")

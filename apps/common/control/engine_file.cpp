@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/crypto/keys/internal/key_text.hpp"
 
+#include <algorithm>
 #include <fstream>
 
 namespace hanse::app {
@@ -50,7 +51,7 @@ control_result with_plain_key(json head, const passphrase_source& passphrase) {
   const auto text = head["key"].get<std::string>();
   const auto key = internal::parse_key_text(as_byte_view(text), passphrase);
   if (key.code() == errc::wrong_passphrase && key.error().detail.empty())
-    return error{errc::wrong_passphrase, "the engine was exported with another passphrase"};
+    return error{errc::wrong_passphrase, "the engine was exported with another passphrase: that of its old node, unless the export was given one"};
   if (!key) return key.error();
   head["seed"] = key->with_seed([](auto seed) { return to_hex(seed); });
   head["hanse-engine"] = head["has_data"].get<bool>() ? 2 : 1;
@@ -58,10 +59,19 @@ control_result with_plain_key(json head, const passphrase_source& passphrase) {
   return head;
 }
 
+/// Returns the head of the file for the node's answer `left`. A key that the node has encrypted stays encrypted.
+control_result engine_head_for(const json& left, const std::optional<secret_bytes>& passphrase) {
+  if (passphrase) return with_encrypted_key(left.at("engine"), *passphrase);
+  if (!left.value("has_passphrase", false)) return left.at("engine");
+  if (left.contains("encrypted")) return left.at("encrypted");
+  return error{errc::unsupported_version, "the node is older than this program, and would export the key without its passphrase; restart it, or use --encrypt"};
+}
+
 /// Writes the file under a hidden name.
-expected<unit> write_engine_file(const node_asker& node, const json& engine, const fs::path& hidden,
+expected<unit> write_engine_file(const node_asker& node, const json& left, const fs::path& hidden,
                                  const fs::path& file, const std::optional<secret_bytes>& passphrase) {
-  HANSE_TRY(const auto stored, passphrase ? with_encrypted_key(engine, *passphrase) : control_result{engine});
+  const auto& engine = left.at("engine");
+  HANSE_TRY(const auto stored, engine_head_for(left, passphrase));
   const auto head = stored.dump(has_data(stored) ? -1 : 2) + '\n';
   if (head.size() > engine_file_size_max)
     return error{errc::too_long, "the engine's parameters do not fit a file; use `hanse engine move`"};
@@ -79,13 +89,24 @@ expected<unit> write_engine_file(const node_asker& node, const json& engine, con
   return ok();
 }
 
+/// Returns the engine in the head of a file from the node that it is leaving, which alone knows the passphrase.
+control_result engine_that_leaves_as(const node_asker& node, json head) {
+  HANSE_TRY(const auto stored, node({{"command", "stored_engines"}}));
+  const auto is_leaving = [&](const json& e) { return e.at("identity") == head["identity"] && e.at("state") == "leaving"; };
+  if (std::ranges::none_of(stored.at("engines"), is_leaving)) return errc::not_found;
+  HANSE_TRY(auto left, node({{"command", "export_engine"}, {"engine", head["identity"]}, {"to", leaving_for_file}}));
+  if (!left.value("has_passphrase", false) || left["engine"]["advert_version"] != head["advert_version"]) return errc::not_found;
+  return std::move(left["engine"]);
+}
+
 /// Returns the engine in a file if the node is still waiting to hear that this export has succeeded.
 control_result unfinished_export(const node_asker& node, const std::string& engine, const fs::path& file,
                                  const std::optional<secret_bytes>& passphrase) {
   std::ifstream in{file, std::ios::binary};
   HANSE_TRY(auto head, read_engine_head(file, in));
   if (head["name"] != engine && head["identity"] != engine) return errc::not_found;
-  if (has_encrypted_key(head) != passphrase.has_value()) return errc::not_found;
+  if (has_encrypted_key(head) && !passphrase) return engine_that_leaves_as(node, std::move(head));
+  if (!has_encrypted_key(head) && passphrase) return errc::not_found;
   HANSE_TRY(auto exported, with_plain_key(std::move(head), [&passphrase] { return *passphrase; }));
   HANSE_CHECK(node(request_about(exported, "export_data")));
   return exported;
@@ -151,7 +172,7 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
   if (!left)
     return left.error() != errc::in_doubt && may_have_arrived(left.error()) ? interrupted_export(left.error()) : left;
   const auto& exported = left->at("engine");
-  auto written = write_engine_file(node, exported, hidden, file, passphrase);
+  auto written = write_engine_file(node, *left, hidden, file, passphrase);
   if (written) {
     const auto named = node({{"command", "name_export"}, {"engine", exported}, {"file", file.string()}});
     if (!named && may_have_arrived(named.error())) {
@@ -163,11 +184,7 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
     else
       written = ::rename(hidden.c_str(), file.c_str()) == 0 ? sync_tree(file) : io_failure(file, errno);
   }
-  if (written) {
-    auto answer = finish_export_to(node, exported, file);
-    if (answer && !passphrase && left->value("has_passphrase", false)) (*answer)["exposes_key"] = true;
-    return answer;
-  }
+  if (written) return finish_export_to(node, exported, file);
   if (!fs::remove(hidden, ignored) && fs::exists(file, ignored)) return interrupted_export(written.error());
   return node(request_about(exported, "import_engine")) ? written.error() : interrupted_export(written.error());
 }

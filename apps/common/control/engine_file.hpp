@@ -22,9 +22,9 @@ bool is_export_of(const std::filesystem::path& file, const identity& engine, std
 /// Returns an exported engine as a file has it. Error: `bad_value` (the passphrase is empty or too long).
 control_result with_encrypted_key(nlohmann::json engine, byte_view passphrase);
 
-/// Stops `engine` and writes it to a new file of mode 0600. Returns its `identity`, `name` and `file`, and
-/// `exposes_key` if the node has encrypted the key and the file has not. After an error, the engine runs again. If the
-/// node could not be asked, the error is `in_doubt`, and the caller should try again.
+/// Stops `engine` and writes it to a new file of mode 0600. Its key is encrypted with `passphrase`, or else with the
+/// node's passphrase if that has one. Returns its `identity`, `name` and `file`. After an error, the engine runs again.
+/// If the node could not be asked, the error is `in_doubt`, and the caller should try again.
 control_result export_engine_to(const node_asker& node, const std::string& engine, const std::filesystem::path& file,
                                 const std::optional<secret_bytes>& passphrase = {});
 

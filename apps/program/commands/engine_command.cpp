@@ -24,7 +24,7 @@ void print_engine_name(command_context& c, const json& answer) {
   c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
   if (!answer.value("removed", true))
     c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
-  if (answer.value("exposes_key", false))
+  if (answer.value("exposes_key", false)) // from a node of 0.9 that has written the file itself
     c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
              "key, or import it here and export it with --encrypt\n";
   if (answer.value("may_share_keys", false))

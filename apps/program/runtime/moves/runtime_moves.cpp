@@ -162,14 +162,19 @@ control_result stop_for_export(engine_host& h, const std::string& name,
   return answer;
 }
 
-json answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
-  return {{"name", x.engine.name},
+control_result answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
+  const auto& passphrase = h.keys().passphrase();
+  json answer{{"name", x.engine.name},
           {"identity", x.engine.id},
           {"file", ""},
           {"engine", describe_export(x)},
           {"kept", x.engine.place == engine_place::leaving},
-          {"has_passphrase", h.keys().passphrase().has_value()},
+          {"has_passphrase", passphrase.has_value()},
           {"repeated", is_repeated}};
+  if (passphrase && x.engine.to == leaving_for_file) {
+    HANSE_TRY(answer["encrypted"], with_encrypted_key(answer.at("engine"), *passphrase));
+  }
+  return answer;
 }
 
 /// Stops an engine, and writes it to a file of mode 0600 or into the answer. In the second case, the node keeps it
