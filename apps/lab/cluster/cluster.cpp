@@ -57,6 +57,12 @@ expected<unit> run_in_parallel(std::size_t count, std::size_t at_once,
   return first;
 }
 
+void name_folder_of_sender(json& engine, const fs::path& run_directory) {
+  if (!engine.is_object() || engine.value("type", json{}) != "file_sender") return;
+  auto& parameters = engine["parameters"];
+  if (parameters.empty()) parameters = {{"dir", fs::absolute(run_directory / sent_files_folder).string()}};
+}
+
 endpoint endpoint::parse(const std::string& text) {
   const auto slash = text.find('/');
   return {text.substr(0, slash), slash == text.npos ? "" : text.substr(slash + 1)};
@@ -124,6 +130,8 @@ expected<unit> cluster::prepare(step_scope& scope) {
   node_configs configs;
   for (auto& n : nodes_) { // only the start of a program reads a configuration again
     HANSE_TRY(configs[n.name], fill(n.programs.empty() ? std::exchange(n.config, {}) : n.config, scope));
+    if (auto& config = configs[n.name]; config.contains("engines"))
+      for (auto& engine : config["engines"]) name_folder_of_sender(engine, options_.directory);
   }
   return platform().prepare(std::move(configs), scope);
 }

@@ -217,4 +217,8 @@ private:
   named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
 };
 
+/// Lets an engine, as a configuration or a request describes it, send the files of the step `send_file`. Changes only
+/// a file_sender that names no folder of its own.
+void name_folder_of_sender(nlohmann::json& engine, const std::filesystem::path& run_directory);
+
 } // namespace hanse::app

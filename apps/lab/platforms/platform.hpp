@@ -12,6 +12,9 @@
 
 namespace hanse::app {
 
+/// The folder of a run from which its file_sender engines send.
+inline constexpr const char* sent_files_folder = "_sent";
+
 /// Paths from one node to another, by their names.
 using node_paths = std::set<std::pair<std::string, std::string>>;
 

@@ -15,6 +15,7 @@
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/transport/pool/address.hpp"
+#include "hanse/lab/platforms/platform.hpp"
 
 #include <csignal>
 #include <cstdlib>
@@ -456,9 +457,9 @@ expected<unit> remote_hosts::check() {
 }
 
 expected<fs::path> remote_hosts::send(const fs::path& file, const std::string& node, const wait_limit& limit) const {
-  const auto there = directory_ / ("_sent" + std::to_string(++copies_)) / file.filename();
+  const auto there = directory_ / sent_files_folder / std::to_string(++copies_) / file.filename();
   HANSE_TRY(const auto opened, open_file(file));
-  HANSE_CHECK(run(host_of(node), R"(umask 077; mkdir "$1" && cat >"$2")", {there.parent_path(), there}, opened.get(),
+  HANSE_CHECK(run(host_of(node), R"(umask 077; mkdir -p "$1" && cat >"$2")", {there.parent_path(), there}, opened.get(),
                   -1, limit));
   return fs::path{translated_text(host_of(node), there)};
 }

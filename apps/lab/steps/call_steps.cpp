@@ -38,6 +38,19 @@ expected<std::string> generate_sample_file(const std::filesystem::path& director
   return file.string();
 }
 
+/// Copies a file into the folder from which the engines of a run may send, once for all steps. Returns the copy.
+expected<std::filesystem::path> offer_file(const std::filesystem::path& file, const std::string& hash, const std::filesystem::path& directory) {
+  const auto copy = directory / sent_files_folder / hash / file.filename();
+  HANSE_CHECK(make_private_directory(directory / sent_files_folder));
+  HANSE_CHECK(make_private_directory(copy.parent_path()));
+  std::error_code failed;
+  if (std::filesystem::exists(copy, failed)) return copy;
+  const auto part = temporary_name_beside(copy); // another step may be sending the same file
+  if (std::filesystem::copy_file(file, part, failed)) std::filesystem::rename(part, copy, failed);
+  if (failed) return io_failure(copy, failed.value());
+  return copy;
+}
+
 /// Sends a file from a file_sender engine to a file_receiver engine and compares the hashes.
 step_action send_file(step_reader& r) {
   const auto from = r.engine("from"), to = r.engine("to");
@@ -49,7 +62,8 @@ step_action send_file(step_reader& r) {
     const auto hash = to_hex(original.hash.view());
     HANSE_TRY(const auto sender, w.nodes.identity_of(from, w.scope));
     HANSE_TRY(const auto receiver, w.nodes.identity_of(to, w.scope));
-    HANSE_TRY(const auto there, w.nodes.platform().send_file(file, from.node, w.scope));
+    HANSE_TRY(const auto offered, offer_file(file, hash, w.nodes.directory()));
+    HANSE_TRY(const auto there, w.nodes.platform().send_file(offered, from.node, w.scope));
     const auto order = json::array({"send_file", there.string(), receiver});
     HANSE_TRY(const auto sent, app::call(w, {from.node, ""}, sender, "file_sender/1.0", order));
     if (sent.at(0) != hash)

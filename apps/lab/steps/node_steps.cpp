@@ -150,6 +150,7 @@ step_action spawn_engine(step_reader& r) {
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto filled, w.nodes.fill(parameters, w.scope));
     json request{{"command", "spawn_engine"}, {"name", name}, {"type", type}, {"parameters", filled}};
+    name_folder_of_sender(request, w.nodes.directory());
     if (!serves.empty()) request["serves"] = serves;
     if (!callers.empty()) request["callers"] = callers;
     for (const auto& node : nodes) {

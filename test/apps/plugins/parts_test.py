@@ -54,7 +54,7 @@ class Transports(Nodes):
         receiver = {"name": "in", "type": "file_receiver", "parameters": {"dir": str(self.work / "arrived")}}
         far = self.node("far", plugins=[WEBSOCKET], listen=[f"ws://127.0.0.1:{port}"], advertise=[f"ws://127.0.0.1:{front}"],
                         engines=[{"name": "e", "type": "echo"}, receiver])
-        self.node("near", plugins=[WEBSOCKET], listen=[], engines=[{"name": "out", "type": "file_sender"}])
+        self.node("near", plugins=[WEBSOCKET], listen=[], engines=[{"name": "out", "type": "file_sender", "parameters": {"dir": str(self.work)}}])
         self.introduce("near", far)
         self.until(lambda: self.echoes("near", "far"))
         Path("large").write_bytes(os.urandom(3 << 20))

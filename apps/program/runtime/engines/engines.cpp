@@ -4,6 +4,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/unique_fd.hpp"
+#include "hanse/common/json/json_document.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -83,7 +84,31 @@ struct counter_engine {
   int64_t sum = 0;
 };
 
-/// Sends a file in parts, a few at a time, by reliable causal unicast.
+/// Reads the text `key`, which is the only parameter that the engine may have.
+expected<std::string> text_parameter(const std::string& parameters, const std::string& key) {
+  const auto parsed = app::parse_json(parameters); // a path may have any bytes
+  const auto all = parsed ? *parsed : json{};
+  if (!all.is_object() || all.size() != all.count(key) || (all.contains(key) && !all[key].is_string()))
+    return error{errc::bad_config, "the only parameter of this engine is \"" + key + "\", a string"};
+  return all.value(key, "");
+}
+
+/// Returns the place of the file that a caller names, with all links resolved. Refuses a file outside of `folder`, and a
+/// missing one in the same words, so that a caller learns nothing about other folders.
+expected<fs::path> file_within(const fs::path& folder, const std::string& name) {
+  if (folder.empty())
+    return error{errc::permission_denied, R"(this file_sender has no folder to send from; its operator can name one with the parameter "dir")"};
+  std::error_code failed;
+  const auto top = fs::canonical(folder, failed);
+  const auto file = failed ? fs::path{} : fs::canonical(top / name, failed);
+  // A path must also stay inside as it is written. Otherwise "../FOLDER/../back" would show whether FOLDER exists.
+  const auto goes_up = [](const fs::path& path) { return std::ranges::count(path, fs::path{".."}) > 0; };
+  if (failed || goes_up(name) || goes_up(file.lexically_relative(top)))
+    return error{errc::not_found, "the folder of this file_sender has no file " + name};
+  return file;
+}
+
+/// Sends a file in parts, a few at a time, by reliable causal unicast. Parameters: {"dir": "the folder with the files"}.
 struct file_sender_engine {
   struct transfer {
     std::ifstream in;
@@ -94,16 +119,22 @@ struct file_sender_engine {
     caf::typed_response_promise<std::string, std::uint64_t, std::uint64_t> promise;
   };
 
-  file_sender_engine(file_sender_actor::pointer self, engine_context context)
-      : self(self), context(std::move(context)) {}
+  file_sender_engine(file_sender_actor::pointer self, engine_context context, const std::string& parameters)
+      : self(self), context(std::move(context)), dir(*text_parameter(parameters, "dir")) {}
+  static expected<unit> check(const std::string& parameters) {
+    HANSE_CHECK(text_parameter(parameters, "dir"));
+    return ok();
+  }
 
   file_sender_actor::behavior_type make_behavior() {
     return {[this](send_file_atom, const std::string& path,
                    const identity& receiver) -> caf::result<std::string, std::uint64_t, std::uint64_t> {
-      const auto digest = app::hash_file(path);
+      const auto file = file_within(dir, path);
+      if (!file) return to_caf(file.error());
+      const auto digest = app::hash_file(*file);
       if (!digest) return to_caf(digest.error());
       auto t = std::make_shared<transfer>();
-      t->in.open(path, std::ios::binary);
+      t->in.open(*file, std::ios::binary);
       t->hash = to_hex(digest->hash.view());
       t->size = digest->size;
       t->parts = (t->size + file_part_size - 1) / file_part_size;
@@ -142,15 +173,8 @@ struct file_sender_engine {
 
   file_sender_actor::pointer self;
   engine_context context;
+  fs::path dir;
 };
-
-/// Reads the text `key`, which is the only parameter that the engine may have.
-expected<std::string> text_parameter(const std::string& parameters, const std::string& key) {
-  const auto all = json::parse(parameters, nullptr, false);
-  if (!all.is_object() || all.size() != all.count(key) || (all.contains(key) && !all[key].is_string()))
-    return error{errc::bad_config, "the only parameter of this engine is \"" + key + "\", a string"};
-  return all.value(key, "");
-}
 
 /// Parameters: {"dir": "where files go"}; default: the current directory.
 struct file_receiver_engine {
