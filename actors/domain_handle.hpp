@@ -109,7 +109,9 @@ public:
   /// Fetches up to 16 MiB from this node or other members. Errors: `not_found`, `too_long`, `decryption_failed`.
   result<bytes> get(const eris_capability& content) const;
 
-  /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived, and keeps its permissions. For an actor they need a thread, so in the test kit only a `domain_handle` has them. Errors also: `io_error`.
+  /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived, and keeps its
+  /// permissions. For an actor they need a thread, so in the test kit only a `domain_handle` has them. Errors also:
+  /// `io_error`.
   result<eris_capability> put_file(std::filesystem::path file, const put_options& options = {}) const;
   result<unit> get_file(const eris_capability& content, std::filesystem::path file) const;
 

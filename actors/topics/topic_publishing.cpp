@@ -227,16 +227,18 @@ void topic_shell::publishing::await_secret(const publisher_key& key, const ident
   shell_.ask_for_secret(domain, [this, key](const expected<unit>& known) { publish_held(key, known); });
 }
 
-/// Stores a large body as content, under the domain's secret, with which subscribers verify it. The publisher's later events in this topic wait until it is stored.
+/// Stores a large body as content, under the domain's secret, with which subscribers verify it. The publisher's later
+/// events in this topic wait until it is stored.
 void topic_shell::publishing::put_body(const publisher_key& key, const identity& domain, publication p) {
   held_[key];
   std::vector<bytes> content;
   content.push_back(to_bytes(p.body.view()));
   p.content = std::exchange(p.body, {});
   shell_.ask_for_secret(domain);
-  compat::request(shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
-                  put_request{.domain = shell_.carrier_of(domain), .lease_ms = topic_content_lease_ms, .is_shared = true},
-                  std::move(content))
+  compat::request(
+      shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
+      put_request{.domain = shell_.carrier_of(domain), .lease_ms = topic_content_lease_ms, .is_shared = true},
+      std::move(content))
       .then(
           [this, key, p](const content_kept& kept) mutable {
             p.body = shared_bytes{encode_event_content(kept.content)};

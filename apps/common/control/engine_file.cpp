@@ -51,7 +51,9 @@ control_result with_plain_key(json head, const passphrase_source& passphrase) {
   const auto text = head["key"].get<std::string>();
   const auto key = internal::parse_key_text(as_byte_view(text), passphrase);
   if (key.code() == errc::wrong_passphrase && key.error().detail.empty())
-    return error{errc::wrong_passphrase, "the engine was exported with another passphrase: that of its old node, unless the export was given one"};
+    return error{
+        errc::wrong_passphrase,
+        "the engine was exported with another passphrase: that of its old node, unless the export was given one"};
   if (!key) return key.error();
   head["seed"] = key->with_seed([](auto seed) { return to_hex(seed); });
   head["hanse-engine"] = head["has_data"].get<bool>() ? 2 : 1;
@@ -64,12 +66,13 @@ control_result engine_head_for(const json& left, const std::optional<secret_byte
   if (passphrase) return with_encrypted_key(left.at("engine"), *passphrase);
   if (!left.value("has_passphrase", false)) return left.at("engine");
   if (left.contains("encrypted")) return left.at("encrypted");
-  return error{errc::unsupported_version, "the node is older than this program, and would export the key without its passphrase; restart it, or use --encrypt"};
+  return error{errc::unsupported_version, "the node is older than this program, and would export the key without its "
+                                          "passphrase; restart it, or use --encrypt"};
 }
 
 /// Writes the file under a hidden name.
-expected<unit> write_engine_file(const node_asker& node, const json& left, const fs::path& hidden,
-                                 const fs::path& file, const std::optional<secret_bytes>& passphrase) {
+expected<unit> write_engine_file(const node_asker& node, const json& left, const fs::path& hidden, const fs::path& file,
+                                 const std::optional<secret_bytes>& passphrase) {
   const auto& engine = left.at("engine");
   HANSE_TRY(const auto stored, engine_head_for(left, passphrase));
   const auto head = stored.dump(has_data(stored) ? -1 : 2) + '\n';
@@ -92,10 +95,13 @@ expected<unit> write_engine_file(const node_asker& node, const json& left, const
 /// Returns the engine in the head of a file from the node that it is leaving, which alone knows the passphrase.
 control_result engine_that_leaves_as(const node_asker& node, json head) {
   HANSE_TRY(const auto stored, node({{"command", "stored_engines"}}));
-  const auto is_leaving = [&](const json& e) { return e.at("identity") == head["identity"] && e.at("state") == "leaving"; };
+  const auto is_leaving = [&](const json& e) {
+    return e.at("identity") == head["identity"] && e.at("state") == "leaving";
+  };
   if (std::ranges::none_of(stored.at("engines"), is_leaving)) return errc::not_found;
   HANSE_TRY(auto left, node({{"command", "export_engine"}, {"engine", head["identity"]}, {"to", leaving_for_file}}));
-  if (!left.value("has_passphrase", false) || left["engine"]["advert_version"] != head["advert_version"]) return errc::not_found;
+  if (!left.value("has_passphrase", false) || left["engine"]["advert_version"] != head["advert_version"])
+    return errc::not_found;
   return std::move(left["engine"]);
 }
 

@@ -12,10 +12,10 @@
 #include "hanse/crypto/text.hpp"
 #include "hanse/lab/platforms/heartbeats.hpp"
 #include "hanse/lab/platforms/host_deployment.hpp"
+#include "hanse/lab/platforms/platform.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/transport/pool/address.hpp"
-#include "hanse/lab/platforms/platform.hpp"
 
 #include <csignal>
 #include <cstdlib>

@@ -381,7 +381,9 @@ void add_content_commands(CLI::App& program, command_context& context) {
   p.add_option("--replicas", put_to.replicas, "How many other members store it, too")->check(CLI::Range(0, 64));
   p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
   auto* alone = p.add_flag("--private", put_to.is_private, "Share no block even with this node's other content");
-  p.add_flag("--shared", put_to.is_shared, "Share blocks with equal content of other members, who can then confirm a guess of it")->excludes(alone);
+  p.add_flag("--shared", put_to.is_shared,
+             "Share blocks with equal content of other members, who can then confirm a guess of it")
+      ->excludes(alone);
 
   auto [g, get_from] =
       add_command(program, context, "get", "Fetch content by its capability, from several members at once", get,

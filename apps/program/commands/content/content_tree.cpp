@@ -27,8 +27,8 @@ using nlohmann::json;
 constexpr mode_t mode_mask = 0777;
 constexpr std::size_t file_getters_max = 4; // files that are fetched at once; each takes a connection to the node
 
-// A manifest has the modes of its entries, but not its own. So a root with an unusual mode gets one more entry, an empty
-// file with that mode. A new version of the manifest would make such trees unreadable for nodes of 0.9.
+// A manifest has the modes of its entries, but not its own. So a root with an unusual mode gets one more entry, an
+// empty file with that mode. A new version of the manifest would make such trees unreadable for nodes of 0.9.
 constexpr std::string_view root_mode_name = ".hanse-root-mode";
 constexpr std::uint16_t usual_root_mode = 0755;
 
@@ -60,10 +60,10 @@ json get_request_for(const content_client& client, const std::string& content, s
 
 json put_request_for(const content_client& client) {
   json request{{"command", "content_put"},
-          {"domain", client.domain},
-          {"private", client.is_private},
-          {"lease_ms", client.lease_ms},
-          {"replicas", client.replicas}};
+               {"domain", client.domain},
+               {"private", client.is_private},
+               {"lease_ms", client.lease_ms},
+               {"replicas", client.replicas}};
   if (client.is_shared) request["shared"] = true;
   return request;
 }
@@ -163,7 +163,8 @@ private:
   expected<std::optional<manifest_entry>> put_root_mode(const fs::path& directory) {
     struct stat is {};
     if (::stat(directory.c_str(), &is) != 0) return io_failure(directory, errno);
-    manifest_entry e{std::string{root_mode_name}, manifest_kind::file, static_cast<std::uint16_t>(is.st_mode & mode_mask), 0, {}};
+    manifest_entry e{
+        std::string{root_mode_name}, manifest_kind::file, static_cast<std::uint16_t>(is.st_mode & mode_mask), 0, {}};
     if (e.mode == usual_root_mode) return std::optional<manifest_entry>{};
     HANSE_TRY(const auto empty, memory_file({}));
     HANSE_TRY(e.content, parts_.send(empty.get(), directory, e.size));
@@ -171,7 +172,8 @@ private:
   }
 
   /// Sets the size and the capability in `entry`.
-  expected<unit> put_directory(const fs::path& directory, scanned_directory& scanned, manifest_entry& entry, const std::optional<manifest_entry>& root_mode = {}) {
+  expected<unit> put_directory(const fs::path& directory, scanned_directory& scanned, manifest_entry& entry,
+                               const std::optional<manifest_entry>& root_mode = {}) {
     auto below = scanned.below.begin();
     for (auto& e : scanned.manifest.entries) {
       const auto path = directory / e.name;
@@ -253,7 +255,8 @@ public:
     // forbid writing.
     const mode_t too_open = root_mode_ && !is_new ? before.st_mode & ~*root_mode_ & (S_IRWXG | S_IRWXO) : 0;
     if (too_open != 0 && ::fchmod(root_, before.st_mode & ~too_open) != 0)
-      return at_path(path, {errc::permission_denied, "it is more open than the stored directory, and cannot be closed; name a new directory"});
+      return at_path(path, {errc::permission_denied,
+                            "it is more open than the stored directory, and cannot be closed; name a new directory"});
     auto written = write(content, root_, path, 0);
     const mode_t mode = (root_mode_.value_or(usual_root_mode) & ~umask_) | (before.st_mode & S_ISGID);
     if (written && is_new && ::fchmod(root_, mode) != 0) written = io_failure(path, errno);
@@ -271,7 +274,8 @@ private:
   /// Returns the entries that are to be written, and notes the mode of the root.
   expected<directory_manifest> fetch_entries(const std::string& content, const fs::path& path, std::size_t depth) {
     HANSE_TRY(auto manifest, fetch_manifest(client_, content, path, depth));
-    if (const auto e = std::ranges::find_if(manifest.entries, is_root_mode); depth == 0 && e != manifest.entries.end()) {
+    if (const auto e = std::ranges::find_if(manifest.entries, is_root_mode);
+        depth == 0 && e != manifest.entries.end()) {
       root_mode_ = e->mode;
       manifest.entries.erase(e);
     }

@@ -47,9 +47,10 @@ struct tree_summary {
 expected<std::string> put_tree(const content_client& client, const std::filesystem::path& directory,
                                tree_summary& done);
 
-/// Fetches a tree into `directory`, which must be empty or not exist. If it exists, it never gains permissions. Creates nothing outside of it. Errors: those of
-/// content_client::get, `bad_type` (the content is no directory), `already_exists`, `too_deep`, `too_long` (the tree
-/// repeats directories too often), `io_error`. After an error, it removes what it has created.
+/// Fetches a tree into `directory`, which must be empty or not exist. If it exists, it never gains permissions. Creates
+/// nothing outside of it. Errors: those of content_client::get, `bad_type` (the content is no directory),
+/// `already_exists`, `too_deep`, `too_long` (the tree repeats directories too often), `io_error`. After an error, it
+/// removes what it has created.
 expected<unit> get_tree(const content_client& client, const std::string& content,
                         const std::filesystem::path& directory, tree_summary& done);
 

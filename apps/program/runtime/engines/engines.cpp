@@ -93,11 +93,12 @@ expected<std::string> text_parameter(const std::string& parameters, const std::s
   return all.value(key, "");
 }
 
-/// Returns the place of the file that a caller names, with all links resolved. Refuses a file outside of `folder`, and a
-/// missing one in the same words, so that a caller learns nothing about other folders.
+/// Returns the place of the file that a caller names, with all links resolved. Refuses a file outside of `folder`, and
+/// a missing one in the same words, so that a caller learns nothing about other folders.
 expected<fs::path> file_within(const fs::path& folder, const std::string& name) {
   if (folder.empty())
-    return error{errc::permission_denied, R"(this file_sender has no folder to send from; its operator can name one with the parameter "dir")"};
+    return error{errc::permission_denied,
+                 R"(this file_sender has no folder to send from; its operator can name one with the parameter "dir")"};
   std::error_code failed;
   const auto top = fs::canonical(folder, failed);
   const auto file = failed ? fs::path{} : fs::canonical(top / name, failed);
@@ -108,7 +109,8 @@ expected<fs::path> file_within(const fs::path& folder, const std::string& name) 
   return file;
 }
 
-/// Sends a file in parts, a few at a time, by reliable causal unicast. Parameters: {"dir": "the folder with the files"}.
+/// Sends a file in parts, a few at a time, by reliable causal unicast. Parameters: {"dir": "the folder with the
+/// files"}.
 struct file_sender_engine {
   struct transfer {
     std::ifstream in;

@@ -39,7 +39,8 @@ using file_receiver_actor =
                      caf::result<void>(part_atom, uint64_t, caf::byte_buffer),
                      caf::result<std::string, std::string, uint64_t, uint64_t, bool>(stat_atom)>;
 
-/// Sends a file of its folder to a receiver by reliable causal unicast. Returns its hash, size and parts when all are acknowledged.
+/// Sends a file of its folder to a receiver by reliable causal unicast. Returns its hash, size and parts when all are
+/// acknowledged.
 using file_sender_actor =
     caf::typed_actor<caf::result<std::string, uint64_t, uint64_t>(send_file_atom, std::string, identity)>;
 

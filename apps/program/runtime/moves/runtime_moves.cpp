@@ -165,12 +165,12 @@ control_result stop_for_export(engine_host& h, const std::string& name,
 control_result answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
   const auto& passphrase = h.keys().passphrase();
   json answer{{"name", x.engine.name},
-          {"identity", x.engine.id},
-          {"file", ""},
-          {"engine", describe_export(x)},
-          {"kept", x.engine.place == engine_place::leaving},
-          {"has_passphrase", passphrase.has_value()},
-          {"repeated", is_repeated}};
+              {"identity", x.engine.id},
+              {"file", ""},
+              {"engine", describe_export(x)},
+              {"kept", x.engine.place == engine_place::leaving},
+              {"has_passphrase", passphrase.has_value()},
+              {"repeated", is_repeated}};
   if (passphrase && x.engine.to == leaving_for_file) {
     HANSE_TRY(answer["encrypted"], with_encrypted_key(answer.at("engine"), *passphrase));
   }
