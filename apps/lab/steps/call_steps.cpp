@@ -41,7 +41,7 @@ expected<std::string> generate_sample_file(const std::filesystem::path& director
 /// Copies a file into the folder from which the engines of a run may send, once for all steps. Returns the copy.
 expected<std::filesystem::path> offer_file(const std::filesystem::path& file, const std::string& hash,
                                            const std::filesystem::path& directory) {
-  const auto copy = directory / sent_files_folder / hash / file.filename();
+  const auto copy = (directory / sent_files_folder / hash).lexically_normal() / file.filename();
   HANSE_CHECK(make_private_directory(directory / sent_files_folder));
   HANSE_CHECK(make_private_directory(copy.parent_path()));
   std::error_code failed;
