@@ -20,6 +20,8 @@ async def main():
     async with hanse.connect("a/data/client.sock") as node:
         class Greeter:
             def greet(self, caller, who): return "hello, " + who
+            def refuse(self, caller): raise hanse.Error("already_exists", "we have met")
+            def fail(self, caller): raise ValueError("not today")
         try:
             await node.engine("greeter/1.0", name="greeter")(Greeter()).serve()
         except hanse.Error as e:
@@ -28,5 +30,10 @@ asyncio.run(main())
 P
 until_says greeter on b engines
 says 'hello, you' on b send greeter --protocol greeter/1.0 --body '["greet", "you"]' --expect-reply
+call=(send greeter --protocol greeter/1.0 --expect-reply --body)
+refused 'the engine has answered with an error: already_exists: we have met' on b "${call[@]}" '["refuse"]'
+refused '"advice": ""' on b --json "${call[@]}" '["refuse"]'
+refused 'the engine has answered with an error: engine_error' on a "${call[@]}" '["fail"]' --reliable
+refused 'cannot send: unsupported_protocol' on b send greeter --protocol other/1.0 --expect-reply --body '[]'
 on a engine stop greeter >/dev/null
 wait $! || fail "the program did not hear that its engine was stopped"
