@@ -1,5 +1,5 @@
 // The dashboard's HTTP: who is let in, what is answered, that the page brings everything along. Nodes are scripted.
-// How the page looks is for a browser: test/users/dashboard_browser.sh.
+// How the page looks is for a browser: test/users/dashboard_browser.py.
 #include "apps/captured_run.hpp"
 #include "apps/watched_backend.hpp"
 #include "hanse/program/watch/dashboard.hpp"

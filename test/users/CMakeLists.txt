@@ -1,7 +1,7 @@
 # What users see: documents, the manual, completions, error messages.
 add_test(NAME users_embedding_diff COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embedding_diff.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(users_embedding_diff PROPERTIES LABELS tidy)
-foreach(name manual completion errors operating deploy readme histories watching dashboard_browser dashboard_partition)
+foreach(name manual completion errors operating deploy readme histories watching dashboard_partition)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh)
     add_test(NAME users_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:hanse_program>)
     set_tests_properties(users_${name} PROPERTIES LABELS cluster TIMEOUT 180 SKIP_RETURN_CODE 77)
@@ -13,7 +13,7 @@ foreach(name bootstrap caf_choice lint)
   set_tests_properties(users_${name} PROPERTIES LABELS package TIMEOUT 180 SKIP_RETURN_CODE 77)
 endforeach()
 find_program(PYTHON_PROGRAM python3)
-foreach(name text_files awkward_names content_safety new_names limits reference)
+foreach(name text_files awkward_names content_safety new_names limits reference dashboard_browser)
   if(PYTHON_PROGRAM)
     add_test(NAME users_${name}
       COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program>)

@@ -75,6 +75,22 @@ function show_choices(place, items, chosen, choose) {
   });
 }
 
+// Returns the width of a text in a picture, in pixels. The font is that of `svg text` in style.css.
+function text_width(text) {
+  text_width.ruler ||= Object.assign(document.createElement("canvas").getContext("2d"), {font: "12px system-ui, sans-serif"});
+  return text_width.ruler.measureText(text).width;
+}
+
+// Breaks a text into lines that are at most `width` pixels wide.
+function wrapped(text, width) {
+  const lines = [""];
+  for (const letter of text) {
+    if (text_width(lines.at(-1) + letter) > width) lines.push("");
+    lines[lines.length - 1] += letter;
+  }
+  return lines;
+}
+
 function number_text(x) {
   if (x === null || x === undefined) return "–";
   if (x <= 0) return "0";
@@ -103,6 +119,7 @@ function duration_text(us) {
 function rate(counter) { return number_text(counter ? counter.per_s : null); }
 function byte_rate(counter) { return size_text(counter ? counter.per_s : null); }
 function short_id(id) { return id.length > 15 ? id.slice(0, 9) + "…" + id.slice(-4) : id; }
+function name_of(node) { return node.name || (node.identity ? short_id(node.identity) : node.socket); }
 function sum(values) {
   const known = values.filter(v => v !== null && v !== undefined);
   return known.length === 0 ? null : known.reduce((a, b) => a + b, 0);

@@ -10,8 +10,10 @@ function show_findings(view, sides) {
   const columns = [{title: "node"}, {title: "about"}, {title: "finding"}, {title: "what to do"}];
   const rows = (are_hints, tone) => answering(view).flatMap(n => findings_at(n, are_hints).map((f, i) =>
     ({key: `${n.socket} ${i}`, tone, cells: [n.name, f.about, f.says, f.advice]})));
-  const silent = view.nodes.filter(n => !n.ok).map(n => ({key: n.socket, tone: "bad",
-    cells: [n.name || n.socket, "node", `no answer: ${n.error.code}`, "Is it running? See its log."]}));
+  const silent = view.nodes.filter(n => !n.ok).map(n => {
+    const [, says, advice = "See its log."] = /^(.*?)(?:; (.*))?$/s.exec(n.error.detail || n.error.code); // "what happened; what to do"
+    return {key: n.socket, tone: "bad", cells: [name_of(n), "node", says, advice]};
+  });
   const partition = sides.length === 0 ? [] : [{key: "partition", tone: "bad", cells: ["", "partition",
     `no link joins these groups: ${sides.map(names => names.join(", ")).join(" | ")}`, "Check the network between them."]}];
   show_table(place("faults"), columns, [...partition, ...silent, ...rows(false, "bad")], "no node reports a fault");
@@ -21,14 +23,19 @@ function show_findings(view, sides) {
   show_table(place("hints"), columns, hints, "");
 }
 
+// Names a node's first engines. The details of the selected node list more.
+function engines_text(node) {
+  const names = node.engines.slice(0, 8).map(e => e.name), more = node.engine_count - names.length;
+  return names.join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
 function show_nodes(view) {
-  show_table(place("nodes"), [{title: "node"}, {title: "up", number: true}, {title: "links", number: true},
-    {title: "msg/s in", number: true}, {title: "out", number: true}, {title: "bytes/s in", number: true}, {title: "out", number: true},
-    {title: "engines"}],
-    view.nodes.map(n => ({key: n.socket, tone: n.ok && findings_at(n, false).length === 0 ? "" : "bad", cells: n.ok ? [n.name, duration_text(n.uptime_ms * 1000),
-      String(n.links.filter(l => l.connected).length), rate(n.messages.received), rate(n.messages.sent),
-      byte_rate(n.bytes.received), byte_rate(n.bytes.sent), n.engines.map(e => e.name).join(", ")]
-      : [n.name || n.socket, "no answer", "", "", "", "", "", n.error.code]})), "no nodes");
+  show_table(place("nodes"), [{title: "node"}, {title: "engines"}, {title: "up", number: true}, {title: "links", number: true},
+    {title: "msg/s in", number: true}, {title: "out", number: true}, {title: "bytes/s in", number: true}, {title: "out", number: true}],
+    view.nodes.map(n => ({key: n.socket, tone: n.ok && findings_at(n, false).length === 0 ? "" : "bad", cells: n.ok ? [n.name, engines_text(n),
+      duration_text(n.uptime_ms * 1000), String(n.links.filter(l => l.connected).length), rate(n.messages.received), rate(n.messages.sent),
+      byte_rate(n.bytes.received), byte_rate(n.bytes.sent)]
+      : [name_of(n), "no answer", "", "", "", "", "", ""]})), "no nodes");
 }
 
 // The last two minutes of each node's messages a second, to one scale. Unknown rates are null, and leave gaps.
@@ -52,19 +59,20 @@ function show_charts(view) {
     return chart;
   }, (chart, n) => {
     const past = past_rates.get(n.socket);
-    set_text(chart.firstChild, `${n.name || n.socket}: ${number_text(past.at(-1))} msg/s, at most ${number_text(Math.max(...past))}`);
+    set_text(chart.firstChild, `${name_of(n)}: ${number_text(past.at(-1))} msg/s, at most ${number_text(Math.max(...past))}`);
     set_attributes(chart.lastChild.firstChild, {d: past.map((rate, i) => rate === null ? "" :
       `${i > 0 && past[i - 1] !== null ? "L" : "M"}${i},${(29 - 28 * rate / most).toFixed(1)}`).join("")});
   });
 }
 
 function show_links(view, graph, chosen) {
+  const ends = l => `${graph.nodes.get(l.a).name} – ${graph.nodes.get(l.b).name}`;
   const rows = [...graph.links.values()].filter(l => !chosen || l.a === chosen || l.b === chosen)
-    .sort((x, y) => graph.nodes.get(x.a).name.localeCompare(graph.nodes.get(y.a).name, "en", {numeric: true}));
+    .sort((x, y) => ends(x).localeCompare(ends(y), "en", {numeric: true}));
   show_table(place("links"), [{title: "link, as the first sees it"}, {title: "round trip", number: true}, {title: "loss", number: true},
     {title: "msg/s in", number: true}, {title: "out", number: true}, {title: "bytes/s in", number: true}, {title: "out", number: true},
     {title: "queue", number: true}, {title: "transport"}],
-    rows.map(({key, a, b, link: l}) => ({key, cells: [`${graph.nodes.get(a).name} – ${graph.nodes.get(b).name}`, l.rtt_us === null ? "–" : duration_text(l.rtt_us),
+    rows.map(({key, a, b, link: l}) => ({key, cells: [ends({a, b}), l.rtt_us === null ? "–" : duration_text(l.rtt_us),
       l.loss === null ? "–" : (l.loss * 100).toFixed(1) + " %", rate(l.messages_in), rate(l.messages_out), byte_rate(l.bytes_in),
       byte_rate(l.bytes_out), String(l.queued), l.transport || ""]})), "no links");
 }
@@ -107,7 +115,7 @@ function show_node_detail(graph, chosen) {
   const list = place("node-detail"), n = chosen && graph.nodes.get(chosen);
   list.hidden = !n;
   if (!n) return;
-  const about = [["node", n.name], ["identity", n.id]];
+  const about = [["node", n.name], ["identity", n.id === n.node?.socket ? "unknown until the node answers" : n.id]];
   if (n.watched && n.ok) about.push(["addresses", n.node.addresses.join(", ")], ["runs", `version ${n.node.version}, process ${n.node.pid}`],
     ["engines", n.node.engines.map(e => `${e.name} (${e.protocols.join(", ")})`).join("; ") || "none"], ["socket", n.node.socket]);
   else if (n.watched) about.push(["no answer", `${n.node.error.code}: ${n.node.error.detail}`], ["socket", n.node.socket]);
