@@ -512,6 +512,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
     e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again),
                  durable]() -> receiver {
       const auto alive = core.lock();
+      const auto unhosted = alive ? begin_hosting(alive->system) : nullptr;
       const auto next = alive ? again() : nullptr;
       if (!next) return {};
       alive->services->log(log_level::warning, "engine_restarted", {{"engine", to_short_string(id)}});

@@ -176,6 +176,10 @@ expected<hosted<Interface>> spawn_engine(const std::shared_ptr<node_core>& core,
 template <class Interface, class State, class... Args>
 Interface spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options, Args&&... args);
 
+/// Call it before you spawn an engine's actor, and keep the result until the engine is hosted. Events for the actor
+/// wait meanwhile, so that none passes before the engine's rules are known.
+[[nodiscard]] std::shared_ptr<void> begin_hosting(caf::actor_system& system);
+
 /// Adds what `State` says about itself to the options of its engine, and a key if they have none.
 template <class State>
 void complete_options(const node_core& core, engine_options& options) {
@@ -425,6 +429,7 @@ public:
         if (!alive || restarts-- == 0) return caf::strong_actor_ptr{};
         return caf::actor_cast<caf::strong_actor_ptr>(internal::spawn_state<Interface, State>(alive, options, args...));
       };
+      const auto unhosted = internal::begin_hosting(internal::system_of(*core_));
       auto handle = internal::spawn_state<Interface, State>(core_, options, args...);
       auto id = internal::host_engine(core_, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
                                       std::move(options), internal::hosting::waits, std::move(make));
@@ -541,6 +546,7 @@ expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_co
   if constexpr (is_durable_v<Interface, State, Args&&...>) {
     return spawn_durable<Interface, State>(core, how, UINT32_MAX, std::move(options), std::forward<Args>(args)...);
   } else {
+    const auto unhosted = begin_hosting(system_of(*core));
     auto handle = spawn_state<Interface, State>(core, options, std::forward<Args>(args)...);
     auto id = host_engine(core, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
                           std::move(options), how);

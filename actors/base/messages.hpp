@@ -78,6 +78,7 @@ struct subscribe_request {
   bool is_busy = false;           ///< the listener gets an empty notice, and nothing from the log until it has answered
   time_ms keeper_timeout_ms = 0;  ///< see subscribe_options
   bool wait_for_replicas = false; ///< likewise
+  bool checks_bans = false;       ///< the listener refuses the events of banned publishers itself, and wants no gaps
 };
 
 /// Events that were fetched. `missed`: how many were not fetched in time, or are at no node any more.

@@ -2,6 +2,7 @@
 // which exports them to Prometheus.
 #pragma once
 
+#include "hanse/actors/base/ban_list.hpp"
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/clock_watch.hpp"
 #include "hanse/actors/base/log.hpp"
@@ -207,6 +208,7 @@ public:
   bool has_cut_off(const trace_id& id) const;
 
   node_counters counters;
+  internal::ban_list bans;
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself

@@ -68,8 +68,13 @@ void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) 
 } // namespace
 
 const protocol_id& gap_protocol() {
-  static const protocol_id p{"hanse.topic-gap", 1, 0};
+  static const protocol_id p{std::string{topic_gap_protocol_name}, 1, 0};
   return p;
+}
+
+error refusal_of_unchecked_events() {
+  return {errc::bad_value, "checks_callers cannot be false, because an engine's rules always hold for events; remove "
+                           "it, admit the publishers in `callers`, and close the other handlers in `handler_callers`"};
 }
 
 expected<topic_gap> read_gap(const envelope& message) {
@@ -96,7 +101,7 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
   if (request.cursor && request.cursor->topic != request.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(request.cursor->topic)};
   HANSE_TRY(const auto is_resumed, turn.subscribe(request.topic, first.since_ms));
-  request.takes_notices = true;
+  request.takes_notices = request.checks_bans = true;
   HANSE_CHECK(
       with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
         if (!is_resumed)

@@ -25,11 +25,10 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
                                    gateway_options options = {});
 
 /// Makes a topic_listener_actor, which decodes the events of a topic for a subscriber. Events that fit no handler are
-/// counted (`schema_mismatch`) and dropped. With `rules`, so are those that the subscriber's gate refuses.
+/// counted (`schema_mismatch`) and dropped. If the subscriber is an engine, so are those that its rules refuse.
 /// `after_each` gets the other events, the notices, and a gap for each reliable event that is dropped.
 caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
                                          std::span<const handler_types> handlers,
-                                         std::shared_ptr<const internal::gate> rules = {},
                                          std::function<void(const topic_delivery&)> after_each = {});
 
 /// The number of requests and bursts that the engine behind a gateway has not handled yet.
@@ -51,9 +50,6 @@ expected<unit> start_handles(node_core& core, own_system own, std::size_t memory
 /// Calls `done` when a local actor has handled the messages that it has now, or has ended before.
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
                    compat::host_type* host);
-
-/// Says whether the gateway of a durable engine asks its gate about the events of a topic.
-void check_events(const caf::strong_actor_ptr& gateway, const identity& topic, bool is_checked);
 
 /// Closes a request that came through `gateway` without an answer, because its turn is undone.
 void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request);

@@ -93,10 +93,6 @@ void when(progress point, const caf::strong_actor_ptr& self, const caf::strong_a
       receiver, [done, down](bool is_handled) { done(is_handled ? caf::error{} : down); }, nullptr);
 }
 
-void check_events(const caf::strong_actor_ptr& gateway, const identity& topic, bool is_checked) {
-  if (auto* known = dynamic_cast<durable_gateway*>(engine_gateway::of(gateway))) known->check_events(topic, is_checked);
-}
-
 } // namespace hanse::internal
 
 caf::strong_actor_ptr hanse::make_gateway(const node_core& core, caf::strong_actor_ptr engine,

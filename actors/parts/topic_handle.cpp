@@ -1,7 +1,6 @@
 // The operations of a topic's handle.
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"
-#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
@@ -55,26 +54,6 @@ void await_joined_patiently(const operation& op, const identity& topic,
     op.self->run_delayed(std::chrono::seconds{1}, [=] { await_joined_patiently(op, topic, has_ended, then, true); });
   };
   await_joined(attempt, topic, then);
-}
-
-/// Continues with the gate that decides about a subscriber's events, or with null. An engine may subscribe in
-/// `make_behavior`, a moment before its node has hosted it.
-void await_access_rules(const operation& op, const std::shared_ptr<topic_state>& topic,
-                        const caf::strong_actor_ptr& subscriber, std::optional<bool> checks_callers,
-                        const std::function<void(std::shared_ptr<const gate>)>& then) {
-  constexpr time_ms hosting_ms = 2000;
-  const auto engine = engine_info_of(subscriber);
-  if (checks_callers == true && !engine.rules)
-    return op.retry(hosting_ms, {errc::bad_value, "checks_callers applies the rules of an engine; this actor is none"},
-                    [=] { await_access_rules(op, topic, subscriber, checks_callers, then); });
-  if (!checks_callers && engine.rules && engine.rules->access &&
-      !engine.rules->access->is_open_to_all_of(topic->domain))
-    op.core().services->log(log_level::warning, "topic_reaches_closed_handlers",
-                            {{"engine", to_short_string(engine.who.id)},
-                             {"topic", to_short_string(topic->id)},
-                             {"reason", "every publisher reaches every handler of this engine, whatever its rules say; "
-                                        "subscribe with checks_callers = true, or with false if you mean that"}});
-  then(checks_callers == true ? engine.rules : nullptr);
 }
 
 /// Adds the subscriber, and finishes when the node takes part in the topic. `forget` is what a cancellation does, too.
@@ -231,15 +210,16 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
                       untold = std::make_shared<std::atomic<std::uint64_t>>(0)](std::uint64_t missed) {
       if (untold->fetch_add(missed) == 0) run_in(subscriber, [on_gap, untold] { on_gap(untold->exchange(0)); });
     };
+  const auto refusal = !subscriber               ? error{errc::bad_value, "the subscriber is an empty handle"}
+                       : !options.checks_callers ? refusal_of_unchecked_events()
+                                                 : state_->refusal;
   std::function<void()> forget;
-  if (auto* turn = durable_engine::current(); turn && subscriber && state_->refusal.code == errc::none) {
+  if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none) {
     forget =
         subscribe_in_turn(*turn, state_->parts->core(), subscriber, request, [options](const topic_notice& notice) {
           if (options.on_gap && notice.is_missed) options.on_gap(notice.gap->lost.last - notice.gap->lost.first + 1);
           if (options.on_lost) options.on_lost(*notice.gap);
         });
-    if (forget)
-      check_events(turn->gateway().template as<caf::strong_actor_ptr>(), id(), options.checks_callers == true);
   }
   std::function<void(const topic_delivery&)> follower;
   if (!request.listener && (options.on_lost || options.on_cursor)) {
@@ -249,15 +229,11 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
   }
   // A durable engine subscribes only when it starts, so a timeout in a split would leave it deaf.
   const bool is_patient = forget && std::is_same_v<Mode, non_blocking>;
-  const auto step = [=, topic = state_, checks = options.checks_callers](const operation& op,
-                                                                         const finish<subscription>& done) {
-    if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
-    await_access_rules(op, topic, subscriber, checks, [=](std::shared_ptr<const gate> rules) {
-      auto complete = request;
-      if (!complete.listener)
-        complete.listener = make_event_gateway(op.core(), subscriber, handlers, std::move(rules), follower);
-      add_subscriber(op, complete, subscriber, forget, is_patient, done);
-    });
+  const auto step = [=](const operation& op, const finish<subscription>& done) {
+    if (refusal.code != errc::none) return op.fail(refusal);
+    auto complete = request;
+    if (!complete.listener) complete.listener = make_event_gateway(op.core(), subscriber, handlers, follower);
+    add_subscriber(op, complete, subscriber, forget, is_patient, done);
   };
   return perform_on_topic<subscription>(mode_, state_, step);
 }

@@ -62,6 +62,7 @@ router_shell::router_shell(pointer self, services_ptr services, const key_pair& 
   internal::supervise(services_, self_, "the router");
   for (const auto& why : router_.restore(restored))
     services_->log(log_level::warning, "not_restored", {{"reason", to_string(why)}});
+  for (const auto& id : router_.known().adverts().banned()) services_->bans.set(id, true);
   for (const auto& known : router_.known().adverts().nodes(services_->now_ms())) note_release(known.advert);
 }
 
@@ -227,7 +228,9 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](set_trust_atom, const identity& id, std::uint8_t trust) {
         if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
           compat::tell(self_, blocks->as<caf::strong_actor_ptr>(), check_domains_atom_v);
-        return answer_of(run([&] { return router_.set_trust(id, trust); }));
+        const auto done = run([&] { return router_.set_trust(id, trust); });
+        if (done) services_->bans.set(id, trust == trust_banned);
+        return answer_of(done);
       },
       [this](drop_idempotency_keys_atom, const identity& node) { run([&] { router_.drop_idempotency_keys(node); }); },
       [this](end_waiting_atom, const identity& engine) { run([&] { router_.end_waiting(engine); }); },

@@ -268,7 +268,15 @@ bool topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery even
       tell_gap(token, s, {event.topic, {chain, mark + 1, event.seq - 1}, gap_reason::not_kept});
     stream.cursor.pass(chain, event.seq);
   }
-  enqueue(token, s, std::move(event));
+  const auto& bans = core_->services->bans;
+  if (s.request.checks_bans || bans.empty() || !bans.covers(event.publisher, core_->hosts_of(event.publisher))) {
+    enqueue(token, s, std::move(event));
+    return true;
+  }
+  // The event still travels on and enters the log, because a ban is only this node's opinion.
+  refuse("event_refused", event.publisher, {errc::untrusted, "this node has banned the publisher"});
+  const topic_gap gap{event.topic, {{event.publisher, event.epoch}, event.seq, event.seq}, gap_reason::refused};
+  if (event.is_causal) tell_gap(token, s, gap, true, false);
   return true;
 }
 

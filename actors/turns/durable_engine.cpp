@@ -226,6 +226,9 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
   config.restore = {internal::count_restore(core, id_), services_->knows_older_node};
   config.publish = [this](const internal::resharding_record& record) { publish(record); };
   config.follow = [this](const internal::trace_place& place) { return services_->follow(place); };
+  config.is_banned = [this](const identity& sender, std::span<const identity> hosts) {
+    return services_->bans.covers(sender, hosts);
+  };
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();

@@ -321,6 +321,13 @@ std::uint8_t advert_store::trust_in_engine(const identity& engine, const identit
   return own == trust_default || of_node == trust_banned ? of_node : own;
 }
 
+std::vector<identity> advert_store::banned() const {
+  std::vector<identity> all;
+  for (const auto& [id, level] : trust_)
+    if (level == trust_banned) all.push_back(id);
+  return all;
+}
+
 expected<unit> advert_store::set_trust(const identity& id, std::uint8_t value, advert_effects& out) {
   const auto it = trust_.find(id);
   if (value == trust_default) {

@@ -154,6 +154,7 @@ public:
   /// either holds.
   std::uint8_t trust_in_engine(const identity& engine, const identity& node) const noexcept;
   bool has_trust_levels() const noexcept { return !trust_.empty(); } ///< false: all have the default
+  std::vector<identity> banned() const;
 
   /// Sets the trust in `id`; trust_default removes the entry. Error: `table_full`.
   expected<unit> set_trust(const identity& id, std::uint8_t value, advert_effects& out);

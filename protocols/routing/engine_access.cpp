@@ -54,12 +54,6 @@ bool engine_access::names_domain() const {
   return std::ranges::any_of(sets(), [](const auto* set) { return static_cast<bool>(set->domain); });
 }
 
-bool engine_access::is_open_to_all_of(const identity& domain) const {
-  return std::ranges::all_of(sets(), [&domain](const auto* set) {
-    return set->is_anybody || (set->domain == domain && set->level_max >= 254);
-  });
-}
-
 std::vector<identity> engine_access::individuals() const {
   auto all = listed();
   for (const auto* set : sets())

@@ -33,8 +33,7 @@ public:
   /// Whether some nodes may not call the engine, and so must not see it.
   bool is_hidden() const noexcept { return !callers_.is_anybody || !inherited_.empty(); }
 
-  bool names_domain() const;                            ///< whether a rule depends on the members of a domain
-  bool is_open_to_all_of(const identity& domain) const; ///< whether every member may call every handler
+  bool names_domain() const; ///< whether a rule depends on the members of a domain
 
   /// Returns the rules of an actor that the engine hands out: in the answer of `handler`, or in a message to `guest`.
   std::shared_ptr<const engine_access> for_child(std::string_view handler, const identity& guest) const;

@@ -62,6 +62,11 @@ struct verdict {
   admission admitted() const; ///< precondition: a gate has said yes
 };
 
+/// Refuses what comes from a node or an engine that the operator has banned.
+inline verdict verdict_on_banned(const identity& host) {
+  return {verdict::kind::no, {errc::untrusted, "the node " + to_short_string(host) + " has banned the sender"}};
+}
+
 /// Immutable and thread-safe.
 struct gate {
   identity host;                                    ///< the node

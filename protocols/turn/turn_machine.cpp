@@ -59,7 +59,7 @@ void turn_machine::describe(engine_entry& entry) {
   entry.streams = watermarks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
-  access_.describe(entry, protocol);
+  access_.describe(entry);
   own_message_.message = note_to(config_.engine, config_.engine, protocol, {}).message;
   own_message_.peer = config_.node;
 }
@@ -297,9 +297,9 @@ std::optional<inbound> turn_machine::begin_next(std::uint64_t before) {
     inputs_.add_due_events(now());
     survives(inputs_.add_skipped());
     auto* input = inputs_.front();
-    if (!input || input->arrival >= before || (access_.lacks_members() && is_stored_message(*input)) ||
-        !is_cleared(*input))
-      break;
+    if (!input || input->arrival >= before) break;
+    const bool awaits_members = access_.lacks_members() && (input->event_bytes != 0 || is_stored_message(*input));
+    if (awaits_members || !is_cleared(*input)) break;
     if (auto in = begin_with(inputs_.pop())) return in;
   }
   if (before == UINT64_MAX) flush();
@@ -520,7 +520,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
     return std::nullopt;
   }
   if (is_doubted()) return std::nullopt;
-  const auto decided = access_.judge(turn_->input->in);
+  const auto decided = access_.judge(*turn_->input);
   if (!decided) {
     refuse_access(decided.why);
     return std::nullopt;
@@ -616,11 +616,15 @@ bool turn_machine::open_with(turn_input&& input) {
   return false;
 }
 
-/// A refused event must not fill the places of those that are set aside.
+/// A refused event is only reported. If the engine stored it or got a gap for it, any publisher could fill the engine's
+/// quota, or the places of the messages that are set aside.
 void turn_machine::refuse_access(const error& why) {
   const auto& input = *turn_->input;
   if (!input.is_event(config_.engine)) return reject(turn_result::declined, why);
-  ready_.effects.emplace_back(turn_report{"event_refused", why, false, input.in.message.source});
+  const auto& event = input.in.message;
+  const auto which = (input.seq != 0 ? "event " + std::to_string(input.seq) : "an event") + " in the topic " +
+                     to_short_string(event.destination) + ": ";
+  ready_.effects.emplace_back(turn_report{"event_refused", {why.code, which + why.detail}, false, event.source});
   if (survives(finish_handling())) end_turn();
 }
 

@@ -150,6 +150,9 @@ engine_gateway::addressing engine_gateway::admit(byte_view encoded, byte_view bo
 }
 
 verdict engine_gateway::ask(const gate& rules, const call_header& h, const caller_info& who) const {
+  // The router has not checked a message for a reference, or one that has come through a session.
+  if (const auto& services = *context_->services; services.bans.covers(who.id, {&who.node, 1}) && who.id != engine_id)
+    return verdict_on_banned(services.self);
   auto v = visit_of(h, {who.id, who.node});
   if (is_error_message(h)) v.what = purpose::supervise;
   if (auto& channels = *context_->channels; channels.has_own_peers()) {
@@ -302,7 +305,7 @@ void engine_gateway::refuse(const arrival& a, error why, compat::host_type* host
   if (a.is_awaited())
     requests.fail(a.as_request(), fault_of(why), host);
   else if (is_news)
-    context_->warn("message_refused", a.to.who.id, to_string(why));
+    context_->warn(a.to.who.node ? "message_refused" : "event_refused", a.to.who.id, to_string(why));
 }
 
 // --- credit ---

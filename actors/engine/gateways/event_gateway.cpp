@@ -1,6 +1,8 @@
 // Decodes the events of a topic for one subscriber. See proxies.hpp.
 #include "hanse/actors/engine/gateways/engine_rules.hpp"
+#include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 
 namespace hanse {
@@ -9,15 +11,42 @@ namespace {
 class event_gateway final : public compat::proxy {
 public:
   event_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr subscriber,
-                std::span<const handler_types> handlers, std::shared_ptr<const internal::gate> rules,
-                std::function<void(const topic_delivery&)> after_each)
+                std::span<const handler_types> handlers, std::function<void(const topic_delivery&)> after_each)
       : compat::proxy(config), core_(core.weak_from_this()), context_(core.proxies), subscriber_(std::move(subscriber)),
-        handlers_(handlers), rules_(std::move(rules)), after_each_(std::move(after_each)) {}
+        handlers_(handlers), after_each_(std::move(after_each)) {}
 
   const char* name() const override { return "hanse.event-gateway"; }
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
     if (!what->payload.match_elements<std::vector<topic_delivery>>()) return false;
+    const std::lock_guard guard{mutex_};
+    held_.push_back(std::move(what));
+    if (held_.size() == 1) deliver_held(host);
+    return true;
+  }
+
+  void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
+
+private:
+  /// An engine may subscribe in its constructor, a moment before its node knows its rules.
+  void deliver_held(compat::host_type* host) {
+    const auto try_again = [this, self = caf::strong_actor_ptr{ctrl()}] {
+      const std::lock_guard guard{mutex_};
+      deliver_held(nullptr);
+    };
+    if (!rules_ && internal::await_hosting(subscriber_, try_again)) return;
+    if (auto rules = current_rules()) rules_ = std::move(rules); // those of an ended engine stay
+    for (auto& batch : std::exchange(held_, {})) deliver(std::move(batch), host);
+  }
+
+  /// A proxy would call an engine of this node with the rights of the node, in place of the publisher's.
+  std::shared_ptr<const internal::gate> current_rules() const {
+    const auto* proxy = internal::remote_actor::of(subscriber_);
+    const auto core = proxy ? core_.lock() : nullptr;
+    return internal::engine_info_of(core ? core->local(proxy->where.at) : subscriber_).rules;
+  }
+
+  void deliver(caf::mailbox_element_ptr what, compat::host_type* host) {
     caf::strong_actor_ptr sender;
     identity publisher;
     for (const auto& e : what->payload.get_as<std::vector<topic_delivery>>(0)) {
@@ -33,12 +62,8 @@ public:
       }
     }
     if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
-    return true;
   }
 
-  void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
-
-private:
   /// The gap does not count as missed, because a subscriber may handle only some of a topic's events on purpose.
   void skip(topic_delivery e, const error& why) const {
     const bool is_refused = why.code == errc::permission_denied;
@@ -62,7 +87,7 @@ private:
   }
 
   expected<internal::decoded_call> decode(const topic_delivery& e) const {
-    if (!rules_) return internal::decode_call(handlers_, e.body.view());
+    if (!rules_ || !rules_->access) return internal::decode_call(handlers_, e.body.view());
     const auto core = core_.lock();
     if (!core) return errc::cancelled;
     const auto decided = internal::verdict_on_events(*core, *rules_, e.publisher);
@@ -74,18 +99,19 @@ private:
   const std::shared_ptr<internal::proxy_context> context_;
   const caf::strong_actor_ptr subscriber_;
   const std::span<const handler_types> handlers_;
-  const std::shared_ptr<const internal::gate> rules_;
   const std::function<void(const topic_delivery&)> after_each_;
+  std::mutex mutex_;                            ///< guards the rest
+  std::shared_ptr<const internal::gate> rules_; ///< null unless the subscriber is an engine
+  std::vector<caf::mailbox_element_ptr> held_;  ///< while the subscriber may be about to become one
 };
 
 } // namespace
 
 caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
                                          std::span<const handler_types> handlers,
-                                         std::shared_ptr<const internal::gate> rules,
                                          std::function<void(const topic_delivery&)> after_each) {
   return compat::make_proxy<event_gateway>(core.system, core.system.next_actor_id(), core, std::move(subscriber),
-                                           handlers, std::move(rules), std::move(after_each));
+                                           handlers, std::move(after_each));
 }
 
 } // namespace hanse

@@ -5,6 +5,8 @@
 #include "hanse/actors/engine/handles/anonymous_calls.hpp"
 #include "hanse/actors/engine/handles/remote_actor.hpp"
 
+#include <list>
+
 namespace hanse::internal {
 namespace {
 
@@ -13,9 +15,17 @@ struct listed_engine {
   local_engine_info info;
 };
 
+/// An engine is between its spawn and its listing.
+struct open_hosting {
+  const caf::actor_system* system = nullptr;
+  caf::actor_id latest_before = 0; ///< the engine's actor has a higher id
+  std::vector<std::function<void()>> waiters = {};
+};
+
 struct {
   std::mutex mutex;
   std::unordered_map<const caf::actor_control_block*, listed_engine> all;
+  std::list<open_hosting> hostings;
 } engines_here;
 
 } // namespace
@@ -36,6 +46,29 @@ local_engine_info engine_info_of(const caf::strong_actor_ptr& actor) {
   const std::lock_guard guard{engines_here.mutex};
   const auto i = engines_here.all.find(actor.get());
   return i == engines_here.all.end() ? local_engine_info{} : i->second.info;
+}
+
+std::shared_ptr<void> begin_hosting(caf::actor_system& system) {
+  std::unique_lock guard{engines_here.mutex};
+  const auto begun = engines_here.hostings.insert(engines_here.hostings.end(), {&system, system.latest_actor_id()});
+  guard.unlock();
+  return {nullptr, [begun](void*) {
+            std::unique_lock ending{engines_here.mutex};
+            const auto waiters = std::move(begun->waiters);
+            engines_here.hostings.erase(begun);
+            ending.unlock();
+            for (const auto& waiter : waiters) waiter();
+          }};
+}
+
+bool await_hosting(const caf::strong_actor_ptr& actor, const std::function<void()>& then) {
+  const std::lock_guard guard{engines_here.mutex};
+  const auto hosting = std::ranges::find_if(engines_here.hostings, [&actor](const open_hosting& h) {
+    return h.system == actor->home_system && h.latest_before < actor->id();
+  });
+  if (hosting == engines_here.hostings.end() || engines_here.all.contains(actor.get())) return false;
+  hosting->waiters.push_back(then);
+  return true;
 }
 
 caller_info caller_of(const caf::strong_actor_ptr& sender, const caf::strong_actor_ptr& self) {

@@ -31,4 +31,8 @@ void list_engine(const caf::strong_actor_ptr& actor, const local_engine_info& in
 void unlist_engine(const caf::strong_actor_ptr& actor, const identity& id);
 local_engine_info engine_info_of(const caf::strong_actor_ptr& actor);
 
+/// Returns false, unless the actor is not listed and was spawned during a `begin_hosting` that still lasts. Then it
+/// calls `then` when that ends.
+bool await_hosting(const caf::strong_actor_ptr& actor, const std::function<void()>& then);
+
 } // namespace hanse::internal

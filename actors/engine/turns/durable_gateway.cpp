@@ -86,15 +86,8 @@ void durable_gateway::join_pieces(inbound& in, call_header header) {
   in.credit = std::make_shared<credit>([room = std::move(large->room)](std::uint32_t) {});
 }
 
-void durable_gateway::check_events(const identity& topic, bool is_checked) {
-  if (is_checked)
-    checked_topics_.insert(topic);
-  else
-    checked_topics_.erase(topic);
-}
-
 verdict durable_gateway::admit_event(const identity& publisher, const identity& topic) {
-  if (!checked_topics_.contains(topic)) return {};
+  if (topic == engine_id) return {}; // it is no event
   const auto core = core_.lock();
   if (!core) return {verdict::kind::no, {errc::engine_down, "the node has stopped"}};
   return verdict_on_events(*core, *gate_, publisher);

@@ -12,9 +12,6 @@ public:
   durable_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr engine,
                   std::span<const handler_types> handlers, const identity& id, const gateway_options& options);
 
-  /// Says whether the events of a topic count as calls of their publishers, to which the engine's rules apply.
-  void check_events(const identity& topic, bool is_checked);
-
 private:
   void receive(std::vector<inbound>& messages, compat::host_type* host) override;
   void close(compat::host_type* host) override;
@@ -25,8 +22,6 @@ private:
   void join_pieces(inbound& in, call_header header);
 
   const std::shared_ptr<durable_engine> durable_;
-  /// Only the thread of the open turn uses it. The router's thread admits nothing but pieces, and those are no events.
-  std::set<identity> checked_topics_;
 };
 
 } // namespace hanse::internal

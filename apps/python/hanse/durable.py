@@ -17,7 +17,7 @@ from .domains import Domain
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
-from .handlers import Unhandled, log, log_failure, outcome_of_raising, pack_answer, report_failure, why_of
+from .handlers import Unhandled, log_failure, outcome_of_raising, pack_answer, report_failure, why_of
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
@@ -137,7 +137,6 @@ class Context:
 
     def __init__(self, peers: Mapping[str, str] | None = None) -> None:
         self._own_turn: Turn | None = None
-        self._unwarned = ""  # the name of an engine with rules, until it is warned that events skip them
         self._gap_methods: set[str] = set()  # that the constructor has named
         self._holds_failed_objects = False
         self.identity = ""  # the engine's, which is also the caller of its timers
@@ -207,8 +206,8 @@ class Context:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
-        With `checks_callers`, an event is dropped unless its publisher may call the handler. Otherwise, every publisher
-        reaches every handler. An engine with rules is warned of that, unless it passes False.
+        An event counts as a call of its publisher, so the engine's rules and the node's bans hold for it. The node logs
+        `event_refused` for an event that they refuse. `checks_callers` cannot be False.
 
         `on_gap` names a method that gets a `Gap` in place of the events that a kept topic has lost. It runs as a turn, and
         takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
@@ -220,10 +219,6 @@ class Context:
             self._gap_methods.add(on_gap)
         if checks_callers is not None:
             step["checks_callers"] = bool(checks_callers)
-        elif self._unwarned:
-            log.warning("the engine %s has rules, but every publisher of %s reaches all its handlers; "
-                        "subscribe with checks_callers=True", self._unwarned, step["topic"])
-            self._unwarned = ""
         self._turn().add(step)
 
     def unsubscribe(self, topic: str | Topic) -> None:
@@ -250,8 +245,6 @@ class DurableEngine(Engine):
         self._make = make
         self._state: Any = None
         self._context = Context(peers)
-        if self._rules or options.get("callers") not in (None, {"anybody": True}):
-            self._context._unwarned = name
         self._turns: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()  # None ends the thread
         self._open_turn: Turn | None = None
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()

@@ -18,6 +18,8 @@ struct turn_config {
   restore_info restore = {};
   std::function<void(const resharding_record&)> publish = [](const resharding_record&) {}; ///< signs and advertises it
   std::function<trace_context(const trace_place&)> follow = {}; ///< none: a trace ends at this engine
+  /// Whether the operator has banned a sender, or the nodes from which it sends.
+  std::function<bool(const identity&, std::span<const identity>)> is_banned = {};
 };
 
 struct open_turn {

@@ -13,6 +13,9 @@
 
 namespace hanse::internal {
 
+/// The protocol of a message that stands for lost events. The engine's own node makes it, so no rule applies to it.
+inline constexpr std::string_view topic_gap_protocol_name = "hanse.topic-gap";
+
 /// An event of a topic to which the engine subscribes.
 struct turn_event {
   identity topic, publisher;

@@ -48,7 +48,6 @@ public:
 
   void set_time(time_us now) noexcept { now_us_ = now; }
   void set_domains_loading(bool are_loading) noexcept { access_.set_domains_loading(are_loading); }
-  void check_events(const identity& topic, bool is_checked) { access_.check_events(topic, is_checked); }
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; }     ///< then no turn begins
   void set_node_unheard(bool is_unheard) noexcept { is_node_unheard_ = is_unheard; } ///< likewise
   void count_restores_of_node(std::uint64_t count) { doubts_.count_restores_of_node(count); }

@@ -38,7 +38,7 @@ using desk_actor = caf::typed_actor<
     caf::result<void>(desks::start_atom, hanse::identity, hanse::identity, std::int32_t),
     caf::result<drawer_actor>(desks::drawer_atom), caf::result<hanse::identity>(desks::clone_atom, bool),
     caf::result<void>(desks::fetch_atom, hanse::identity), caf::result<std::string>(desks::fill_atom),
-    caf::result<void>(desks::follow_atom, bool), caf::result<void>(desks::close_atom, std::string),
+    caf::result<void>(desks::follow_atom), caf::result<void>(desks::close_atom, std::string),
     caf::result<void>(desks::fill_atom, drawer_actor)>;
 HANSE_PROTOCOL(desk_actor, "desk/1.0")
 
@@ -100,10 +100,9 @@ struct desk {
         },
         [](fill_atom) { return std::string(2'000'000, 'x'); },
         [this](fill_atom, const drawer_actor& drawer) { compat::send(self, drawer, std::string{"filled"}); },
-        [this](follow_atom, bool checks) {
-          context.domain(self, "lab").then([this, checks](const async_domain& lab) {
-            lab.topic<desk_actor>("news").subscribe(desk_actor{self},
-                                                    {.checks_callers = checks ? std::optional{true} : std::nullopt});
+        [this](follow_atom) {
+          context.domain(self, "lab").then([this](const async_domain& lab) {
+            lab.topic<desk_actor>("news").subscribe(desk_actor{self});
           });
         },
         [this](close_atom, const std::string& why) { self->quit(caf::make_error(caf::sec::invalid_argument, why)); },
@@ -115,18 +114,27 @@ struct desk {
   std::shared_ptr<journal> seen;
 };
 
+/// Has subscribed, and has got the topic's history, before its node hosts it.
+struct early_desk : desk<engine_context> {
+  early_desk(desk_actor::pointer self, engine_context context, std::shared_ptr<journal> seen,
+             const std::function<void(const desk_actor&)>& subscribe)
+      : desk(self, std::move(context), std::move(seen)) {
+    subscribe(desk_actor{self});
+  }
+};
+
 /// A server and a member in the domain "lab", and a stranger.
 struct building {
-  building() {
+  explicit building(std::vector<std::string> members = {"server", "member"}) {
     node_options options;
     options.sink = [log = warnings](log_level, std::string_view event, const log_fields&) { log->emplace_back(event); };
     const auto at_each_start = [this](node& n) {
       if (kept) REQUIRE(n.spawn_engine<desk_actor, desk<engine_context>>(*kept, seen));
     };
     w.start("server", at_each_start, options);
-    w.start("member");
+    for (const auto& name : std::span{members}.subspan(1)) w.start(name);
     w.start("stranger");
-    lab = w.domain("lab", {"server", "member"});
+    lab = w.domain("lab", members);
   }
 
   /// Engines with rules write into `seen`, and the others into `seen_outside`.
@@ -142,6 +150,7 @@ struct building {
   engine_options for_members() const { return {.callers = caller_set::members_of(lab)}; }
   static engine_options without(const std::string& handler) { return {.handler_callers = {{handler, caller_set{}}}}; }
   desk_actor at(const std::string& node, const identity& id) { return w[node].remote<desk_actor>(id); }
+  topic_handle<desk_actor> news_at(const std::string& node) { return w[node].domain("lab")->topic<desk_actor>("news"); }
   caf::actor handle_at(const std::string& node, const identity& id) {
     return caf::actor_cast<caf::actor>(at(node, id));
   }
@@ -380,27 +389,114 @@ TEST_CASE("gate: a description leaves out closed handlers, and a refusal names n
   CHECK(refusal.detail.find("desk/1") == std::string::npos);
 }
 
-TEST_CASE("gate: a subscription applies the engine's rules to events, or the node warns") {
+TEST_CASE("gate: an engine's rules hold for events, and its node reports those that they refuse") {
   for (const bool is_durable : {false, true})
-    for (const bool checks : {true, false}) {
-      building b;
-      const auto vault =
-          is_durable ? b.spawn<durable_context>("server", b.without("pay")) : b.spawn("server", b.without("pay"));
-      b.tell("server", vault, follow_atom_v, checks);
-      const auto news = b.w["member"].domain("lab")->topic<desk_actor>("news");
-      b.w.run_for(3000);
-      REQUIRE(news.publish(pay_atom_v));
-      REQUIRE(news.publish(std::string{"news"}));
-      b.w.run_for(5000);
-      CHECK(*b.seen == (checks ? journal{"news"} : journal{"pay", "news"}));
-      CHECK(std::ranges::count(*b.warnings, "topic_reaches_closed_handlers") == (checks ? 0 : 1));
+    for (const bool subscribes_itself : {true, false})
+      for (const bool closes_all : {false, true}) {
+        INFO(is_durable, " ", subscribes_itself, " ", closes_all);
+        building b;
+        const auto rules = closes_all ? engine_options{.callers = caller_set{}} : b.without("pay");
+        const auto vault = is_durable ? b.spawn<durable_context>("server", rules) : b.spawn("server", rules);
+        if (subscribes_itself)
+          b.tell("server", vault, follow_atom_v);
+        else
+          REQUIRE(b.news_at("server").subscribe(b.at("server", vault)));
+        const auto news = b.news_at("member");
+        b.w.run_for(3000);
+        REQUIRE(news.publish(pay_atom_v));
+        REQUIRE(news.publish(std::string{"news"}));
+        b.w.run_for(5000);
+        CHECK(*b.seen == (closes_all ? journal{} : journal{"news"}));
+        CHECK(std::ranges::count(*b.warnings, "event_refused") >= 1);
+        CHECK(std::ranges::count(*b.warnings, "message_set_aside") == 0);
+        REQUIRE(b.news_at("server").publish(pay_atom_v));
+        b.w.run_for(5000);
+        CHECK(std::ranges::count(*b.seen, "pay") == 1);
+      }
+}
+
+TEST_CASE("gate: the rules hold for events that arrive while the engine is being spawned") {
+  building b;
+  const auto news = b.news_at("member");
+  REQUIRE(news.publish(pay_atom_v));
+  REQUIRE(news.publish(std::string{"news"}));
+  const std::function<void(const desk_actor&)> subscribe = [&b](const desk_actor& self) {
+    REQUIRE(b.news_at("server").subscribe(self, {.history = 10}));
+    b.w.run_for(2000);
+  };
+  REQUIRE(b.w["server"].spawn_engine<desk_actor, early_desk>(b.without("pay"), b.seen, subscribe));
+  b.w.run_for(2000);
+  CHECK(*b.seen == journal{"news"});
+}
+
+TEST_CASE("gate: a subscription cannot switch the rules off") {
+  building b;
+  const auto vault = b.at("server", b.spawn("server", b.without("pay")));
+  CHECK(b.news_at("server").subscribe(vault, {.checks_callers = false}).code() == errc::bad_value);
+  CHECK(b.news_at("server").subscribe(vault, {.checks_callers = true}));
+}
+
+TEST_CASE("gate: the events of a banned node reach no subscriber, also through another member") {
+  for (const bool is_kept : {false, true}) {
+    INFO(is_kept);
+    building b{{"server", "member", "loud"}};
+    const auto topic_at = [&](const std::string& node) { return b.w[node].domain("lab")->topic<drawer_actor>("talk"); };
+    if (is_kept) REQUIRE(topic_at("member").keep());
+    const auto heard = std::make_shared<journal>(), passed_on = std::make_shared<journal>();
+    const auto into = [](const std::shared_ptr<journal>& to) {
+      return [to](const std::string& text) { return to->emplace_back(text); };
+    };
+    const auto note_gap = [heard](const topic_gap& gap) { heard->emplace_back(to_string(gap.reason)); };
+    REQUIRE(topic_at("member").subscribe(into(passed_on)));
+    REQUIRE(topic_at("server").subscribe(into(heard), {.on_lost = note_gap}));
+    for (const std::uint8_t trust : {trust_banned, trust_default}) {
+      REQUIRE(b.w["server"].set_trust(b.w["loud"].id(), trust));
+      REQUIRE(topic_at("loud").publish(std::to_string(trust)));
+      b.w.run_for(10'000);
     }
+    CHECK(*heard == journal{"refused", "128"});
+    CHECK(*passed_on == journal{"0", "128"});
+  }
+}
+
+TEST_CASE("gate: a ban holds for the events of a durable subscriber, also after a restart") {
+  building b{{"server", "member", "relay"}};
+  REQUIRE(b.news_at("relay").keep());
+  REQUIRE(b.w["server"].set_trust(b.w["member"].id(), trust_banned));
+  b.w.run_for(2000);
+  b.w.crash("server");
+  b.w.restart("server");
+  b.w.run_for(10'000);
+  b.tell("server", b.spawn<durable_context>("server"), follow_atom_v);
+  b.w.run_for(3000);
+  for (const std::string node : {"member", "relay"}) {
+    REQUIRE(b.news_at(node).publish(node));
+    b.w.run_for(10'000);
+  }
+  CHECK(*b.seen_outside == journal{"relay"});
+  CHECK(std::ranges::count(*b.warnings, "event_refused") == 1);
+}
+
+TEST_CASE("gate: a banned engine reaches no actor through a handle that it was given") {
+  building b;
+  const auto far = b.spawn("member");
+  const auto drawer = b.w.actors().spawn([seen = b.seen]() -> drawer_actor::behavior_type {
+    return {[seen](const std::string& text) { return seen->emplace_back(text); }};
+  });
+  for (const std::uint8_t trust : {trust_default, trust_banned}) {
+    compat::anon_send(b.at("server", far), fill_atom_v, drawer_actor{drawer});
+    b.w.run_for(1); // the handle is on its way
+    REQUIRE(b.w["server"].set_trust(far, trust));
+    b.w.run_for(2000);
+    CHECK(*b.seen == journal{"filled"});
+  }
+  CHECK(std::ranges::count(*b.warnings, "message_refused") == 1);
 }
 
 TEST_CASE("gate: a stranger cannot make a member publish by passing a topic as a handle") {
   building b;
   const auto reader = b.spawn("server", b.for_members()), go_between = b.spawn("member");
-  b.tell("server", reader, follow_atom_v, true);
+  b.tell("server", reader, follow_atom_v);
   const auto news = b.w["member"].domain("lab")->topic<desk_actor>("news").id();
   b.w.run_for(3000);
   for (const std::string node : {"stranger", "member"}) {

@@ -191,32 +191,35 @@ class Rules(Ownership):
                 for handler in (None, "__call__"):
                     self.assertIn(await self.outcome(remote(*words, handler=handler)), ("permission_denied", "unknown"))
 
-    async def test_a_subscription_applies_the_rules_or_warns(self):
-        heard = {True: [], None: []}
+    def listener(self, name, heard, **options):
+        class Listener:
+            def __init__(self, context):
+                context.subscribe("news", history=10, **options)
 
-        def listener(checks):
-            class Listener:
-                def __init__(self, context):
-                    context.subscribe("news", history=10, checks_callers=checks)
+            def pay(self, caller, who):
+                heard.append(who)
 
-                def pay(self, caller, who):
-                    heard[checks].append(who)
+            def note(self, caller, what):
+                heard.append(what)
+        return self.a.durable_engine("payroll/1.0", name=name, handler_callers={"pay": NOBODY})(Listener)
 
-                def note(self, caller, what):
-                    heard[checks].append(what)
-            return self.a.durable_engine("payroll/1.0", name=str(checks).lower(), handler_callers={"pay": NOBODY})(Listener)
-
+    async def test_the_rules_hold_for_events(self):
+        heard, heard_with_option = [], []
         news = await self.lab.topic("news")
         await news.subscribe()
-        await listener(True)
-        with self.assertLogs("hanse", "WARNING"):
-            await listener(None)
+        await self.listener("usual", heard)
+        await self.listener("checked", heard_with_option, checks_callers=True)
         await news.publish("pay", "own node")
-        await wait_for(lambda: all(heard.values()))
+        await wait_for(lambda: heard and heard_with_option)
         await self.b.publish("news", "pay", "member")
         await self.b.publish("news", "note", "end")
-        await wait_for(lambda: all("end" in got for got in heard.values()))
-        self.assertEqual(heard, {True: ["own node", "end"], None: ["own node", "member", "end"]})
+        await wait_for(lambda: "end" in heard and "end" in heard_with_option)
+        self.assertEqual([heard, heard_with_option], [["own node", "end"]] * 2)
+
+    async def test_a_subscription_cannot_switch_the_rules_off(self):
+        await self.lab.topic("news")
+        with self.assertRaisesRegex(Exception, "checks_callers cannot be false"):
+            await self.listener("unchecked", [], checks_callers=False)
 
 
 class Names(Ownership):

@@ -71,7 +71,7 @@ class Accounts:
         return caller, self.context.identity
 
     def listen(self, caller, topic: str):
-        self.context.subscribe(topic, checks_callers=False)
+        self.context.subscribe(topic)
 
 
 class SpreadTest(NodeTest):

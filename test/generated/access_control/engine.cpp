@@ -129,8 +129,7 @@ private:
 
   void subscribe() {
     context_.domain(self_, "lab").then([this](const hanse::async_domain& lab) {
-      const auto options = hanse::subscribe_options{.checks_callers = setting_.plan.has_rules};
-      lab.topic<open_actor>("news").subscribe(caf::actor_cast<open_actor>(self_), options).then([](const auto&) {});
+      lab.topic<open_actor>("news").subscribe(caf::actor_cast<open_actor>(self_)).then([](const auto&) {});
     });
   }
 

@@ -1,6 +1,7 @@
 // The turns of a durable engine without a node: the test is the disk, the clock, the network and the handler.
 #include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <doctest/doctest.h>
 
@@ -33,11 +34,13 @@ struct rig {
   /// Begins a new life with what is on the disk.
   void boot() {
     sent.clear();
-    machine.emplace(turn_config{.engine = id, .node = id, .quota_bytes = quota_bytes, .limits = limits}, rows(), random,
-                    now_ms * 1000);
+    turn_config config{.engine = id, .node = id, .quota_bytes = quota_bytes, .limits = limits};
+    config.is_banned = [this](const identity& sender, std::span<const identity>) { return sender == banned; };
+    machine.emplace(std::move(config), rows(), random, now_ms * 1000);
     REQUIRE(machine->load());
     engine_entry entry;
     entry.protocols = {files};
+    entry.access = access;
     machine->describe(entry);
     machine->start();
     perform();
@@ -51,6 +54,7 @@ struct rig {
         if (auto* p = std::get_if<post>(&effect)) sent.push_back(std::move(*p));
         if (auto* h = std::get_if<handled>(&effect)) results.push_back(h->result);
         if (auto* action = std::get_if<turn_action>(&effect)) (*action)();
+        if (auto* report = std::get_if<turn_report>(&effect)) reports.emplace_back(report->event);
         if (auto* halt = std::get_if<turn_halt>(&effect)) halted = halt->why;
       }
   }
@@ -149,6 +153,9 @@ struct rig {
 
   std::size_t count(row_kind kind) { return rows().scan(row_key(kind))->size(); }
 
+  std::shared_ptr<const engine_access> access;
+  identity banned;
+  std::vector<std::string> reports;
   seeded_random random;
   identity id;
   time_ms now_ms = 1'800'000'000'000;
@@ -342,6 +349,49 @@ TEST_CASE("turns: an event whose messages do not fit waits with its topic, and o
   }
   CHECK(reads_on);
   CHECK(a.count(row_kind::set_aside) == 0);
+}
+
+TEST_CASE("turns: a refused event is reported, and leaves nothing on the disk but its cursor") {
+  rig a{1}, topic{2}, stranger{3};
+  a.quota_bytes = 100'000;
+  a.access = engine_access::make({.handler_callers = {{"pay", caller_set{}}}}, a.id, {}, {}).value();
+  a.boot();
+  REQUIRE((a.machine->begin() && a.machine->subscribe(topic.id, 0) && a.end_turn()));
+  const auto event_for = [](std::string_view handler) { return encode_array(handler, byte_view{bytes(10'000)}); };
+  auto refused = event_for("pay");
+  SUBCASE("its handler is closed") {}
+  SUBCASE("a call header hides its closed handler") {
+    refused = encode(call_header{.sender = actor_address{stranger.id}});
+    append(refused, event_for("pay"));
+  }
+  SUBCASE("its publisher is banned") {
+    refused = event_for("news");
+    a.banned = stranger.id;
+  }
+  const auto rows_before = a.disk.size();
+  for (std::uint64_t seq = 1; seq <= 50; ++seq)
+    a.machine->push({topic.id, stranger.id, shared_bytes{bytes{refused}}, true, 1, seq, a.now_ms, true});
+  CHECK_FALSE(a.next());
+  CHECK(a.reports == std::vector<std::string>(50, "event_refused"));
+  CHECK(a.disk.size() == rows_before + 1);
+  CHECK(a.machine->place_in(topic.id)->cursor.mark_of({stranger.id, 1}) == 50);
+  a.machine->push({topic.id, topic.id, shared_bytes{event_for("news")}, true, 1, 1, a.now_ms, true});
+  CHECK(a.next());
+}
+
+TEST_CASE("turns: a skipped message gets no turn once its sender is banned") {
+  rig a{1}, sender{2};
+  auto p = note_to(sender.id, a.id, files, shared_bytes{encode_array("pay")});
+  p.reliable = true;
+  a.receive(p, sender.id);
+  REQUIRE(a.next());
+  REQUIRE(a.machine->skip());
+  REQUIRE(a.end_turn());
+  a.banned = sender.id;
+  REQUIRE((a.machine->begin() && a.end_turn())); // skipped messages come again after a turn
+  CHECK_FALSE(a.next());
+  CHECK(a.count(row_kind::skipped) == 0);
+  CHECK(a.count(row_kind::dead_letter) == 1);
 }
 
 TEST_CASE("turns: an event that has lacked room for seven days is set aside") {

@@ -149,9 +149,10 @@ private:
       return ok();
     }
     flush();
-    c_.err << "hanse: " << (item.value("missed", true) ? "missed " : "the history lacks ") << last - first + 1
-           << " events of " << text_at(gap, "publisher") << ", epoch " << gap.at("epoch") << ", numbers " << first
-           << " to " << last << ": " << text_at(gap, "reason") << '\n';
+    const auto* unmissed = text_at(gap, "reason") == "refused" ? "skipped " : "the history lacks ";
+    c_.err << "hanse: " << (item.value("missed", true) ? "missed " : unmissed) << last - first + 1 << " events of "
+           << text_at(gap, "publisher") << ", epoch " << gap.at("epoch") << ", numbers " << first << " to " << last
+           << ": " << text_at(gap, "reason") << '\n';
     return ok();
   }
 

@@ -198,13 +198,6 @@ expected<unit> open_brought_object(durable_engine& engine, std::string_view key)
   });
 }
 
-void check_events_of(durable_engine& engine, const identity& topic, bool is_checked) {
-  static_cast<void>(internal::with_machine(engine, [&](internal::turn_machine& machine) {
-    machine.check_events(topic, is_checked);
-    return ok();
-  }));
-}
-
 void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome) {
   static_cast<void>(internal::with_machine(engine, [outcome](internal::turn_machine& machine) {
     machine.set_outcome(outcome);

@@ -37,9 +37,6 @@ std::optional<std::uint64_t> reserve_promise(durable_engine& engine);
 /// Opens the object whose state the turn has brought along. Errors: those of turn_objects.
 expected<unit> open_brought_object(durable_engine& engine, std::string_view key);
 
-/// See turn_access_control::check_events.
-void check_events_of(durable_engine& engine, const identity& topic, bool is_checked);
-
 /// See turn_machine::set_outcome.
 void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome);
 

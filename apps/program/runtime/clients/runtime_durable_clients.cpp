@@ -114,7 +114,6 @@ private:
   /// What the program has asked for in its step `subscribe`.
   struct subscription_terms {
     std::uint32_t history = 0;
-    bool checks_callers = false;
     std::string on_gap = {}; ///< empty: the program gets no gaps
     bool wait_for_replicas = false;
   };
@@ -389,14 +388,9 @@ private:
     const auto history = step.value("history", std::int64_t{0});
     if (history < 0 || history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
-    if (access_ && !step.contains("checks_callers") && !subscriptions_.contains(topic))
-      host_.services().log(
-          log_level::warning, "topic_reaches_closed_handlers",
-          {{"engine", options_.name},
-           {"reason", "every publisher of the topic reaches all handlers; subscribe with checks_callers"}});
-    changes_[topic].begins =
-        subscription_terms{static_cast<std::uint32_t>(history), step.value("checks_callers", false),
-                           step.value("on_gap", ""), step.value("wait_for_replicas", false)};
+    if (!step.value("checks_callers", true)) return internal::refusal_of_unchecked_events();
+    changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(history), step.value("on_gap", ""),
+                                                step.value("wait_for_replicas", false)};
     return ok();
   }
 
@@ -418,7 +412,6 @@ private:
     for (auto& [topic, change] : std::exchange(changes_, {})) {
       terms_.erase(topic);
       if (change.begins) terms_.emplace(topic, *change.begins);
-      check_events_of(*engine_, topic, change.begins && change.begins->checks_callers);
       if (change.is_resumed && subscriptions_.contains(topic)) continue; // the state is constructed again
       stop_listening(topic);
       if (!change.begins) continue;
