@@ -29,6 +29,7 @@
 #include "hanse/actors/transport/transport_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
+#include "hanse/transport/router/release.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
@@ -333,8 +334,11 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (core->sessions) core->sessions->set_link_timeout(link_timeout_ms);
   if (loaded) loaded->add_node(core);
 
-  node_advert advert{
-      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), restores_protocol()}, options.name};
+  node_advert advert{self,
+                     version,
+                     {},
+                     {node_protocol(), monitor_protocol(), unicast_protocol(), internal::release_protocol()},
+                     options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
     advert.protocols.push_back(lookup_protocol());

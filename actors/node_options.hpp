@@ -21,13 +21,10 @@ struct part_options;
 
 /// What a node relays for others, and which nodes relay for it.
 struct relay_settings {
-  bool forwards = false;                          ///< whether it is a relay for others
-  std::size_t bytes_per_minute = 4 * 1024 * 1024; ///< of relayed messages from one neighbour
-  std::size_t bytes_per_minute_in_all = 64 * 1024 * 1024;
+  bool forwards = false;                 ///< whether it is a relay for others
   std::vector<identity> through = {};    ///< like `tickets`, for relays whose addresses the node learns otherwise
   std::vector<std::string> tickets = {}; ///< of the relays of this node, if others cannot dial it; at most three
-  /// The rate of the circuits from one neighbour. If you set only `bytes_per_minute`, that holds for circuits, too.
-  std::size_t bytes_per_second = 16 * 1024 * 1024;
+  std::size_t bytes_per_second = 16 * 1024 * 1024;        ///< the rate of the circuits from one neighbour
   std::size_t bytes_per_second_in_all = 32 * 1024 * 1024; ///< likewise, for all neighbours together
 };
 
@@ -81,7 +78,7 @@ struct node_options {
   relay_settings relay = {};
   spool_settings spool = {};
   /// The ways that the node may use. With "dtls", it sends datagrams even if `listen` has no such address.
-  std::vector<std::string> schemes = {"tls", "unix", "relay", "spool", "circuit", "punch"};
+  std::vector<std::string> schemes = {"tls", "unix", "spool", "circuit", "punch"};
   limit_settings limits = {};
   content_settings blocks = {};
   /// Your own protocols for domains, topics and content (node_parts.hpp). If set, these parts start with the node.

@@ -46,7 +46,7 @@ struct answer_future : std::future<answer> {
 /// Settings that few programs need, and what tests replace.
 struct node_tuning {
   /// The ways that may be used; also mem.
-  std::set<std::string, std::less<>> schemes = {"tls", "unix", "relay", "spool", "circuit", "punch"};
+  std::set<std::string, std::less<>> schemes = {"tls", "unix", "spool", "circuit", "punch"};
   bool share_adverts = true; ///< pass adverts of others on
   pool_config pool = default_node_limits();
   link_config link = {};

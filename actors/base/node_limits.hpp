@@ -29,9 +29,6 @@ inline constexpr std::array<limit_range, 9> limit_ranges{{
 
 inline constexpr std::uint64_t memory_bytes_min = 64 << 20; ///< with less, the largest body would not fit a share
 
-inline constexpr std::array<std::string_view, 7> known_schemes{"tls",   "unix", "mem",    "relay",
-                                                               "spool", "dtls", "circuit"};
-
 /// Returns the configuration of the connection pool for the default limit_settings.
 pool_config default_node_limits();
 

@@ -199,7 +199,7 @@ public:
     if ((held->second -= size_) == 0) book_->by_receiver.erase(held);
   }
 
-  /// It grows with each piece if the sender runs Hanse 0.3, which begins with the first.
+  /// The last piece is sent first, and reserves all. If it was refused or lost, the room grows with the others.
   bool grow_to(std::size_t size) {
     if (size <= size_) return true;
     const std::lock_guard guard{book_->mutex};

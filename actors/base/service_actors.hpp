@@ -23,7 +23,7 @@ using service_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), 
                                        caf::result<void>(link_up_atom, identity), // also for links that are up already
                                        caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom)>;
 
-/// Carries messages to nodes by other ways than links. The router knows it by its scheme ("relay", "spool"). It returns
+/// Carries messages to nodes by other ways than links. The router knows it by its scheme ("dtls", "spool"). It returns
 /// messages that it cannot send to the router with `unsent_atom`.
 using carrier_actor = caf::typed_actor<caf::result<void>(identity, way, std::vector<outbound>), //
                                        caf::result<void>(stop_atom)>;

@@ -93,7 +93,7 @@ public:
     }
   };
   dual sent, received, delivered, batches_sent, batches_received, bytes_sent, bytes_received;
-  dual relayed, bundles_sent, bundles_received; ///< for others; of this node, by relay or spool
+  dual relayed, bundles_sent, bundles_received; ///< messages of circuits for others; bundles of this node
   caf::telemetry::int_gauge* links = nullptr;
 
   /// The node's lines in CAF's registry. They are withdrawn when the node stops.
@@ -212,7 +212,6 @@ public:
   std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   std::atomic<bool> is_unheard{false};         ///< see router::is_unheard
   std::atomic<bool> has_direct_handles{false}; ///< `remote` has returned an actor of this node itself
-  std::atomic<bool> knows_older_node{false};   ///< since its start, it has had an advert without `restores_protocol`
   const identity self;
   std::function<void(const error&)> on_fatal; ///< set before the actors start
   const std::shared_ptr<internal::supervisor> supervisor;

@@ -1,7 +1,6 @@
 // See internal/builtin_transports.hpp.
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 
-#include "hanse/actors/carriers/relay_shell.hpp"
 #include "hanse/actors/carriers/spool_shell.hpp"
 #include "hanse/actors/transport/datagram_shell.hpp"
 #include "hanse/actors/transport/internal/listeners.hpp"
@@ -14,7 +13,7 @@ namespace hanse::internal {
 
 namespace {
 
-constexpr std::size_t relay_tickets_max = 3; ///< each needs two of the addresses in an advert
+constexpr std::size_t relay_tickets_max = 3; ///< each may need two of the addresses in an advert
 
 address_range range_of(const std::string& text) {
   const auto address = parse_transport_address(text);
@@ -96,17 +95,12 @@ transport_list builtin_transports_for(const node_options& options, node_tuning& 
   if (listens(spool_traits))
     all.push_back(std::make_shared<spool_shell>(
         spool_options{.life_ms = time_ms{1000} * options.spool.life_s, .scan_ms = options.spool.scan_ms}));
-  if (allows(relay_traits) || relay.forwards || !relay.through.empty()) {
-    const relay_config config{relay.forwards, relay.bytes_per_minute, relay.bytes_per_minute_in_all};
-    all.push_back(std::make_shared<relay_shell>(relay_options{config, relay.through}));
-  }
   auto* wires = options.memory ? options.memory->wires : nullptr;
   if (wires) {
     wires->has_relays |= relay.forwards || !relay.through.empty();
     if (!wires->has_relays) tuning.schemes.erase(std::string{circuit_traits.scheme});
     tuning.schemes.erase(std::string{punch_traits.scheme});
   }
-  // Circuits come after relayed messages, because they advertise only as many addresses as still fit.
   if (allows(circuit_traits)) all.push_back(make_circuit_transport(wires != nullptr));
   if (allows(punch_traits)) all.push_back(make_punch_transport(relay));
   if (names(dtls_traits) || listens(dtls_traits)) {

@@ -5,15 +5,9 @@ namespace hanse::internal {
 
 namespace {
 
-/// A quota for a minute also limits circuits if it is the only one that the operator has set.
 circuit_rates rates_of(const relay_settings& given) {
-  const relay_settings usual;
-  const auto rate = [&](std::size_t relay_settings::*per_second, std::size_t relay_settings::*per_minute) {
-    const bool is_by_minute = given.*per_second == usual.*per_second && given.*per_minute != usual.*per_minute;
-    return std::max<std::uint64_t>(1, is_by_minute ? given.*per_minute / 60 : given.*per_second);
-  };
-  return {rate(&relay_settings::bytes_per_second, &relay_settings::bytes_per_minute),
-          rate(&relay_settings::bytes_per_second_in_all, &relay_settings::bytes_per_minute_in_all)};
+  return {std::max<std::uint64_t>(1, given.bytes_per_second),
+          std::max<std::uint64_t>(1, given.bytes_per_second_in_all)};
 }
 
 bool has_link(const transport_host& host, const identity& node) {

@@ -215,15 +215,21 @@ private:
   };
   using circuit_map = std::map<circuit_id, circuit>;
 
-  /// Advertises each relay with its address for strangers, and without it for nodes of 0.4. If only one of the two fits
-  /// into the advert, a relay from `tickets` has the first.
+  /// Advertises each relay with its address, if that is known. A caller may refuse a private address and still have a
+  /// link to the relay, so such a relay is also advertised without it. If only one of the two fits into the advert, a
+  /// relay from `tickets` has its address.
   void advertise(node_options& options) const {
     std::vector<std::string> first, second;
     for (const auto& relay : own_relays_) {
       const auto bare = circuit_through(relay), located = located_circuit(relay, options.peers);
+      const auto address = parse_transport_address(located);
+      if (!address || !is_private(classify(*address))) {
+        first.push_back(address ? located : bare);
+        continue;
+      }
       const bool is_by_ticket = !located_circuit(relay, options.relay.tickets).empty();
       first.push_back(is_by_ticket ? located : bare);
-      if (!located.empty()) second.push_back(is_by_ticket ? bare : located);
+      second.push_back(is_by_ticket ? bare : located);
     }
     first.insert(first.end(), second.begin(), second.end());
     const auto used = (options.advertise.empty() ? options.listen : options.advertise).size();

@@ -3,9 +3,10 @@
 #pragma once
 
 #include "hanse/actors/carriers/spool_directory.hpp"
-#include "hanse/actors/carriers/spools.hpp"
 #include "hanse/actors/transport/transport_host.hpp"
 #include "hanse/transport/carriers/builtin_traits.hpp"
+
+#include <filesystem>
 
 namespace hanse {
 
@@ -14,7 +15,14 @@ inline constexpr std::string_view spool_own_table = "spool_own";   ///< names of
 inline constexpr time_ms spool_look_again_ms = 60'000;             ///< when to retry a file that was refused
 inline constexpr std::size_t spool_set_aside_max = 4096;           ///< refused files remembered
 
-class spool_shell final : public message_transport {
+struct spool_options {
+  std::filesystem::path directory = {};     ///< made (0700) if it is not there; empty: `listen` names it
+  time_ms life_ms = bundle_life_default_ms; ///< of bundles with one-way messages; others expire with their requests
+  time_ms scan_ms = 2'000;                  ///< between two scans of the directory
+  spool_quota quota = {};
+};
+
+class spool_shell : public message_transport {
 public:
   explicit spool_shell(spool_options options) : options_(std::move(options)), outbox_(options_.quota) {}
 

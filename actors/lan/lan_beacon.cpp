@@ -50,17 +50,12 @@ expected<lan_place> parse_lan_place(const std::string& text) {
   return place;
 }
 
-/// Hanse 0.5 announces its ticket.
 std::optional<announcement> read_announcement(byte_view datagram) {
   announcement a;
   msgpack_reader in{datagram};
   read_head(in, 4, 1, announcement_kind);
   read_values(in, a.node, a.port);
   if (in.finish()) return a;
-  if (const auto advert = parse_ticket(as_text(datagram)))
-    for (const auto& listed : advert->value.addresses)
-      if (const auto at = parse_transport_address(listed.address); at && at->scheme == "tls")
-        return announcement{advert->value.node, at->port};
   return std::nullopt;
 }
 

@@ -44,10 +44,11 @@ expected<first_contact> make_first_contact(const std::string& host, std::uint16_
   HANSE_TRY(const auto context, tls_context::make(key_pair::generate(random)));
   const auto tls = context.dial(std::nullopt);
   HANSE_TRY(const auto said, read_first_hello(socket, *tls));
-  first_contact found{tls->peer(), std::nullopt};
   for (const auto& protocol : said.protocols)
-    if (protocol.name == accepted_at_protocol_name && protocol.major == 1) found.accepted_at = protocol.minor;
-  return found;
+    if (protocol.name == accepted_at_protocol_name && protocol.major == 1)
+      return first_contact{tls->peer(), protocol.minor};
+  return error{errc::unsupported_version,
+               "the node there has not loaded hanse::remoting, or is too old; it needs Hanse 0.9 or later"};
 }
 
 expected<caf::actor> spawn_server_of(const node_core& core, const identity& peer, const std::string& address) {

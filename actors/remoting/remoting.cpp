@@ -105,7 +105,7 @@ struct remoting::state {
   }
 
   caf::expected<published_actor> published_at(const std::string& host, std::uint16_t port) {
-    std::optional<std::uint16_t> accepted_at;
+    std::uint16_t accepted_at = 0;
     const auto find_spawn_server = [&]() -> expected<caf::actor> {
       HANSE_TRY(const auto own, serving());
       const auto has_stopped = [&] { return is_stopping || own.core->posts->is_closed(); };
@@ -120,10 +120,8 @@ struct remoting::state {
       if (!spawn_server)
         return as_caf_error(caf::sec::cannot_connect_to_node, "cannot connect to " + host + ':' + std::to_string(port),
                             spawn_server.error());
-      const auto ask_for = [&](auto question, std::uint16_t number) {
-        return ask_spawn_server<caf::strong_actor_ptr, signatures>(*spawn_server, caf::infinite, question, number);
-      };
-      auto found = accepted_at ? ask_for(caf::connect_atom_v, *accepted_at) : ask_for(caf::get_atom_v, port);
+      auto found = ask_spawn_server<caf::strong_actor_ptr, signatures>(*spawn_server, caf::infinite,
+                                                                       caf::connect_atom_v, accepted_at);
       is_in_doubt = !found;
       if (!found) return std::move(found.error());
       return published_actor{spawn_server->node(), std::move(std::get<0>(*found)), std::move(std::get<1>(*found))};

@@ -69,12 +69,6 @@ open_port port_table::at(std::uint16_t port) {
   return found == ports_.end() ? open_port{} : found->second;
 }
 
-open_port port_table::at_dialled(std::uint16_t port) {
-  const std::lock_guard guard{mutex_};
-  const auto found = ports_.size() == 1 ? ports_.begin() : ports_.find(port);
-  return found == ports_.end() ? open_port{} : found->second;
-}
-
 void port_table::clear() {
   std::unique_lock guard{mutex_};
   const auto all = std::exchange(ports_, {});
@@ -87,11 +81,10 @@ caf::actor start_spawn_server(const node_core& core, std::shared_ptr<port_table>
     compat::ignore_stray_errors(self);
     compat::on_termination(self, [ports](const caf::error&) { ports->clear(); }); // the listeners end with the node
     auto& system = self->home_system();
-    const auto answer = [](open_port found) -> caf::result<caf::strong_actor_ptr, signatures> {
-      return {std::move(found.actor), std::move(found.signatures)};
-    };
-    return {[ports, answer](caf::connect_atom, std::uint16_t port) { return answer(ports->at(port)); },
-            [ports, answer](caf::get_atom, std::uint16_t port) { return answer(ports->at_dialled(port)); },
+    return {[ports](caf::connect_atom, std::uint16_t port) -> caf::result<caf::strong_actor_ptr, signatures> {
+              auto found = ports->at(port);
+              return {std::move(found.actor), std::move(found.signatures)};
+            },
             [&system](caf::registry_lookup_atom, const std::string& name) { return system.registry().get(name); },
             [&system](caf::spawn_atom, const std::string& type, caf::message& arguments,
                       const signatures& wanted) -> caf::result<caf::strong_actor_ptr> {

@@ -63,7 +63,6 @@ router_shell::router_shell(pointer self, services_ptr services, const key_pair& 
   for (const auto& why : router_.restore(restored))
     services_->log(log_level::warning, "not_restored", {{"reason", to_string(why)}});
   for (const auto& id : router_.known().adverts().banned()) services_->bans.set(id, true);
-  for (const auto& known : router_.known().adverts().nodes(services_->now_ms())) note_release(known.advert);
 }
 
 /// Gives the router an input, and performs the effects.
@@ -667,17 +666,12 @@ bool router_shell::is_from_refused_link() const {
   return sender && std::ranges::any_of(refused_links_, [&](const auto& link) { return link.second == sender->id(); });
 }
 
-void router_shell::note_release(const signed_node_advert* advert) {
-  const auto is_recent = [](const protocol_id& p) {
-    return p.name == restores_protocol().name && p.minor >= restores_protocol().minor;
-  };
-  if (advert && advert->value.node != services_->self && std::ranges::none_of(advert->value.protocols, is_recent))
-    services_->knows_older_node = true;
+void router_shell::refused_peer(const identity& peer, const error& why) {
+  services_->log(log_level::warning, "peer_refused", {{"peer", to_short_string(peer)}, {"reason", to_string(why)}});
 }
 
 void router_shell::learned(const identity& subject, std::uint64_t version) {
   const auto& adverts = router_.known().adverts();
-  note_release(adverts.node(subject));
   if (const auto* advert = adverts.engine(subject))
     if (const auto engine = internal::engine_of_resharding_record(advert->value))
       engines_with_records_.push_back(engine);

@@ -36,9 +36,9 @@ private:
   void traced_post(const post& p) override;
   void learned(const identity& subject, std::uint64_t version) override;
   void troubled(std::string_view event, const identity& subject, const error& why) override;
+  void refused_peer(const identity& peer, const error& why) override;
   void gave_up_order(internal::order_loss why, const identity& other) override;
   bool is_from_refused_link() const;
-  void note_release(const signed_node_advert* advert);
 
   template <class F>
   auto run(F input);

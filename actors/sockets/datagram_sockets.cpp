@@ -78,18 +78,6 @@ error failure(const std::string& what) {
 
 } // namespace
 
-expected<std::unique_ptr<datagram_sockets>> datagram_sockets::open(const std::vector<std::string>& listen) {
-  auto made = std::make_unique<datagram_sockets>();
-  for (const auto& text : listen) {
-    HANSE_TRY(auto address, parse_transport_address(text));
-    if (address.scheme != "dtls") return error{errc::bad_config, text + " is no dtls:// address"};
-    HANSE_TRY(address.port, made->listen(address.host, address.port));
-    made->addresses_.push_back(to_string(address));
-  }
-  HANSE_CHECK(made->open_others());
-  return made;
-}
-
 expected<unit> datagram_sockets::open_others() {
   for (const auto* any : {"0.0.0.0", "::"}) { // a machine without IPv6 has one socket
     const int family = std::strchr(any, ':') ? AF_INET6 : AF_INET;

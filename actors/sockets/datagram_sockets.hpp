@@ -15,17 +15,12 @@ public:
   /// operating system. Called in the reading thread.
   using taker = std::function<void(bytes from, bytes datagram, bytes local)>;
 
-  /// Binds to "dtls://HOST:PORT", at most one address for each of IPv4 and IPv6. Families without an address get any
-  /// free port, for dialling. Errors: `bad_config`, `already_exists` (port in use), `permission_denied`, `io_error`.
-  static expected<std::unique_ptr<datagram_sockets>> open(const std::vector<std::string>& listen);
-
-  /// The steps of `open`. `listen` returns the actual port, and `open_others` opens the sockets for dialling.
-  datagram_sockets() = default;
+  /// Binds to an address, at most one for each of IPv4 and IPv6. Returns the actual port.
+  /// Errors: `bad_config`, `already_exists` (port in use), `permission_denied`, `io_error`.
   expected<std::uint16_t> listen(const std::string& host, std::uint16_t port);
-  expected<unit> open_others();
 
-  /// The addresses on which it listens, with the actual ports.
-  const std::vector<std::string>& addresses() const noexcept { return addresses_; }
+  /// Gives each family that has no address any free port, for dialling. Error: `io_error`.
+  expected<unit> open_others();
 
   /// Calls `take` for each datagram from now on. Call it once.
   void read(taker take);
@@ -43,7 +38,6 @@ private:
     socket_fd fd;
   };
   std::vector<socket_entry> sockets_;
-  std::vector<std::string> addresses_;
   socket_poller poller_; ///< its destructor ends the thread, so it comes before the sockets close
 };
 

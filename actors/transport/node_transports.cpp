@@ -52,7 +52,7 @@ error unknown_scheme(const std::string& key, const std::string& scheme, std::spa
                                 "; add the plug-in or the transport that serves it"};
 }
 
-/// The router keeps one table of sessions, of relays and of couriers.
+/// The router keeps one table of sessions, and one of couriers.
 expected<unit> check_reach(const transport_traits& added, const node_transports& others, const node_tuning& tuning) {
   for (const auto& other : others.all)
     if (added.reach != transport_reach::address && added.reach == other.traits.reach &&
@@ -81,17 +81,6 @@ expected<message_id> floor_since_start(const node_core& core) {
     if (in.finish()) return floor_at_start(mark, core.services->now_ms());
   }
   return message_id{0};
-}
-
-expected<carrier_actor> start_late(node& n, std::shared_ptr<basic_transport> transport) {
-  HANSE_TRY(const auto floor, floor_since_start(*n.core()));
-  auto traits = transport->traits();
-  if (n.services().is_simulated()) traits.may_block = false; // a thread of its own would not follow the seed
-  const auto host = transport_host::spawn(n.core(), transport, traits, floor);
-  const auto started = start_transport(n, {std::move(transport), traits, host});
-  if (started) return caf::actor_cast<carrier_actor>(host);
-  end(*n.core(), caf::actor_cast<caf::strong_actor_ptr>(host));
-  return started.error();
 }
 
 expected<node_transports> node_transports::make(const transport_list& built_in, node_options& options,

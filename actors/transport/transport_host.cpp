@@ -97,7 +97,7 @@ transport_host::~transport_host() {
 /// The actor is a carrier_actor and a service_actor.
 caf::behavior transport_host::make_behavior() {
   return {
-      [this](const identity& to, const way& by, std::vector<outbound>& messages) { send(to, by, std::move(messages)); },
+      [this](const identity& to, const way&, std::vector<outbound>& messages) { send(to, std::move(messages)); },
       [this](const std::vector<inbound>& messages) {
         for (const auto& in : messages) take(in);
       },
@@ -193,8 +193,8 @@ void transport_host::take(const inbound& in) {
 // --- sending ---
 
 /// The router answers in order, so the messages keep theirs.
-void transport_host::send(const identity& to, const way& by, std::vector<outbound> messages) {
-  const auto hand_over = [this, to, by](std::vector<outbound> all, const std::vector<bytes>& adverts) {
+void transport_host::send(const identity& to, std::vector<outbound> messages) {
+  const auto hand_over = [this, to](std::vector<outbound> all, const std::vector<bytes>& adverts) {
     auto room = traits_.payload_max;
     if (traits_.reach == transport_reach::address) {
       room -= sealing_overhead;
@@ -202,7 +202,6 @@ void transport_host::send(const identity& to, const way& by, std::vector<outboun
     }
     for (auto& p : pack(std::move(all), std::min(room, bundle_payload_max))) {
       p.to = to;
-      p.relays = by.relays;
       p.adverts = adverts;
       messages_->carry(std::move(p));
     }

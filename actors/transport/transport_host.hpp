@@ -11,7 +11,6 @@ namespace hanse {
 /// Signed messages on their way to one node.
 struct parcel {
   identity to = {};
-  std::vector<identity> relays = {};   ///< nearest first; only for transport_reach::relay
   bytes payload = {};                  ///< the messages with their signature; not encrypted
   std::vector<bytes> adverts = {};     ///< what the receiver needs to check and answer them; none for a session
   std::vector<outbound> messages = {}; ///< for give_back; most have no body any more
@@ -95,7 +94,7 @@ public:
 private:
   expected<std::string> listen(const std::string& text);
   void receive_next(std::uint64_t listener);
-  void send(const identity& to, const way& by, std::vector<outbound> messages);
+  void send(const identity& to, std::vector<outbound> messages);
   std::vector<parcel> pack(std::vector<outbound> messages, std::size_t room);
   void return_to_router(std::vector<outbound> messages, const error& why);
   void take(const inbound& in);

@@ -223,7 +223,7 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
                                  const auto alive = weak.lock();
                                  return alive ? alive->hosts_of(publisher) : std::vector<identity>{};
                                }};
-  config.restore = {internal::count_restore(core, id_), services_->knows_older_node};
+  config.has_gone_back = internal::count_restore(core, id_);
   config.publish = [this](const internal::resharding_record& record) { publish(record); };
   config.follow = [this](const internal::trace_place& place) { return services_->follow(place); };
   config.is_banned = [this](const identity& sender, std::span<const identity> hosts) {

@@ -23,11 +23,7 @@ std::string_view to_string(delivery d) noexcept {
 }
 
 std::string to_string(const way& w) {
-  if (w.carrier.empty()) return "link";
-  std::string text = w.carrier;
-  for (std::size_t i = 0; i < w.relays.size(); ++i)
-    text += (i == 0 ? " through " : ", ") + to_short_string(w.relays[i]);
-  return text;
+  return w.carrier.empty() ? "link" : w.carrier;
 }
 
 const domain_members* routing_view::domain(const identity&) const {

@@ -36,12 +36,11 @@ struct domain_members {
 
 /// How messages travel to a node: over its link, which is opened if necessary, or by another carrier.
 struct way {
-  std::string carrier;          ///< scheme of the carrier ("relay", "spool"); empty: the link
-  std::vector<identity> relays; ///< for "relay": nearest first
+  std::string carrier; ///< scheme of the carrier ("dtls", "spool"); empty: the link
   friend bool operator==(const way&, const way&) = default;
 };
 
-/// For people: "link", "relay through hk1…, hk1…", or the carrier.
+/// For people: "link", or the carrier.
 std::string to_string(const way& w);
 
 /// What a node has observed of one member of a group or a domain. The defaults describe a member that has had no call.

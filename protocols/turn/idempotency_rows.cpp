@@ -306,14 +306,13 @@ expected<bytes> idempotency_rows::hand_over(std::string_view object) {
   return records;
 }
 
-expected<unit> idempotency_rows::for_each_old_page(const std::function<void(byte_view)>& take,
-                                                   const object_filter& wanted) const {
-  if (!wanted && !bytes_by_node_.contains({})) return ok();
+expected<unit> idempotency_rows::for_each_old_page(const std::function<void(byte_view)>& take) const {
+  if (!bytes_by_node_.contains({})) return ok();
   bytes records;
   const auto add = [&](const std::string& row, bytes&) -> expected<unit> {
     const auto name = name_in_index(row);
     HANSE_TRY(const auto e, read(name));
-    if (!e || (e->node && !(wanted && wanted(e->object)))) return ok();
+    if (!e || e->node) return ok();
     append(records, moving_form_of(name, e->record, std::nullopt));
     if (records.size() >= old_page_bytes) take(std::exchange(records, {}));
     return ok();

@@ -18,7 +18,7 @@ constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< be
 constexpr time_ms claim_timeout_ms = 1000;    ///< a continuation waits so long for a claim, so that it can move, too
 constexpr std::size_t listed_key_bytes = 256; ///< in an error
 
-/// The payload of an offer whose object may have moved since the sender's backup. Hanse 0.6 ignores it.
+/// The payload of an offer whose object may have moved since the sender's backup.
 bytes from_backup() {
   return encode_array(true);
 }
@@ -45,7 +45,7 @@ std::vector<identity> owners_for(const identity& restored, const resharding_stat
 
 bool is_about_change(sibling_message_kind word) {
   return word != sibling_message_kind::message && word != sibling_message_kind::answer &&
-         word != sibling_message_kind::keys_wanted && word != sibling_message_kind::keys;
+         word != sibling_message_kind::keys;
 }
 
 } // namespace
@@ -363,26 +363,10 @@ std::vector<post> key_moves::relay(const post& answer) {
 
 // --- what siblings say ---
 
-/// A restored engine on Hanse 0.7 asks all engines with its protocols, and waits for each answer. An engine that still
-/// greets has the keys of the change before.
-expected<unit> key_moves::answer_restored(const identity& from) {
-  const auto answer = [&](const digest& name, const std::vector<identity>& owners) {
-    const auto word =
-        m_.doubts.has_missed_change() ? sibling_message_kind::owners_of_backup : sibling_message_kind::owners;
-    m_.send(sibling_posts(engine_, from, {word, name}, 0, encode_array(owners)).front());
-  };
-  if (is_sibling(from) && resharding_->at != resharding_stage::greeting)
-    answer(name_, owners_for(from, *resharding_));
-  else if (is_sibling(from) && resharding_->earlier != digest{})
-    answer(resharding_->earlier, resharding_->from);
-  else
-    answer({}, {});
-  return is_sibling(from) ? repeat_claims(from) : ok();
-}
-
 /// Repeats the claims that a restored sibling may have forgotten. It does not wait for messages that are under way,
 /// because this may be the sibling's last reminder.
 expected<unit> key_moves::repeat_claims(const identity& from) {
+  if (!is_sibling(from)) return ok();
   HANSE_TRY(const auto transfers, scan_key_transfers(m_.rows, {}, SIZE_MAX));
   for (const auto& [key, is, other] : transfers) {
     if (other != from || is_congested(from)) continue;
@@ -411,8 +395,7 @@ expected<std::optional<inbound>> key_moves::take(const envelope& message) {
   auto& [word, change, key] = part.of;
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
   if (!payload) return std::optional<inbound>{};
-  if (word == sibling_message_kind::keys_wanted || word == sibling_message_kind::keys) {
-    if (word == sibling_message_kind::keys_wanted) HANSE_CHECK(give_keys(from));
+  if (word == sibling_message_kind::keys) {
     if (!payload->empty()) HANSE_CHECK(m_.keys.adopt(std::nullopt, *payload, lag_of_sender(message), now()));
     return std::optional<inbound>{};
   }
@@ -462,11 +445,10 @@ bool key_moves::is_ready() const {
   return resharding_->at != resharding_stage::greeting || std::ranges::none_of(resharding_->from, is_behind);
 }
 
-/// An engine on Hanse 0.6 would begin the change as soon as it is welcome. It ignores today's `hello`.
 expected<unit> key_moves::take_greeting(const identity& from, sibling_message_kind word, byte_view rules) {
   if (!is_ready()) return ok();
   const bool has_begun = resharding_->at != resharding_stage::greeting;
-  const bool is_welcome = word != sibling_message_kind::welcome && (has_begun || !rules.empty());
+  const bool is_welcome = word != sibling_message_kind::welcome;
   if (is_welcome) tell(from, sibling_message_kind::welcome, {}, rules_.greeting());
   // An engine that was restored from a backup greets again.
   if (is_welcome && resharding_->at >= resharding_stage::offered && !is_congested(from))
@@ -474,7 +456,6 @@ expected<unit> key_moves::take_greeting(const identity& from, sibling_message_ki
   if (has_begun) return ok();
   HANSE_CHECK(rules_.hear(from, rules));
   unheard_.erase(from);
-  if (rules.empty()) unheard_.insert(from);
   if (!unheard_.empty()) return ok();
   if (check_siblings()) return reach(resharding_stage::offering);
   const auto others = resharding_->others(engine_);
@@ -483,25 +464,11 @@ expected<unit> key_moves::take_greeting(const identity& from, sibling_message_ki
 }
 
 /// Gives each sibling the idempotency keys of Hanse 0.6, which do not name their objects, before it gets any object.
-/// A sibling on 0.6 ignores `stays` for a key that it has not claimed.
 expected<unit> key_moves::share_old_keys() {
   if (std::exchange(has_shared_old_keys_, true)) return ok();
   return m_.keys.for_each_old_page([this](byte_view records) {
     for (const auto& sibling : resharding_->others(engine_)) tell(sibling, sibling_message_kind::stays, {}, records);
   });
-}
-
-/// A sibling on Hanse 0.7 refuses requests with idempotency keys until it has these. It passes a repetition on if its
-/// object is here.
-expected<unit> key_moves::give_keys(const identity& to) {
-  const auto may_be_away = [this](const auto& object) {
-    return !object || rendezvous(*object, resharding_->to) != engine_;
-  };
-  const auto give = [&](byte_view records) { tell(to, sibling_message_kind::keys, {}, records); };
-  const bool is_first = supplied_.insert(to).second;
-  if (is_first) HANSE_CHECK(m_.keys.for_each_old_page(give, may_be_away));
-  if (is_first || !is_congested(to)) give({});
-  return ok();
 }
 
 expected<unit> key_moves::take_offer(const identity& from, std::string_view key, bool is_from_backup) {
@@ -567,7 +534,7 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   }
   for (auto* messages : {&packed->promised, &packed->waiting})
     for (auto& m : *messages) HANSE_CHECK(prepare_to_leave(key, m.in));
-  while (true) { // Hanse 0.6 ignores the offer of a key that it has claimed
+  while (true) {
     HANSE_TRY(const auto records, m_.keys.hand_over(key));
     if (records.empty()) break;
     tell(from, sibling_message_kind::offer, key, records);

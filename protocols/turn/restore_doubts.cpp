@@ -53,12 +53,12 @@ std::pair<std::string, bytes> gone_back_row(std::uint64_t restores) {
   return {row_key(row_kind::restored, "b"), encode_array(restores)};
 }
 
-/// Hanse 0.7 reads the last member as whether it searches for siblings.
+/// The last member is unused. Stored rows have it.
 bytes restore_doubts::summary() const {
   return encode_array(header_.restores, forgotten_number_, known_version_, change_, owners_, false);
 }
 
-expected<bool> restore_doubts::load(const restore_info& info, const std::optional<resharding_state>& resharding) {
+expected<bool> restore_doubts::load(bool has_gone_back, const std::optional<resharding_state>& resharding) {
   HANSE_TRY(const auto stored, rows_.get(summary_row()));
   if (!stored.empty()) {
     msgpack_reader in{stored};
@@ -69,17 +69,13 @@ expected<bool> restore_doubts::load(const restore_info& info, const std::optiona
   }
   has_calls_ = header_.was_restored = !stored.empty();
   HANSE_TRY(const auto stored_row, rows_.get(gone_back_row(0).first));
-  if (!info.has_gone_back && stored_row.empty()) return false;
+  if (!has_gone_back && stored_row.empty()) return false;
 
   header_.was_restored = true;
-  // The count keeps new numbers above forgotten ones if the clock was ahead. But a receiver on Hanse 0.6 that has seen
-  // a count drops all numbers without one, and this engine would send those if its node went back to 0.6. For the same
-  // reason, an engine that has a count must keep it.
-  if (header_.restores != 0 || !info.knows_older_node) {
-    HANSE_TRY(const auto least, only_number_in(stored_row));
-    restores_of_backup_ = header_.restores;
-    header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
-  }
+  // The count keeps new numbers above forgotten ones if the clock was ahead.
+  HANSE_TRY(const auto least, only_number_in(stored_row));
+  restores_of_backup_ = header_.restores;
+  header_.restores = std::min(std::max(header_.restores + 1, least), rising_number::restores_max);
   known_version_ = header_.last_number / 1000;
   forgotten_number_ = std::max(header_.last_number, now_us_ + 1000 * overlap_ms);
   header_.last_number = rising_number::after_restore(header_.last_number, now_us_, now_us_);

@@ -31,11 +31,9 @@ bytes sibling_rules::greeting() const {
 
 expected<unit> sibling_rules::hear(const identity& sibling, byte_view greeting) {
   terms heard;
-  if (!greeting.empty()) {
-    msgpack_reader in{greeting};
-    read_array(in, heard.node, list_of(heard.rules, codec_tokens_max, sibling_rule_fields));
-    HANSE_CHECK(in.finish());
-  }
+  msgpack_reader in{greeting};
+  read_array(in, heard.node, list_of(heard.rules, codec_tokens_max, sibling_rule_fields));
+  HANSE_CHECK(in.finish());
   engines_[sibling] = std::move(heard);
   return ok();
 }
@@ -59,12 +57,6 @@ bool sibling_rules::is_within(const rule& inner, const rule& outer, const reshar
 }
 
 expected<unit> sibling_rules::check(const resharding_state& change) const {
-  for (const auto& [sibling, heard] : engines_)
-    if (!heard.node && !change.is_lost(sibling))
-      return error{errc::unsupported_version,
-                   "no key moves, because " + to_short_string(sibling) +
-                       " runs on Hanse 0.6, where a repeated request could take effect twice; upgrade its node, and "
-                       "the change goes on"};
   for (const auto& giver : change.from)
     for (const auto& taker : change.to) {
       if (!engines_.contains(giver) || !engines_.contains(taker)) continue;

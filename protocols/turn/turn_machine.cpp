@@ -40,7 +40,7 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(keys_.load());
   HANSE_CHECK(watermarks_.load());
   HANSE_CHECK(moves_.load());
-  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.restore, moves_.resharding()));
+  HANSE_TRY(const auto has_gone_back, doubts_.load(config_.has_gone_back, moves_.resharding()));
   if (has_gone_back) commits_.require(now_us_);
   HANSE_CHECK(sender_.load());
   reopen_keys();
@@ -480,7 +480,7 @@ bool turn_machine::takes_word_at_once(const inbound& in) {
   if (!part || !is_about_owners(part->of.word)) return false;
   if (part->of.word == sibling_message_kind::owners_wanted && phase_ == run_phase::open &&
       maintenance_.size() < sibling_requests_max)
-    maintenance_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.answer_restored(from); });
+    maintenance_.emplace_back([from = in.message.source](turn_machine& m) { return m.moves_.repeat_claims(from); });
   return true;
 }
 

@@ -18,13 +18,6 @@ inline const protocol_id& actors_protocol() {
   return p;
 }
 
-/// A node that advertises `actors_protocol` with this version is known to compare the numbers of messages by their
-/// times, too. It has all that `outcomes_protocol` stands for.
-inline const protocol_id& restores_protocol() {
-  static const protocol_id p{actors_protocol().name, 1, 2};
-  return p;
-}
-
 /// A node that advertises `actors_protocol` with this version reads the outcomes of faults, and tells the size of its
 /// window for one-way messages.
 inline const protocol_id& outcomes_protocol() {

@@ -34,7 +34,6 @@ constexpr limit_traits traits_of_limits[] = {
     {"remote_handles", &capacity::remote_handles, 1000, 32},
     {"held_references", &capacity::held_references, 200, 64},
     {"piece_bytes", &capacity::piece_bytes, 1, 4},
-    {"relayed_messages", &capacity::relayed_messages, 200, 64},
     {"spooled_bundles", &capacity::spooled_bundles, 200, 64},
     {"idempotency_keys", &capacity::idempotency_keys, 1000, 32},
     {"idempotency_keys_per_caller", &capacity::idempotency_keys_per_caller, 1000, 128},

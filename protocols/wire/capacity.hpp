@@ -18,7 +18,6 @@ inline constexpr std::size_t held_messages_max = 16'384;     ///< received messa
 inline constexpr std::size_t advert_nodes_max = 16'384;      ///< nodes known
 inline constexpr std::size_t advert_engines_max = 65'536;    ///< engine adverts known
 inline constexpr std::size_t cached_routes_max = 65'536;
-inline constexpr std::size_t relay_seen_max = 65'536;   ///< relayed messages that are remembered until they expire
 inline constexpr std::size_t bundles_seen_max = 65'536; ///< the same for the files of a spool
 
 /// Reliable messages that wait for one destination. Their senders get `queue_full` beyond these limits.
@@ -86,7 +85,6 @@ struct capacity {
   limit remote_handles = remote_actors_max;
   limit held_references = reference_holds_max;
   limit piece_bytes = kept_pieces_bytes_max;
-  limit relayed_messages = relay_seen_max;
   limit spooled_bundles = bundles_seen_max;
 
   // --- of the router, and of each durable engine ---

@@ -17,7 +17,7 @@ namespace {
 constexpr std::uint8_t payload_version = 3;
 
 /// A batch has the number of its form.
-enum class payload_kind : std::uint8_t { alone, tree, list, alone_from_list, whole = 7, blake3_whole };
+enum class payload_kind : std::uint8_t { alone, tree, whole = 7, blake3_whole };
 
 /// The bytes from which BLAKE3 is faster than a processor's SHA instructions.
 constexpr std::size_t blake3_size_min = 16 * 1024;
@@ -25,10 +25,7 @@ constexpr std::size_t blake3_size_min = 16 * 1024;
 /// Precedes the signature of a batch in the hash `root`. No message begins like this.
 constexpr std::string_view root_context = "hanse-payload-v3";
 
-/// Is signed together with a list of hashes. So the signature of a list is never valid for a message.
-constexpr std::string_view list_context = "hanse-list-v1";
-
-/// The same for the hash of a whole batch.
+/// Is signed together with the hash of a whole batch. So the signature of a batch is never valid for a message.
 constexpr std::string_view whole_context = "hanse-whole-v1";
 
 using salt_seed = std::array<std::byte, 32>;
@@ -43,11 +40,7 @@ constexpr std::size_t part_room = 256;
 
 /// Fields of the whole array. A whole batch with delegations has one more.
 constexpr std::size_t field_count_of(payload_kind kind) noexcept {
-  return kind == payload_kind::alone ? 4 : kind == payload_kind::alone_from_list ? 7 : 6;
-}
-
-byte_view bytes_of(std::span<const digest> hashes) noexcept {
-  return std::as_bytes(hashes);
+  return kind == payload_kind::alone ? 4 : 6;
 }
 
 /// Returns the hash that is signed for a whole batch. `content` is the part of the payload after the signature.
@@ -65,9 +58,8 @@ std::vector<batch_salt> salts_of(const salt_seed& seed, std::size_t count) {
   return salts;
 }
 
-/// Hashes each message of a batch. What the messages of a burst, or consecutive bursts, share is hashed only once.
-/// For a list, pass one salt for each message. For a tree, pass none, because the tree salts its own leaves.
-std::vector<digest> hash_messages(std::span<const unopened_burst> bursts, std::span<const batch_salt> salts) {
+/// Hashes each message of a tree. What the messages of a burst, or consecutive bursts, share is hashed only once.
+std::vector<digest> hash_messages(std::span<const unopened_burst> bursts) {
   std::vector<digest> hashes;
   hashes.reserve(count_messages(bursts));
   sha256_stream after_head;
@@ -82,7 +74,6 @@ std::vector<digest> hash_messages(std::span<const unopened_burst> bursts, std::s
       id.unsigned_integer(burst.id + i);
       auto stream = after_fields;
       stream.add(id.view()).add(bodies.raw());
-      if (!salts.empty()) stream.add(salts[hashes.size()]);
       hashes.push_back(stream.finish());
     }
   }
@@ -100,30 +91,21 @@ bool read_payload_head(msgpack_reader& in, payload_kind& kind) {
   const auto count = in.array(codec_tokens_max);
   if (in.unsigned_integer() != payload_version) in.fail(errc::bad_version);
   kind = internal::read_number<payload_kind>(in, payload_kind::blake3_whole);
-  const bool is_known = kind <= payload_kind::alone_from_list || kind >= payload_kind::whole;
+  const bool is_known = kind <= payload_kind::tree || kind >= payload_kind::whole;
   const bool has_delegations = kind >= payload_kind::whole && count == field_count_of(kind) + 1;
   if (!is_known || (count != field_count_of(kind) && !has_delegations)) in.fail(errc::bad_value);
   return has_delegations;
 }
 
-expected<unit> read_alone(msgpack_reader& in, payload_kind kind, unopened_batch& payload) {
+expected<unit> read_alone(msgpack_reader& in, unopened_batch& payload) {
   const auto message = in.blob(envelope_size_max);
   const auto signature = in.blob(message_signature_size_max);
-  batch_salt salt;
-  byte_view before, after; // the other hashes of its list
-  if (kind == payload_kind::alone_from_list) {
-    constexpr auto size_max = batch_size_max * digest::size_bytes;
-    internal::read_values(in, salt, internal::field(before, size_max), internal::field(after, size_max));
-    if (before.size() % digest::size_bytes != 0 || after.size() % digest::size_bytes != 0) in.fail(errc::bad_value);
-  }
   HANSE_CHECK(in.finish());
   HANSE_TRY(payload.source, source_of(message));
   HANSE_TRY(payload.signature, decode_message_signature(signature));
   payload.bursts = {{message, {}, 0, {}, 1}};
   payload.root = message_hash(message);
-  payload.signed_hash = kind == payload_kind::alone
-                            ? payload.root
-                            : sha256({as_byte_view(list_context), before, sha256({message, salt}).view(), after});
+  payload.signed_hash = payload.root;
   return ok();
 }
 
@@ -196,10 +178,8 @@ expected<unit> read_batch(msgpack_reader& in, payload_kind kind, bool has_delega
   }
   const auto count = count_messages(payload.bursts);
   if (count < 2) return errc::bad_value; // a single message uses another kind
-  const bool is_list = kind == payload_kind::list;
   batch.salts = salts_of(seed, count);
-  payload.hashes = hash_messages(payload.bursts, is_list ? batch.salts : std::span<const batch_salt>{});
-  if (is_list) payload.signed_hash = sha256({as_byte_view(list_context), bytes_of(payload.hashes)});
+  payload.hashes = hash_messages(payload.bursts);
   return ok();
 }
 
@@ -229,15 +209,14 @@ void write_bursts(msgpack_writer& out, std::span<const message_burst> bursts) {
   }
 }
 
-/// `content`: all that follows the signature. A tree or a list is hashed as its reader will do it.
+/// `content`: all that follows the signature. A tree is hashed as its reader will do it.
 signature_bytes sign_content(const key_pair& key, payload_kind kind, byte_view content, const salt_seed& seed) {
   if (kind >= payload_kind::whole) return sign_single(key, hash_whole(kind, content));
   msgpack_reader in{content, SIZE_MAX};
   (void)in.blob(seed.size());
   const auto bursts = read_bursts(in);
   const auto salts = salts_of(seed, count_messages(bursts));
-  if (kind == payload_kind::tree) return sign_batch(key, hash_messages(bursts, {}), salts).signature;
-  return sign_single(key, sha256({as_byte_view(list_context), bytes_of(hash_messages(bursts, salts))}));
+  return sign_batch(key, hash_messages(bursts), salts).signature;
 }
 
 /// Encodes and signs several messages. The signature is filled in last.
@@ -338,8 +317,7 @@ expected<unopened_batch> read_payload(const shared_bytes& payload) {
   if (!in.good()) return in.finish().error();
   unopened_batch result{};
   result.payload = payload;
-  const bool is_alone = kind == payload_kind::alone || kind == payload_kind::alone_from_list;
-  HANSE_CHECK(is_alone ? read_alone(in, kind, result) : read_batch(in, kind, has_delegations, result));
+  HANSE_CHECK(kind == payload_kind::alone ? read_alone(in, result) : read_batch(in, kind, has_delegations, result));
   return result;
 }
 
@@ -404,14 +382,7 @@ expected<opened_batch> open(const shared_bytes& payload) {
 
 bytes payload_alone(const opened_batch& opened, std::size_t index) {
   if (opened.batch.salts.empty()) return to_bytes(opened.payload.view());
-  const auto message = encode(opened.messages[index]);
-  const std::span hashes{opened.hashes};
-  if (!opened.signed_hash) return wrap(message, {prove(opened.batch, hashes, index)});
-  msgpack_writer out;
-  write_payload_head(out, payload_kind::alone_from_list);
-  internal::write_values(out, message, encode(opened.signature), opened.batch.salts[index],
-                         bytes_of(hashes.first(index)), bytes_of(hashes.subspan(index + 1)));
-  return std::move(out).take();
+  return wrap(encode(opened.messages[index]), {prove(opened.batch, opened.hashes, index)});
 }
 
 } // namespace hanse

@@ -21,10 +21,10 @@ struct message_burst {
   const key_pair* source_key = nullptr; ///< only `seal_as_node` needs it
 };
 
-/// What the signature of a batch covers. A message of a tree or a list can be forwarded without the others.
+/// What the signature of a batch covers. A message of a tree can be forwarded without the others. The numbers travel,
+/// and 2 and 3 are retired.
 enum class batch_form : std::uint8_t {
   tree = 1,         ///< the root of a hash tree (signature.hpp); all nodes read it
-  list = 2,         ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
   whole = 7,        ///< one hash of all its bytes; the least work, but only the whole batch proves a message
   blake3_whole = 8, ///< the same with BLAKE3 in place of SHA-256; only for nodes that have it (blake3.hpp)
 };
@@ -67,10 +67,10 @@ struct unopened_batch {
   shared_bytes payload;               ///< contains the messages
   identity source;                    ///< the claimed signer
   std::vector<unopened_burst> bursts; ///< views into `payload`
-  std::vector<digest> hashes;         ///< one for each message of a tree or a list; `open` adds that of a lone one
+  std::vector<digest> hashes;         ///< one for each message of a tree; `open` adds that of a lone one
   digest root; ///< identifies the payload, to detect replays: the hash of the only message, or of a batch's signature
-  signed_batch batch; ///< salts and signature of a batch, without its root; only trees and lists have salts
-  /// The hash of the only message, of a list or of a whole batch, which `signature` covers. Empty for a tree.
+  signed_batch batch; ///< salts and signature of a batch, without its root; only trees have salts
+  /// The hash of the only message or of a whole batch, which `signature` covers. Empty for a tree.
   std::optional<digest> signed_hash;
   message_signature signature;
   std::vector<delegation> delegations = {}; ///< to the signer, ascending by engine

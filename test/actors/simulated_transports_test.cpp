@@ -168,7 +168,6 @@ TEST_CASE("a node refuses a transport whose declaration the router could not fol
   CHECK(says(start_with({.scheme = "spool"}), "another transport has this scheme"));
   CHECK(says(start_with({.scheme = "ship", .reach = transport_reach::courier}), "must name the protocol"));
   CHECK(says(start_with({.scheme = "ship", .protocol = "ship/1"}), "without a version"));
-  CHECK(says(start_with({.scheme = "onion", .reach = transport_reach::relay}), "\"relay\" has the same reach"));
 }
 
 } // namespace simulated_transports_test

@@ -40,7 +40,7 @@ TEST_CASE("the default configuration is valid and has the documented defaults") 
   CHECK(config->data_dir == "/etc/hanse/data");
   CHECK(config->control.socket == "/etc/hanse/data/control.sock");
   CHECK(config->listen == std::vector<std::string>{"tls://0.0.0.0:7480"});
-  CHECK(config->schemes == std::vector<std::string>{"tls", "unix", "relay", "spool", "circuit", "punch"});
+  CHECK(config->schemes == std::vector<std::string>{"tls", "unix", "spool", "circuit", "punch"});
   CHECK(!config->allow_private.has_value()); // the node's own addresses decide
   CHECK(!config->control.testing);
   REQUIRE(config->engines.size() == 1);
@@ -54,11 +54,43 @@ TEST_CASE("a file without a key has the default of node_options, except for the 
   const node_options defaults;
   CHECK(config->schemes == defaults.schemes);
   for (const auto& range : limit_ranges) CHECK(config->limits.*range.member == defaults.limits.*range.member);
-  CHECK(config->relay.bytes_per_minute == defaults.relay.bytes_per_minute);
+  CHECK(config->relay.bytes_per_second == defaults.relay.bytes_per_second);
   CHECK(config->spool.life_s == defaults.spool.life_s);
   CHECK(config->blocks.quota_bytes == defaults.blocks.quota_bytes);
   CHECK(config->log == log_level::info);
   CHECK(config->allow_private == false);
+}
+
+TEST_CASE("the settings of relayed messages become those of circuits, and each one gets a note") {
+  const auto with = [](const std::string& settings) {
+    return parse_node_config(R"({"name": "n", "key_file": "k", )" + settings + "}", "config.json");
+  };
+  const relay_settings defaults;
+  const auto quotas = with(R"("relay": {"bytes_per_minute": 6000000, "bytes_per_minute_in_all": "60MiB"})").value();
+  CHECK(quotas.relay.bytes_per_second == 100'000);
+  CHECK(quotas.relay.bytes_per_second_in_all == 1 << 20);
+  REQUIRE(quotas.outdated.size() == 2);
+  CHECK(quotas.outdated[0] ==
+        R"(relay.bytes_per_minute is read as "bytes_per_second": 100000; write that in its place)");
+
+  const auto ignored = with(R"("relay": {"bytes_per_minute": "4MiB", "bytes_per_minute_in_all": 1,
+                                         "bytes_per_second_in_all": 9000})")
+                           .value();
+  CHECK(ignored.relay.bytes_per_second == defaults.bytes_per_second);
+  CHECK(ignored.relay.bytes_per_second_in_all == 9000);
+  CHECK(ignored.outdated.size() == 2);
+  CHECK(with(R"("relay": {"bytes_per_minute": 1})").value().relay.bytes_per_second == relay_rate_min);
+  CHECK(with(R"("relay": {"bytes_per_minute": "much"})").code() == errc::bad_config);
+
+  using texts = std::vector<std::string>;
+  CHECK(with(R"("schemes": ["relay", "circuit"])").value().schemes == texts{"circuit"});
+  seeded_random random{1};
+  const auto relay = to_string(key_pair::generate(random).identity());
+  const auto hidden = with(R"("schemes": ["tls", "relay"], "advertise": ["relay://)" + relay + "\"]").value();
+  CHECK(hidden.schemes == texts{"tls", "circuit"});
+  CHECK(hidden.advertise == texts{"circuit://" + relay});
+  CHECK(hidden.outdated.size() == 2);
+  CHECK(with(R"("schemes": ["tls"])").value().outdated.empty());
 }
 
 TEST_CASE("every key of a configuration is read") {
@@ -121,7 +153,7 @@ TEST_CASE("invalid values are refused") {
   CHECK(has(refusal(with("\"listen\": [\"quic://a:1\"]")), "\"quic\" is not among the allowed schemes"));
   CHECK(has(refusal(with("\"schemes\": [\"tls\"], \"listen\": [\"unix:///x\"]")), "not among the allowed schemes"));
   CHECK(has(refusal(with("\"schemes\": [\"smtp\"]")),
-            "schemes[0]: expected tls, unix, mem, dtls, relay, spool, circuit, punch, or the scheme of a plug-in"));
+            "schemes[0]: expected tls, unix, mem, dtls, spool, circuit, punch, or the scheme of a plug-in"));
   CHECK(has(refusal(with("\"peers\": [\"hticket1xyz\"]")), "peers[0]: expected a ticket"));
   CHECK(has(refusal(with("\"trust\": {\"bob\": 3}")), "trust.bob: expected an identity"));
   CHECK(has(refusal(with("\"trust\": {\"" + to_string(some_key(1).identity()) + "\": 256}")), "from 0 to 255"));

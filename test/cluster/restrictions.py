@@ -141,7 +141,7 @@ class Service(Restricted):
         listen = ["tls://127.0.0.1:0", "dtls://127.0.0.1:0", f"unix://{HOME}/peers.sock", f"spool://{HOME}/spool"]
         service = self.start_service(settings, lan="auto", listen=listen, metrics={"port": 9464}, relay={"forwards": True},
                                      log={"level": "info", "file": f"{HOME}/log"}, limits={"memory_bytes": "1000MiB"},
-                                     schemes=["tls", "unix", "dtls", "spool", "relay", "circuit", "punch"], spool={"scan_ms": 100})
+                                     schemes=["tls", "unix", "dtls", "spool", "circuit", "punch"], spool={"scan_ms": 100})
         self.node("neighbour", lan="auto")
         self.until(lambda: self.is_linked(self.NODE), 20)
         ticket = json.loads(self.on(self.NODE, "--json", "node", "status"))["ticket"]

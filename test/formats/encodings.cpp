@@ -20,7 +20,7 @@
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
-#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/link/framing.hpp"
 #include "hanse/transport/link/hello.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -62,14 +62,12 @@ void add_messages(collection& out) {
   out.add("payload/single", seal(key(1), std::span<const envelope* const>{both.data(), 1}, random));
   out.add("payload/batch", seal(key(1), std::span<const envelope* const>{both}, random));
   const std::array<message_burst, 2> bursts{{{&one}, {&two}}};
-  seeded_random list_random{3};
-  const shared_bytes list{seal(key(1), bursts, list_random, batch_form::list)};
-  out.add("payload/list", to_bytes(list.view()));
-  out.add("payload/alone_from_list", payload_alone(open(list).value(), 1));
-  out.add("payload/whole", seal(key(1), bursts, list_random, batch_form::whole));
+  seeded_random batch_random{3};
+  (void)seal(key(1), bursts, batch_random); // the samples are the second and the third one
+  out.add("payload/whole", seal(key(1), bursts, batch_random, batch_form::whole));
   const auto engine = key(1);
   delegation_cache issued;
-  out.add("payload/delegated", seal_as_node(key(3), std::array{message_burst{&one, 1, &engine}}, issued, list_random));
+  out.add("payload/delegated", seal_as_node(key(3), std::array{message_burst{&one, 1, &engine}}, issued, batch_random));
   out.add("fault/engine", encode(fault_body{errc::engine_error, "no room", 3, "my_error"}));
   out.add("unicast_control/ack",
           encode(unicast_control{unicast_ack{5, 2, {false, true}, {true, true}, {{4, errc::expired}}, false}}));
@@ -102,14 +100,13 @@ void add_identities(collection& out) {
 }
 
 void add_links(collection& out) {
-  out.add("hello/sample", encode(hello{{link_protocol}, sign(sample_node_advert(), key(1)).wire, 7, 8}));
+  out.add("hello/sample", encode(hello{{{"link", 1, 3}}, sign(sample_node_advert(), key(1)).wire, 7, 8}));
   out.add("bye/sample", encode_bye({errc::untrusted, "banned"}));
   bytes frame;
   append_frame(frame, frame_kind::ping, bytes(8));
   out.add("frame/ping", frame);
   seeded_random random{2};
-  relay from{key(1), {}, random};
-  out.add("relay/message", from.send(id(3), {id(2)}, as_byte_view("sealed"), now_ms, 60'000)->body);
+  (void)make_bundle(key(1), id(3), as_byte_view("sealed"), now_ms, 60'000, random); // the sample is the second one
   out.add("bundle/sample", make_bundle(key(1), id(3), as_byte_view("sealed"), now_ms, 60'000, random)->bytes);
 }
 

@@ -221,11 +221,11 @@ void add_payloads(json& all) {
   add("the id 0", alone(edited(tell, "cf00060a24181e4000", "00")), errc::bad_value);
 
   add.part = "older";
-  for (const auto& [name, form] : {std::pair{"tree", batch_form::tree}, std::pair{"list", batch_form::list}}) {
-    add(std::string{"a "} + name, batch(form));
-    add(std::string{"one message of a "} + name, payload_alone(open(shared_bytes{batch(form)}).value(), 2));
-    add(std::string{"an altered body in a "} + name, with_last_bit_flipped(batch(form)), errc::bad_signature);
-  }
+  const auto tree = batch(batch_form::tree);
+  add("a tree", tree);
+  add("one message of a tree", payload_alone(open(shared_bytes{tree}).value(), 2));
+  add("an altered body in a tree", with_last_bit_flipped(tree), errc::bad_signature);
+  add("a batch of the retired form 2", edited(tree, "960301", "960302"), errc::bad_value);
 }
 
 /// Key 3 is the node, and key 1 an engine on it.

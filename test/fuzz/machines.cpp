@@ -5,7 +5,7 @@
 #include "hanse/protocols/blocklace/lace_sync.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
-#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/link/fragments.hpp"
 #include "hanse/transport/link/link.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -194,17 +194,6 @@ void routers(byte_view in) {
   });
 }
 
-void relays(byte_view in) {
-  seeded_random random{1};
-  relay machine{key(2), {.forwards = true}, random};
-  std::vector<relay_effect> out;
-  for_each_step(in, [&](unsigned what, byte_view message, time_ms now) {
-    machine.receive(id(what % 8), message, now, out);
-    machine.tick(now);
-    out.clear();
-  });
-}
-
 struct any_rules final : block_rules {
   bool allows(const lace_graph&, block_index, byte_view, bool) override { return true; }
   void forget(block_index) override {}
@@ -319,7 +308,6 @@ std::vector<target> machines() {
       {"link_machine", links, {"frame"}},
       {"fragments_machine", fragments, {"frame"}},
       {"router_machine", routers, {"envelope", "node_advert", "engine_advert"}},
-      {"relay_machine", relays, {"relay"}},
       {"blocklace_machine", blocklaces, {"block"}},
       {"domain_machine", domains, {"join_message", "domain_message"}},
       {"blocks_machine", blocks, {"block_message"}},

@@ -297,7 +297,7 @@ TEST_CASE("a configuration of 0.1 keeps its values, and an old key beside its su
   auto config = json::parse(stored("0.1/a/config.json"));
   const auto read = app::parse_node_config(config.dump(), "config.json");
   REQUIRE(read);
-  CHECK(read->relay.bytes_per_minute == 100'000);
+  CHECK(read->relay.bytes_per_second == app::relay_rate_min); // its quota for a minute is below that
   config["relay"]["bytes_per_minute"] = 1;
   CHECK(app::parse_node_config(config.dump(), "config.json").code() == errc::bad_config);
 }

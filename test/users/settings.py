@@ -239,15 +239,13 @@ class Settings(Lab):
         self.start("replica", order_through_others=False)
         self.assert_no_start("order_through_others", order_through_others="never")
 
-    @shows("relay.forwards", "relay.through", "relay.bytes_per_minute", "relay.bytes_per_minute_in_all")
+    @shows("relay.forwards", "relay.through")
     def test_relays(self):
-        for limit in ("bytes_per_minute", "bytes_per_minute_in_all"):
-            relay = self.start(limit, relay={"forwards": True, limit: "64KiB"})
-            behind_it = {"listen": [], "peers": [relay.ready["ticket"]], "relay": {"through": [relay.ready["identity"]]},
-                         "schemes": ["tls", "relay"]}
-            caller, echo = self.start(limit + "1", **behind_it), engine_of(self.start(limit + "2", **behind_it), "echo")
-            until(lambda caller=caller, echo=echo: run(*call(caller, echo, "echo/1.0", "hi"), "--any-security").returncode == 0)
-            self.assert_refused("a minute", *call(caller, echo, "echo/1.0", "long" * 20_000), "--any-security")
+        relay = self.start("relay", relay={"forwards": True})
+        behind_it = {"listen": [], "peers": [relay.ready["ticket"]], "relay": {"through": [relay.ready["identity"]]},
+                     "schemes": ["tls", "circuit"]}
+        caller, echo = self.start("caller", **behind_it), engine_of(self.start("hidden", **behind_it), "echo")
+        until(lambda: run(*call(caller, echo, "echo/1.0", "hi")).returncode == 0)
 
     @shows("relay.tickets", "relay.bytes_per_second", "relay.bytes_per_second_in_all")
     def test_circuits(self):

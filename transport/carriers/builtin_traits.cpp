@@ -3,8 +3,8 @@
 namespace hanse {
 
 const std::vector<transport_traits>& builtin_transports() {
-  static const std::vector<transport_traits> all{tls_traits,   unix_traits,  mem_traits,     dtls_traits,
-                                                 relay_traits, spool_traits, circuit_traits, punch_traits};
+  static const std::vector<transport_traits> all{tls_traits,   unix_traits,    mem_traits,  dtls_traits,
+                                                 spool_traits, circuit_traits, punch_traits};
   return all;
 }
 

@@ -1,7 +1,7 @@
 // What Hanse's own transports declare. A router gets the traits of its node's transports, and knows none by its name.
 #pragma once
 
-#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/link/datagram_link.hpp"
 #include "hanse/transport/pool/transport_traits.hpp"
 
@@ -30,13 +30,6 @@ inline constexpr transport_traits dtls_traits{.scheme = "dtls",
                                               .is_encrypted = true,
                                               .payload_max = datagram_payload_max,
                                               .reach = transport_reach::session};
-
-inline constexpr transport_traits relay_traits{.scheme = "relay",
-                                               .form = address_form::name,
-                                               .payload_max = relay_payload_max,
-                                               .reach = transport_reach::relay,
-                                               .protocol = relay_protocol_name,
-                                               .needs_machine = false};
 
 inline constexpr transport_traits spool_traits{.scheme = "spool",
                                                .form = address_form::path,

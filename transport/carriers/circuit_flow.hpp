@@ -11,7 +11,7 @@ namespace hanse::internal {
 inline constexpr std::uint64_t circuit_window_min = std::uint64_t{128} * 1024; ///< bytes; needs no grant
 inline constexpr std::uint64_t circuit_window_max = std::uint64_t{8} * 1024 * 1024;
 
-/// What one end tells the other. A node of 0.4 sends and reads only `taken`.
+/// What one end tells the other.
 struct circuit_ack {
   std::uint64_t taken = 0;                    ///< bytes that the link at this end has taken
   std::uint64_t granted = circuit_window_min; ///< bytes that the other end may send beyond those

@@ -35,10 +35,8 @@ bytes circuit_message::encoded_with(const error& why) const {
       .encoded();
 }
 
-/// An ack of release 0.4 has no windows.
 expected<circuit_ack> circuit_message::ack() const {
   circuit_ack read{value};
-  if (data.empty()) return read;
   msgpack_reader in{data};
   read_array(in, read.granted, read.wanted);
   HANSE_CHECK(in.finish());

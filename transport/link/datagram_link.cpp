@@ -101,7 +101,7 @@ void datagram_link::on_control(const whole_message& m, datagram_link_effects& fx
 void datagram_link::on_hello(byte_view data, datagram_link_effects& fx) {
   auto theirs = decode_hello(data);
   if (!theirs) return end(theirs.error(), fx);
-  auto spoken = negotiate(config_.ours.protocols, theirs->protocols, link_protocol_name);
+  auto spoken = agree_on_link(config_.ours, *theirs);
   if (!spoken) return end(spoken.error(), fx);
   state_ = link_state::up;
   fx.up = link_up{session_->peer(), std::move(*theirs), std::move(*spoken)};

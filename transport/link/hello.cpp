@@ -11,6 +11,13 @@ bytes encode(const hello& h) {
   return internal::encode_array(hello_version, h.protocols, h.advert, h.id_floor, h.life);
 }
 
+expected<protocol_id> agree_on_link(const hello& ours, const hello& theirs) {
+  HANSE_TRY(auto spoken, negotiate(ours.protocols, theirs.protocols, link_protocol_name));
+  if (spoken.major == link_protocol.major && spoken.minor < link_protocol.minor)
+    return error{errc::unsupported_version, "a node that speaks " + to_string(spoken) + " is too old; upgrade it"};
+  return spoken;
+}
+
 expected<hello> decode_hello(byte_view wire) {
   msgpack_reader in{wire, hello_size_max};
   hello h;

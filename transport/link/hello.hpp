@@ -11,8 +11,9 @@ inline constexpr std::uint16_t hello_version = 1;
 inline constexpr std::size_t bye_text_max = 256; ///< bytes; longer texts are cut
 inline constexpr std::string_view link_protocol_name = "link";
 
-/// The link protocol of this build. Since 1.2, pongs contain the sender's clock. Since 1.3, batches may be lists.
-inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 3};
+/// The link protocol of this build. Version 1.3 is retired: it stood for a form of batches that this node does not
+/// read.
+inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 2};
 
 /// A node lists this in its hello if it reads batch_form::whole.
 inline const protocol_id whole_batches_protocol{"whole-batches", 1, 0};
@@ -55,6 +56,10 @@ struct hello {
 };
 
 bytes encode(const hello& h);
+
+/// Returns the link protocol that both sides speak. Errors: those of `negotiate`, and `unsupported_version` if the
+/// peer's is older than `link_protocol`.
+expected<protocol_id> agree_on_link(const hello& ours, const hello& theirs);
 
 /// Errors: those of msgpack_reader, `too_long` (hello_size_max), `bad_version`.
 expected<hello> decode_hello(byte_view wire);

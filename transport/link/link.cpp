@@ -117,11 +117,9 @@ void link::on_first_frame(const frame_view& f, link_effects& fx) {
 void link::on_hello(byte_view payload, link_effects& fx) {
   auto theirs = decode_hello(payload);
   if (!theirs) return refuse(theirs.error(), fx);
-  auto spoken = negotiate(config_.ours.protocols, theirs->protocols, link_protocol_name);
+  auto spoken = agree_on_link(config_.ours, *theirs);
   if (!spoken) return refuse(spoken.error(), fx);
   state_ = link_state::up;
-  tells_time_ = spoken->minor >= 2;
-  if (spoken->minor >= 3) batches_ = batch_form::list;
   const auto both_speak = [&](const protocol_id& p) {
     return negotiate(config_.ours.protocols, theirs->protocols, p.name).has_value();
   };
@@ -145,26 +143,25 @@ void link::on_ping(byte_view payload, link_effects& fx) {
   if (decode_ping(payload) == internal::frame_report_ping) fx.receipts.push_back(internal::frame_report_receipt);
   // Until the first pong, the age of the link bounds the error. So even the first messages do not expire by a wrong
   // clock.
-  if (tells_time_ && !metrics_.clock_ahead_ms && now_ - started_ <= sample_span_max_ms)
+  if (!metrics_.clock_ahead_ms && now_ - started_ <= sample_span_max_ms)
     metrics_.sample_clock(decode_ping(payload) >> ping_random_bits, started_, now_);
   // A peer that sends pings but does not read gets no answers, because they would pile up here.
   if (state_ != link_state::up || pending() >= config_.pending_max) return;
   latest_ = traffic::their_pings;
   auto pong = to_bytes(payload);
-  if (tells_time_) append(pong, encode_ping(now_));
+  append(pong, encode_ping(now_));
   put(frame_kind::pong, pong, fx);
 }
 
 void link::on_pong(byte_view payload, link_effects& fx) {
-  const auto size = (tells_time_ ? 2 : 1) * sizeof(ping_bytes);
-  if (payload.size() != size) return;
+  if (payload.size() != 2 * sizeof(ping_bytes)) return;
   const auto ping = payload.first(sizeof(ping_bytes));
   if (!ping_out_ || !equal(ping, *ping_out_)) return fx.receipts.push_back(decode_ping(ping));
   ping_out_.reset();
   latest_ = traffic::own_pings;
   if (now_ - last_ping_ > sample_span_max_ms) return;
   metrics_.sample_rtt(now_ - last_ping_);
-  if (tells_time_) metrics_.sample_clock(decode_ping(payload.last(sizeof(ping_bytes))), last_ping_, now_);
+  metrics_.sample_clock(decode_ping(payload.last(sizeof(ping_bytes))), last_ping_, now_);
   metrics_.sample_loss(false);
 }
 

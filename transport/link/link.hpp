@@ -170,7 +170,6 @@ private:
   error drain_why_;
   std::uint64_t ping_seed_;
   std::optional<ping_bytes> ping_out_; // unanswered
-  bool tells_time_ = false;            // pongs contain their sender's clock
   batch_form batches_ = batch_form::tree;
   bool reading_ = true;
   enum class traffic : std::uint8_t { messages, own_pings, their_pings } latest_ = traffic::messages;

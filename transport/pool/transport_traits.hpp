@@ -21,7 +21,6 @@ enum class address_form : std::uint8_t {
 enum class transport_reach : std::uint8_t {
   address, ///< those that advertise an address with its scheme
   session, ///< those too that have opened a session with this node
-  relay,   ///< those whose address names another node, which passes messages on
   courier, ///< those whose advert lists its protocol; they advertise no address
 };
 

@@ -6,46 +6,35 @@
 #include "hanse/protocols/routing/routing.hpp"
 #include "hanse/transport/pool/selection.hpp"
 
-#include <functional>
-
 namespace hanse {
-
-inline constexpr std::size_t relay_search_max = 256; ///< nodes considered when looking for a path
 
 /// What choose_way reads from the node. The answers must not change during one call.
 class way_view {
 public:
   virtual ~way_view() = default;
-  virtual const identity& self() const = 0;
   virtual bool connected(const identity& node) const = 0; ///< a link is up
   virtual std::vector<weighted_address> addresses_of(const identity& node) const = 0;
   virtual address_origin origin_of(const identity& node) const = 0;
   virtual bool undialable(const identity& node) const = 0; ///< the last dials of all its addresses failed
   /// The dials have failed for longer than a restart takes, so a slow way is better than waiting for a link.
   virtual bool is_away(const identity& node) const { return undialable(node); }
-  /// Connected nodes whose adverts name `relay` as their relay. They keep a link to it.
-  virtual std::vector<identity> neighbours_through(const identity& relay) const = 0;
   virtual bool has_datagram_link(const identity& node) const = 0;
   virtual bool datagrams_failed(const identity& node) const = 0; ///< the last attempt to make a session failed
   virtual bool takes_bundles(const identity& node) const = 0;    ///< its advert says so
 };
 
-/// Whether a node may relay a message, by its trust and its domains.
-using relay_predicate = std::function<bool(const identity& relay)>;
-
 /// Returns the first of these ways that is possible:
-///   1. a direct carrier without delay, if the message prefers datagrams and that carrier did not just fail
+///   1. a carrier without delay, if the message prefers datagrams and that carrier did not just fail
 ///   2. the link that is up, or a link that can be dialled, unless the last dials failed
-///   3. a direct carrier without delay that did not just fail, then the fewest relays
+///   3. a carrier without delay that did not just fail
 ///   4. the carrier with the shortest delay that the message outlives; if the node could be dialled, the message waits
 ///      for a link until the node is away
-///   5. a direct carrier although it has just failed, or a link although the last dials failed
+///   5. a carrier although it has just failed, or a link although the last dials failed
 /// A carrier must be in `policy.schemes`, offer what the message demands, and take a body of `size_bytes`. Errors:
-/// `no_address` (none known, or no way to its relays), `constraint` (the message's demands exclude all ways),
+/// `no_address`, `constraint` (the message's demands exclude all ways),
 /// `too_long`, those of select_addresses.
 expected<way> choose_way(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
-                         const way_view& view, const address_policy& policy, const relay_predicate& may_relay,
-                         std::size_t size_bytes = 0);
+                         const way_view& view, const address_policy& policy, std::size_t size_bytes = 0);
 
 /// Whether a carrier with a delay reaches `node` and takes the message, even if choose_way prefers another way so far.
 bool has_slow_carrier(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
@@ -54,12 +43,5 @@ bool has_slow_carrier(const identity& node, const transport_preferences& wanted,
 /// Says why a message cannot take the other ways that `node` offers, for `hanse why`. Empty if it can take all.
 std::string excluded_ways(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
                           const way_view& view, const address_policy& policy);
-
-/// Returns the relays to `node`, nearest first, at most relay_hops_max. Each relay is named in the advert of the next
-/// node, and the first one has a link or can be dialled. If none can be dialled, the first relay may be a neighbour
-/// that names the second one, because it keeps a link to it. Of equally short paths, those over links come first, then
-/// those with the largest weight in the adverts. Errors: `no_address`.
-expected<std::vector<identity>> find_relays(const identity& node, const way_view& view, const address_policy& policy,
-                                            const relay_predicate& may_relay);
 
 } // namespace hanse

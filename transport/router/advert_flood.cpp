@@ -2,7 +2,6 @@
 #include "hanse/transport/router/internal/advert_flood.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/internal/identity_lookup.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -42,7 +41,7 @@ bool advert_flood::is_close(const identity& node) const {
 }
 
 bool advert_flood::is_current(const identity& host) const {
-  return !publishes_ || now() < note_.flood_until_ms || directory_.connected(host) || is_close(host);
+  return !publishes_ || directory_.connected(host) || is_close(host);
 }
 
 bool advert_flood::knows_too_many() const {
@@ -72,20 +71,15 @@ void advert_flood::update() {
   const auto most = directory_.options().flooded_nodes;
   has_many_links_ = peers_.connected.size() > (has_many_links_ ? most / 2 : most);
   const bool is_large = has_many_nodes_ || has_many_links_;
-  const auto renew = [this](time_ms& until_ms) {
-    if (until_ms < now() + flood_note_ms / 2) until_ms = now() + flood_note_ms;
-  };
-  if (is_large) renew(note_.publish_until_ms);
-  publishes_ = now() < note_.publish_until_ms;
-  if (publishes_ && !peers_without_lookup_.empty()) renew(note_.flood_until_ms);
+  if (is_large && publish_until_ms_ < now() + flood_note_ms / 2) publish_until_ms_ = now() + flood_note_ms;
+  publishes_ = now() < publish_until_ms_;
   set_crowded(publishes_ || knows_too_many());
 
-  const bool was_on = std::exchange(is_on_, !is_large || now() < note_.flood_until_ms);
+  const bool was_on = std::exchange(is_on_, !is_large);
   const bool resumes = is_on_ && !was_on;
   // Each node that hears a later time passes it on. Small steps would keep the whole network sending notes.
-  const bool is_news = note_.publish_until_ms > std::max(now(), sent_note_.publish_until_ms + flood_note_ms / 4) ||
-                       note_.flood_until_ms > std::max(now(), sent_note_.flood_until_ms + flood_note_ms / 4);
-  if (is_news) sent_note_ = note_;
+  const bool is_news = publish_until_ms_ > std::max(now(), announced_until_ms_ + flood_note_ms / 4);
+  if (is_news) announced_until_ms_ = publish_until_ms_;
   if (is_news || resumes || (!is_on_ && !peers_.domains.empty()))
     for (auto& [peer, is_asked] : greeted_) {
       // Without a flood, the adverts of a domain's members come only from its neighbours in the overlay.
@@ -105,7 +99,7 @@ void advert_flood::update() {
 
 std::optional<bytes> advert_flood::note_for(const identity& peer) const {
   if (!publishes_ || !looks_up(store_.node(peer))) return std::nullopt;
-  return encode_array(flood_note_kind, flood_note_format, note_.publish_until_ms, note_.flood_until_ms);
+  return encode_array(flood_note_kind, flood_note_format, publish_until_ms_, 0U);
 }
 
 void advert_flood::send_to(const identity& peer, bool with_summary) {
@@ -132,33 +126,25 @@ void advert_flood::ask_again(const identity& peer) {
 
 void advert_flood::link_down(const identity& peer) {
   greeted_.erase(peer);
-  peers_without_lookup_.erase(peer);
 }
 
-/// A minimal peer has no streams. It cannot look up either, but calls only what its own node has greeted it with.
+/// A peer that cannot look up is always greeted, because it can call only what it is told of.
 void advert_flood::adverts_received(const identity& peer, bool has_own, bool is_brief) {
   const auto* advert = store_.node(peer);
   if (!is_greeted(peer) && !(is_brief && (!advert || looks_up(advert)))) to_greet.push_back(peer);
-  if (!has_own) return;
-  to_meet.push_back(peer);
-  if (looks_up(advert))
-    peers_without_lookup_.erase(peer);
-  else if (lists_protocol(advert, unicast_protocol()) && directory_.account_of(peer).established &&
-           peers_without_lookup_.insert(peer).second)
-    update();
+  if (has_own) to_meet.push_back(peer);
 }
 
 bool advert_flood::take_note(byte_view wire, const identity& from) {
   msgpack_reader in{wire};
   in.array_exactly(4);
   if (in.text(flood_note_kind.size()) != flood_note_kind || in.unsigned_integer() != flood_note_format) return false;
-  const auto publish_until_ms = in.unsigned_integer(), flood_until_ms = in.unsigned_integer();
+  const auto publish_until_ms = in.unsigned_integer();
+  (void)in.unsigned_integer();
   if (!in.finish()) return false;
   if (!directory_.connected(from)) return true;
   const auto latest_ms = now() + flood_note_ms;
-  note_.publish_until_ms = std::max(note_.publish_until_ms, std::min(publish_until_ms, latest_ms));
-  if (directory_.account_of(from).established)
-    note_.flood_until_ms = std::max(note_.flood_until_ms, std::min(flood_until_ms, latest_ms));
+  publish_until_ms_ = std::max(publish_until_ms_, std::min(publish_until_ms, latest_ms));
   update();
   return true;
 }

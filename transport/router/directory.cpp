@@ -4,25 +4,16 @@
 #include "hanse/protocols/routing/internal/fenced_copies.hpp"
 
 #include "hanse/protocols/unicast/unicast_control.hpp"
-#include "hanse/transport/carriers/relay.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/router/internal/advert_flood.hpp"
 #include "hanse/transport/router/internal/identity_lookup.hpp"
+#include "hanse/transport/router/release.hpp"
 
 namespace hanse {
 
 namespace {
 
 constexpr std::size_t forgotten_adverts_max = 4096;
-
-/// Returns the node that an address names, if its transport reaches nodes through relays.
-std::optional<identity> relay_in(std::string_view text, const address_policy& policy) {
-  const auto address = parse_transport_address(text, policy.transports);
-  const auto* traits = address ? find_transport(address->scheme, policy.transports) : nullptr;
-  if (!traits || traits->reach != transport_reach::relay) return std::nullopt;
-  const auto relay = identity::parse(address->host);
-  return relay ? std::optional{*relay} : std::nullopt;
-}
 
 /// Whether the engine's last advert says that it has ended.
 bool has_ended(const advert_store& adverts, const identity& engine) {
@@ -267,19 +258,12 @@ void directory::mark_dead_ends(route_explanation& why) const {
   }
 }
 
-/// A relay must satisfy what the message demands of nodes: their trust, and the domain that it must stay in.
 expected<way> directory::way_to(const identity& node, const route_request& request) const {
   HANSE_CHECK(check_clock(node));
+  HANSE_CHECK(check_link_release(node));
   if (const auto* failed = failed_lately(undialable_, node); failed && failed->why.code == errc::untrusted)
     return error{errc::untrusted, "that node has banned this one"};
-  const auto& wants = request.routing;
-  const auto may_relay = [&](const identity& relay) {
-    const auto trust = store_.trust(relay);
-    if (trust == trust_banned || trust < wants.trust_min) return false;
-    return wants.scope != scope_kind::domain || in_domain(relay, wants.domain);
-  };
-  auto chosen =
-      choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay, request.size_bytes);
+  auto chosen = choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, request.size_bytes);
   if (!chosen && is_distant(node) && has_only_private_addresses(node)) return way{}; // it is asked to dial this node
   if (chosen.code() == errc::permission_denied && with_given_address_.contains(node) &&
       has_only_private_addresses(node))
@@ -330,15 +314,6 @@ bool directory::has_slow_way(const identity& node, const envelope& message) cons
 
 bool directory::datagrams_failed(const identity& node) const {
   return failed_lately(without_datagrams_, node);
-}
-
-std::vector<identity> directory::neighbours_through(const identity& relay) const {
-  const auto wanted = "://" + to_string(relay);
-  std::vector<identity> found;
-  for (const auto& [node, load] : connected_)
-    if (std::ranges::any_of(store_.addresses_of(node), [&](auto& a) { return a.address.ends_with(wanted); }))
-      found.push_back(node);
-  return found;
 }
 
 bool directory::takes_bundles(const identity& node) const {
@@ -417,8 +392,24 @@ std::size_t directory::learn(const std::vector<bytes>& wires, const identity& fr
     return ingest(wires, from);
   }
   const auto count = ingest({wires.front()}, from); // the peer's own advert says how to answer the rest
+  note_release(from, wires.front());
   flood_->adverts_received(from, true, wires.size() == 1);
   return count + ingest({wires.begin() + 1, wires.end()}, from);
+}
+
+/// The link stays, so that both nodes can tell their callers at once why no message passes.
+void directory::note_release(const identity& peer, const bytes& own_advert) {
+  const auto* stored = store_.node(peer);
+  const auto checked = stored && stored->wire == own_advert ? internal::check_release(stored->value) : ok();
+  if (checked ? too_old_.erase(peer) == 0 : !too_old_.try_emplace(peer, checked.error()).second) return;
+  if (!checked) scope_.observer.refused_peer(peer, checked.error());
+  change();
+}
+
+expected<unit> directory::check_link_release(const identity& node) const {
+  const auto refused = too_old_.find(node);
+  if (refused != too_old_.end()) return refused->second;
+  return ok();
 }
 
 std::size_t directory::ingest(const std::vector<bytes>& wires, const identity& from) {
@@ -715,7 +706,7 @@ std::vector<bytes> directory::greeting() const {
   return wires;
 }
 
-/// Adds this node's advert first, then those of the relays that it names, of the relays that these name, and so on.
+/// Adds this node's advert first, then those of its engines.
 std::vector<bytes> directory::introduction() const {
   std::vector<bytes> all;
   std::size_t total = 0;
@@ -724,15 +715,7 @@ std::vector<bytes> directory::introduction() const {
     total += wire.size();
     all.push_back(wire);
   };
-  std::vector<identity> nodes{scope_.self};
-  for (std::size_t i = 0; i < nodes.size() && i <= relay_hops_max; ++i) {
-    const auto* known = store_.node(nodes[i]);
-    if (!known) continue;
-    add(known->wire);
-    for (const auto& a : known->value.addresses)
-      if (const auto relay = relay_in(a.address, options_.addresses); relay && std::ranges::count(nodes, *relay) == 0)
-        nodes.push_back(*relay);
-  }
+  if (const auto* own = store_.node(scope_.self)) add(own->wire);
   for (const auto& engine : local_)
     if (const auto* known = store_.engine(engine)) add(known->wire);
   return all;
@@ -749,6 +732,7 @@ void directory::set_connected(const identity& node, bool up) {
     store_.note_use(node);
   } else {
     connected_.erase(node);
+    too_old_.erase(node);
     flood_->link_down(node);
     if (former_.erase(node) > 0) forget_if_gone(node);
   }

@@ -219,6 +219,9 @@ public:
   // --- reports from other parts of the node ---
 
   void set_connected(const identity& node, bool up);
+  /// Checks that a node has not shown on its link that it is too old. A stored advert proves nothing, because the node
+  /// may have been upgraded since. Errors: those of internal::check_release.
+  expected<unit> check_link_release(const identity& node) const;
   /// A connected node has a new link, which has not compared the clocks yet.
   void set_relayed(const identity& node, bool is_relayed);
   bool connected(const identity& node) const override { return connected_.contains(node); }
@@ -260,7 +263,6 @@ private:
   const identity& self() const override { return scope_.self; }
   bool is_local_engine(const identity& engine) const override { return local_.contains(engine); }
   expected<way> way_to(const identity& node, const route_request& request) const override;
-  std::vector<identity> neighbours_through(const identity& relay) const override;
   bool has_datagram_link(const identity& node) const override { return datagram_links_.contains(node); }
   bool is_away(const identity& node) const override;
   member_status status_of(const route_candidate& member, const route_request& request) const override;
@@ -303,6 +305,7 @@ private:
   bool is_stranger(const identity& from) const {
     return from == scope_.self || (from && !account_of(from).established);
   }
+  void note_release(const identity& peer, const bytes& own_advert);
   bool is_known(byte_view advert) const;
   bool may_have_had(byte_view advert, const identity& from, std::uint64_t latest_evicted) const;
   bool admit(const bytes& wire, const identity& from);
@@ -341,6 +344,7 @@ private:
   std::map<identity, engine_advert> shown_;  ///< whole adverts of hidden engines that are in the store
   std::set<identity> pinned_;                ///< nodes whose addresses the operator gave
   std::set<identity> with_given_address_;
+  std::map<identity, error> too_old_;             ///< connected nodes that are refused
   std::set<identity> former_;                     ///< they have left a domain, and go when they have no link
   std::map<identity, advert_claim> forgotten_;    ///< the last adverts of those that have gone or were evicted
   std::map<identity, link_load> connected_;       ///< with the last measurement

@@ -19,7 +19,7 @@ answer outcome_after_delivery(answer a) {
   return a;
 }
 
-/// Whether another member should get an unreliable call after this fault of an engine. An engine on a node of Hanse 0.5
+/// Whether another member should get an unreliable call after this fault of an engine. An engine of a foreign peer
 /// states no outcome, so its handler's errors with these codes are taken for refusals.
 bool may_pass_on(const fault_body& fault) {
   constexpr std::array refusals{

@@ -61,7 +61,7 @@ void refuse(router_parts& r, const envelope& e, const error& why) {
   if (request && request->is_unsent() && !is_temporary) give_up(r, e.id, why);
 }
 
-/// Whether a message for which no datagram session could be made has another way now, such as a relay or a spool.
+/// Whether a message for which no datagram session could be made has another way now, such as a spool.
 static bool has_way_without_session(router_parts& r, const outbound& out) {
   if (!out.needs_session || out.message.stream) return false;
   const auto decided = r.known.route_of(out.message);

@@ -11,6 +11,7 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
+#include "hanse/transport/router/release.hpp"
 
 namespace hanse::internal::receiving {
 
@@ -43,9 +44,33 @@ static void turn_away(router_parts& r, const inbound& in, const error& why, errc
 
 // --- the host ---
 
+/// Without a link, the sender's advert has come with its messages, or before them.
+static expected<unit> check_sender_release(const router_parts& r, const identity& peer, bool has_link) {
+  if (has_link) return r.known.check_link_release(peer);
+  const auto* advert = r.known.adverts().node(peer);
+  return advert ? check_release(advert->value) : ok();
+}
+
+/// Reliable messages wait at their sender for its upgrade. A request of this node may have left before the peer's
+/// advert came, so its caller gets the reason in place of the answer.
+static void refuse_old_messages(router_parts& r, const identity& peer, std::vector<inbound> messages,
+                                const error& why) {
+  for (auto& in : messages) {
+    in.peer = peer;
+    const auto& m = in.message;
+    const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
+    const auto* request = is_answer && !m.stream ? r.requests.get(m.in_reply_to) : nullptr;
+    if (request && !request->reliable && request->handed_to == peer)
+      outcomes::settle(r, m.in_reply_to, failed(0, fault_of(why)));
+    m.stream ? r.scope.observer.dropped(&m, why) : reject(r, in, why);
+  }
+}
+
 void take_messages(router_parts& r, const identity& peer, std::vector<inbound> messages) {
-  if (const auto* link = r.links.find(peer); link && !messages.empty())
-    linking::note_use(r, *link, messages.front().message);
+  const auto* link = r.links.find(peer);
+  if (const auto fits = check_sender_release(r, peer, link != nullptr); !fits)
+    return refuse_old_messages(r, peer, std::move(messages), fits.error());
+  if (link && !messages.empty()) linking::note_use(r, *link, messages.front().message);
   identity previous; // a series to one destination is paid for once, because an engine may just have ended
   for (auto& in : messages) {
     in.peer = peer;

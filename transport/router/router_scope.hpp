@@ -121,6 +121,8 @@ public:
 
   /// An operator has to do something about this node or engine. `errc::none` says that this is over.
   virtual void troubled(std::string_view /*event*/, const identity& /*subject*/, const error& /*why*/) {}
+  /// A peer has linked that is too old (release.hpp).
+  virtual void refused_peer(const identity& /*peer*/, const error& /*why*/) {}
 
   /// A message may overtake one of its causes. `other` is the node or engine that this is about.
   virtual void gave_up_order(internal::order_loss /*why*/, const identity& /*other*/) {}

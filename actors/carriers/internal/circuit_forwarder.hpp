@@ -9,7 +9,7 @@ namespace hanse::internal {
 /// How long an `open` waits for a link to the next node. Longer: the next relay is tried later.
 inline constexpr std::uint32_t circuit_dial_ms = 3000;
 
-/// Whether the answer to an `open` ends the circuit. A node of 0.4 does not answer one that it accepts.
+/// Whether the answer to an `open` ends the circuit. A late answer does not, because a slow circuit may still work.
 inline bool is_refusal_of_open(const error& why) {
   return why != errc::none && why != errc::timed_out;
 }

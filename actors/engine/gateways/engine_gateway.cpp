@@ -264,7 +264,7 @@ inline caf::message_id engine_gateway::open_request_for(const arrival& a, const 
                                                         std::optional<byte_view> question, compat::host_type* host) {
   const auto& to = a.to;
   const auto& named = to.header->sender;
-  // An engine that is only named as the sender would refuse our error, or on Hanse 0.4 take it for its supervisor's.
+  // An engine that is only named as the sender would refuse our error.
   const bool names_other_engine = named && named->at && named->at != to.who.id && !named->ref;
   const bool has_stray_result = names_other_engine || (!named && (!call.handler || !call.handler->results.empty()));
   const bool is_blocking = compat::is_blocking(to.receiver);

@@ -64,14 +64,13 @@ public:
 
   /// Returns the home that an own peer has told with the messages that are being decoded.
   virtual std::optional<actor_home> home_of(const actor_address& address) = 0;
-  bool wants_homes() const noexcept { return knows_homes && is_own; }
+  bool wants_homes() const noexcept { return is_own; }
 
   virtual bool has_ended() const noexcept = 0;
 
   const identity peer;
-  std::atomic<bool> is_forwarded;       ///< it now goes through a third node, so the router may never reach the peer
-  std::atomic<bool> is_own;             ///< the peer belongs to this program's own system
-  std::atomic<bool> knows_homes{false}; ///< the peer has said that it reads homes and `unnamed_sender`
+  std::atomic<bool> is_forwarded; ///< it now goes through a third node, so the router may never reach the peer
+  std::atomic<bool> is_own;       ///< the peer belongs to this program's own system
 
 protected:
   connection(const identity& peer, bool is_forwarded, bool is_own)

@@ -347,7 +347,7 @@ void remote_actor::name_sender(plan& how, const caf::strong_actor_ptr& sender) {
   // stranger's claim to be one of this node's actors must not become this node's word.
   if (how.delegated && (!named_sender || (named_sender->at == context_->services->self && !how.delegated->home_node &&
                                           context_->channels->has_own_peers()))) {
-    named_sender = through && through->knows_homes ? std::optional{actor_address{{}, unnamed_sender}} : std::nullopt;
+    named_sender = through ? std::optional{actor_address{{}, unnamed_sender}} : std::nullopt;
     return;
   }
   if (!named_sender) return;

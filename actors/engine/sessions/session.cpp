@@ -404,7 +404,7 @@ void session::take_welcome(caf::strong_actor_ptr spawn_server) {
 expected<caf::strong_actor_ptr> session::await_spawn_server(std::chrono::milliseconds timeout) {
   std::unique_lock guard{mutex_};
   if (!is_welcomed_.wait_for(guard, timeout, [this] { return spawn_server_ || has_ended_; }))
-    return error{errc::timed_out, "the node there does not answer; it needs hanse::remoting of Hanse 0.8 or later"};
+    return error{errc::timed_out, "the node there does not answer; it needs hanse::remoting"};
   if (has_ended_) return broken_;
   return *spawn_server_;
 }

@@ -130,7 +130,7 @@ public:
   struct route_state {
     std::shared_ptr<session> via; ///< the session with the node that forwards its chunks now; null: they go directly
     std::vector<std::shared_ptr<session>> forwarders; ///< all that have forwarded for it, and still could
-    bool can_change = false;                          ///< the peer sends receipts
+    bool can_change = false;                          ///< the peer's hello has come
     std::atomic<time_ms> link_due_ms{0};              ///< the session ends then, unless it has a route; 0: never
   } route;
   bool has_greeted = false; ///< the peer's first chunk was read; it belongs to the router's thread

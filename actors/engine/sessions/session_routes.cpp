@@ -34,10 +34,7 @@ error session_routes::send_waiting(const session_ptr& s) {
   auto [chunks, broken] = s->take_chunks(last_token_);
   for (auto& [token, wire] : chunks) {
     send_chunk(s->peer, s->route.via, std::move(wire), token);
-    if (!s->route.via)
-      under_way_.emplace(token, s);
-    else if (s->has_greeted && !s->route.can_change)
-      s->confirm(token); // the end of that session ends this session, too
+    if (!s->route.via) under_way_.emplace(token, s);
   }
   return broken;
 }
@@ -107,7 +104,6 @@ void session_routes::note_chunk(const session_ptr& s, const session_ptr& via, co
   const bool is_new_route = via && std::ranges::find(route.forwarders, via) == route.forwarders.end();
   if (is_new_route) route.forwarders.push_back(via);
   const bool is_first = !s->has_greeted && s->has_heard_peer();
-  if (is_first && route.via && !route.can_change) s->confirm_bytes(UINT64_MAX); // no receipts will come
   if (is_first || is_new_route) choose_route(s);
   if (is_first) s->stop_waiting_for_hello(host);
 }

@@ -223,7 +223,8 @@ void session_table::take_chunk(const identity& peer, const session_ptr& via, con
     s = of == origin::later_session && ordered_session::begins_session(*chunk) ? open(peer, via) : nullptr;
   if (!s) return routes.send_once(peer, via, chunk->refusal(over));
   const auto taken = take_frames(s, *chunk, host);
-  if (!taken) end(s, taken.code() == errc::queue_full ? taken.error() : broken_by_peer(taken.error()), true, host);
+  const bool is_self_explanatory = taken.code() == errc::queue_full || taken.code() == errc::unsupported_version;
+  if (!taken) end(s, is_self_explanatory ? taken.error() : broken_by_peer(taken.error()), true, host);
   if (s->has_ended()) return;
   if (via && s->route.can_change && !context_.is_draining) routes.send_once(peer, via, s->receipt());
   routes.note_chunk(s, via, host);
@@ -367,8 +368,10 @@ expected<unit> session_table::take_control(const session_ptr& s, const session_f
 
 expected<unit> session_table::take_hello(session& s, const session_frame& frame) {
   HANSE_TRY(const auto hello, decode_session_hello(frame.body.view()));
-  s.knows_homes = (frame.number & reads_homes) != 0;
-  s.route.can_change = (frame.number & sends_receipts) != 0;
+  if ((frame.number & reads_homes) == 0 || (frame.number & sends_receipts) == 0)
+    return error{errc::unsupported_version,
+                 "the node " + to_short_string(s.peer) + " is too old: it runs Hanse 0.8; upgrade it to 0.9 or later"};
+  s.route.can_change = true;
   if (own_.accepts(hello.proof, s.peer, self_)) s.is_own = true;
   if (caf::node_id process; !caf::parse(hello.process, process) && process != context_.system.node())
     s.take_hello(std::move(process));

@@ -11,11 +11,11 @@ inline constexpr std::chrono::seconds first_contact_timeout{15};
 
 struct first_contact {
   identity node;
-  std::optional<std::uint16_t> accepted_at; ///< the port as that node knows it; a node of Hanse 0.8 does not tell it
+  std::uint16_t accepted_at = 0; ///< the port as that node knows it
 };
 
 /// Returns who listens at that port. Ends early when `cancelled` returns true. Errors: those of connect_tcp and of a
-/// TLS handshake.
+/// TLS handshake, and `unsupported_version` if the node does not tell the port.
 expected<first_contact> make_first_contact(const std::string& host, std::uint16_t port,
                                            const std::function<bool()>& cancelled);
 

@@ -2,7 +2,6 @@
 // those peers get the reference of its *spawn server*, an actor with these handlers:
 //
 //   (connect_atom, port that accepted the client)   -> the actor that is published there, or null, and its signatures
-//   (get_atom, port that the client dialled)        -> the same, for clients of Hanse 0.8
 //   (registry_lookup_atom, name)                    -> the actor, or null
 //   (spawn_atom, type, arguments, signatures)       -> the new actor
 #pragma once
@@ -28,10 +27,6 @@ public:
   bool close(const node_core& core, const std::function<bool(std::uint16_t, const open_port&)>& is_meant);
 
   open_port at(std::uint16_t port);
-
-  /// A client of Hanse 0.8 knows only the port that it has dialled. Behind a forwarded port that is another number, so
-  /// such a client relies on finding the only open port under any number.
-  open_port at_dialled(std::uint16_t port);
 
   void clear();
 

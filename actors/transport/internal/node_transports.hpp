@@ -11,9 +11,6 @@ using transport_list = std::vector<std::shared_ptr<basic_transport>>;
 /// replay_mark_step_us ahead of the clock at the start. Waits for the store. Errors: the store's.
 expected<message_id> floor_since_start(const node_core& core);
 
-/// Starts a built-in transport of messages on a node that runs. Errors: those of node_transports::start.
-expected<carrier_actor> start_late(node& n, std::shared_ptr<basic_transport> transport);
-
 struct node_transports {
   struct entry {
     std::shared_ptr<basic_transport> transport;

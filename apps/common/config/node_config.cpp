@@ -4,10 +4,11 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/config/migrations/old_config.hpp"
+#include "hanse/common/config/migrations/relayed_messages.hpp"
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/protocols/routing/advert.hpp"
-#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/pool/address.hpp"
 
 #include <algorithm>
@@ -23,8 +24,6 @@ constexpr std::size_t name_size_max = 64; // bytes, as in the adverts
 constexpr std::size_t engines_max = 1024;
 constexpr std::size_t plugins_max = 64;
 constexpr std::size_t domains_max = 64;
-constexpr std::uint64_t relay_bytes_max = 1ull << 40; // per minute; a larger number is a typing error
-constexpr std::uint64_t relay_rate_min = 8192;        // per second; the links of a slower circuit may time out
 
 std::string bracket(const std::string& key, std::size_t index) {
   return key + "[" + std::to_string(index) + "]";
@@ -53,13 +52,9 @@ void check_addresses(object_reader& in, const std::string& key, const std::vecto
     else if (std::ranges::find(config.schemes, address->scheme) == config.schemes.end() &&
              (in.find("schemes") || !may_come_from_plugin(config, address->scheme)))
       in.problem(bracket(key, i), "the transport \"" + address->scheme + "\" is not among the allowed schemes");
-    else if (key == "listen" && address->scheme == "relay")
-      in.problem(bracket(key, i), "nothing listens on a relay; name it in \"relay\": {\"through\": […]}");
     else if (key == "advertise" && address->scheme == "spool")
       in.problem(bracket(key, i),
                  "other nodes cannot use a directory; this node advertises by itself that it accepts bundles");
-    else if (key == "advertise" && address->scheme == "relay" && !parse_relay_address(to_string(*address)))
-      in.problem(bracket(key, i), "expected relay:// and the identity of a node (hk1…)");
     else if (key == "advertise" && address->form == address_form::host_port && address->port == 0)
       in.problem(bracket(key, i), "port 0 cannot be dialled; expected the port that others see");
   }
@@ -175,12 +170,9 @@ void read_peers(object_reader& in, node_config& config) {
 void read_relay(object_reader& in, relay_settings& relay) {
   in.object("relay", [&](object_reader& r) {
     relay.forwards = r.flag("forwards");
-    relay.bytes_per_minute = r.number("bytes_per_minute", 1, relay_bytes_max, relay.bytes_per_minute);
-    relay.bytes_per_minute_in_all =
-        r.number("bytes_per_minute_in_all", 1, relay_bytes_max, relay.bytes_per_minute_in_all);
-    relay.bytes_per_second = r.number("bytes_per_second", relay_rate_min, relay_bytes_max, relay.bytes_per_second);
+    relay.bytes_per_second = r.number("bytes_per_second", relay_rate_min, relay_rate_max, relay.bytes_per_second);
     relay.bytes_per_second_in_all =
-        r.number("bytes_per_second_in_all", relay_rate_min, relay_bytes_max, relay.bytes_per_second_in_all);
+        r.number("bytes_per_second_in_all", relay_rate_min, relay_rate_max, relay.bytes_per_second_in_all);
     relay.tickets = read_tickets(r, "tickets");
     relay.through = read_nodes(r, "through");
     if (relay.through.size() > advert_addresses_max)
@@ -304,10 +296,13 @@ nlohmann::json node_config_schema() {
 
 expected<node_config> parse_node_config(std::string_view text, const fs::path& file) {
   HANSE_TRY(const auto original, json_document::parse(text, file));
-  const auto document = original.with_root(upgrade_config_keys(original.root()));
+  auto root = upgrade_config_keys(original.root());
+  auto outdated = migrate_relayed_messages(root);
+  const auto document = original.with_root(std::move(root));
   problem_list problems{document};
   object_reader in{problems, document.root(), ""};
   auto config = read_config(in, file);
+  config.outdated = std::move(outdated);
   in.finish();
   if (!problems.empty()) return problems.to_error();
   return config;

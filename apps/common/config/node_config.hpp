@@ -11,6 +11,10 @@
 
 namespace hanse::app {
 
+/// The range of a relay's rates, in bytes per second. The links of a slower circuit may time out, and a larger number
+/// is a typing error.
+inline constexpr std::uint64_t relay_rate_min = 8192, relay_rate_max = 1ull << 40;
+
 /// An engine that the node spawns by the name of its type in the engine registry.
 struct engine_config {
   std::string name;                      ///< unique in the node; [a-z0-9] then [a-z0-9._-], at most 64 characters
@@ -73,6 +77,8 @@ struct node_config : node_options {
   metrics_config metrics;
   bool is_temporary = false;                           ///< see part_options
   std::map<std::string, std::uint64_t> quotas_by_name; ///< like `blocks.quotas`, for domains in `domains`
+  /// What the node makes of each setting in the file that no longer exists. The node logs these when it starts.
+  std::vector<std::string> outdated;
 
   std::filesystem::path data_path() const { return data_dir; }
 };

@@ -40,7 +40,6 @@ constexpr tiny_range tiny_ranges[] = {
     {&capacity::remote_handles, 8, 16, 8},
     {&capacity::held_references, 4, 16},
     {&capacity::piece_bytes, 24 * mib, 48 * mib},
-    {&capacity::relayed_messages, 8, 32},
     {&capacity::spooled_bundles, 4, 16},
     {&capacity::idempotency_keys, 16, 32},
     {&capacity::idempotency_keys_per_caller, 2, 4},

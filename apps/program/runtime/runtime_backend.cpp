@@ -139,6 +139,8 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
     commands["agent"].answer = [this](control_request& r) { return agent_->answer(r); };
   }
   HANSE_TRY(node_, node::start(system_, std::move(options)));
+  for (const auto& note : config_.outdated)
+    node_->services().log(log_level::warning, "setting_outdated", {{"reason", note}});
   HANSE_TRY(parts_, node_->parts());
   if (agent_) HANSE_CHECK(agent_->start(*node_));
   if (!simulate) HANSE_CHECK(open_sockets());

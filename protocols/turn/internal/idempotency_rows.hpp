@@ -50,10 +50,8 @@ public:
   /// Returns some records of an object for `adopt`, or no bytes. The open turn takes them off the object's list.
   expected<bytes> hand_over(std::string_view object);
 
-  /// Calls `take` with pages of records for `adopt`: those that Hanse 0.6 has stored, which name no object and no node,
-  /// and those whose object is `wanted`. The receiver takes them all for records of 0.6.
-  using object_filter = std::function<bool(const std::optional<std::string>&)>;
-  expected<unit> for_each_old_page(const std::function<void(byte_view)>& take, const object_filter& wanted = {}) const;
+  /// Calls `take` with pages of the records that Hanse 0.6 has stored, which name no object and no node, for `adopt`.
+  expected<unit> for_each_old_page(const std::function<void(byte_view)>& take) const;
   expected<unit> adopt(const std::optional<std::string>& object, byte_view records, time_ms behind_ms, time_ms now);
 
 private:

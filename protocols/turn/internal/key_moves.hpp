@@ -93,7 +93,7 @@ public:
   void compare_with(const std::optional<resharding_record>& known);
 
   /// Takes `owners_wanted`, which may come from any engine.
-  expected<unit> answer_restored(const identity& from);
+  expected<unit> repeat_claims(const identity& from);
 
   /// Returns the result for the sender if a message of a sibling cannot be taken.
   expected<std::optional<errc>> screen(const envelope& message) const;
@@ -164,10 +164,8 @@ private:
 
   expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
-  expected<unit> repeat_claims(const identity& from);
   expected<unit> take_greeting(const identity& from, sibling_message_kind word, byte_view rules);
   expected<unit> share_old_keys();
-  expected<unit> give_keys(const identity& to);
   expected<unit> take_offer(const identity& from, std::string_view key, bool is_from_backup);
   expected<unit> claim(const identity& from, std::string_view key);
   expected<unit> take_claim(const identity& from, std::string_view key);
@@ -190,7 +188,6 @@ private:
   std::set<identity> unheard_;
   sibling_rules rules_{engine_, node_};
   bool has_shared_old_keys_ = false;
-  std::set<identity> supplied_;      ///< the siblings on Hanse 0.7 that have got its idempotency keys
   std::uint64_t record_version_ = 0; ///< of the latest resharding_record that the node has
   open_turn turn_;
   std::string swept_; ///< the key at which the sweep goes on

@@ -15,7 +15,7 @@ struct turn_config {
   fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
   capacity limits = {};
   std::function<std::vector<identity>(const identity&)> hosts_of = {}; ///< the nodes from which an engine publishes
-  restore_info restore = {};
+  bool has_gone_back = false;                                          ///< see restore_doubts::load
   std::function<void(const resharding_record&)> publish = [](const resharding_record&) {}; ///< signs and advertises it
   std::function<trace_context(const trace_place&)> follow = {}; ///< none: a trace ends at this engine
   /// Whether the operator has banned a sender, or the nodes from which it sends.

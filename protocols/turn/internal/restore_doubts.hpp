@@ -22,12 +22,6 @@
 
 namespace hanse::internal {
 
-/// What the host knows when an engine starts.
-struct restore_info {
-  bool has_gone_back = false;    ///< its `gone_back_row` may not be on the disk yet
-  bool knows_older_node = false; ///< a receiver may run on Hanse 0.6
-};
-
 /// The row with which the host tells the next start that the data has gone back. It counts at least these restores.
 std::pair<std::string, bytes> gone_back_row(std::uint64_t restores);
 
@@ -40,8 +34,9 @@ public:
   restore_doubts(const identity& engine, turn_rows& rows, engine_header& header, const time_us& now_us)
       : engine_(engine), rows_(rows), header_(header), now_us_(now_us) {}
 
-  /// Returns whether the data has just gone back, and has written to `rows.next` then.
-  expected<bool> load(const restore_info& info, const std::optional<resharding_state>& resharding);
+  /// Returns whether the data has just gone back, and has written to `rows.next` then. The host says `has_gone_back`
+  /// if it knows so, because its `gone_back_row` may not be on the disk yet.
+  expected<bool> load(bool has_gone_back, const std::optional<resharding_state>& resharding);
 
   /// Takes how often the node was restored, which it learns from its peers. So the engine's count rises even if an
   /// earlier restore of the same backup has used the next one. It writes to `rows.next`.

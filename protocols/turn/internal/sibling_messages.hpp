@@ -9,9 +9,8 @@
 
 namespace hanse::internal {
 
-/// The numbers travel. The greetings, `keys_wanted` and the words about owners are not reliable.
+/// The numbers travel, and 0 and 11 are retired. The greetings and the words about owners or causes are not reliable.
 enum class sibling_message_kind : std::uint8_t {
-  old_hello = 0,      ///< the `hello` of Hanse 0.6, without rules
   welcome = 1,        ///< answers a `hello`: the sender has the change, and these rules
   offer = 2,          ///< the sender has a key that belongs to the receiver; it may bring the idempotency keys of that
   offered_all = 3,    ///< it has offered each such key once
@@ -22,11 +21,10 @@ enum class sibling_message_kind : std::uint8_t {
   message = 8,        ///< a carried_message for the key
   answer = 9,         ///< [is_reliable, carried_message], which the receiver sends in its own name
   hello = 10,         ///< the sender has the change and these rules, and asks whether the receiver has the change
-  keys_wanted = 11,   ///< the sender runs on Hanse 0.7, and was upgraded from 0.6
-  keys = 12,          ///< answers that with idempotency keys, and at last without any
+  keys = 12,          ///< idempotency keys without an object; only the stored outbox of Hanse 0.7 to 0.9 has it
   owners_wanted = 13, ///< the sender was restored, and may have forgotten the receiver's claims
-  owners = 14,        ///< answers that with the engines that have the keys; only Hanse 0.7 reads it
-  owners_of_backup = 15, ///< likewise, but the sender was restored, too, and has missed a change
+  owners = 14,        ///< the answer of Hanse 0.9 to that, which is ignored
+  owners_of_backup = 15, ///< likewise
   causes_wanted = 16,    ///< from any durable engine: how far are these causes settled? See turn_causes.hpp
   causes = 17,           ///< answers that
 };
@@ -41,13 +39,11 @@ inline bool is_about_causes(sibling_message_kind word) {
 }
 
 inline bool is_greeting(sibling_message_kind word) {
-  return word == sibling_message_kind::old_hello || word == sibling_message_kind::hello ||
-         word == sibling_message_kind::welcome;
+  return word == sibling_message_kind::hello || word == sibling_message_kind::welcome;
 }
 
 inline bool is_reliable(sibling_message_kind word) {
-  return !is_greeting(word) && word != sibling_message_kind::keys_wanted && !is_about_owners(word) &&
-         !is_about_causes(word);
+  return !is_greeting(word) && !is_about_owners(word) && !is_about_causes(word);
 }
 
 struct sibling_message {

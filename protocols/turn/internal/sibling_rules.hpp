@@ -1,5 +1,5 @@
 // What the engines of a change (key_moves.hpp) have said about themselves in their greetings. No key may move to an
-// engine that would admit more callers to its object, or between engines that would lose its idempotency keys.
+// engine that would admit more callers to its object.
 #pragma once
 
 #include "hanse/protocols/routing/engine_access.hpp"
@@ -15,12 +15,11 @@ public:
   void set_own(const engine_access* access); ///< null: the engine has no rules
   bytes greeting() const;
 
-  /// The greeting of Hanse 0.6 is empty. Errors: those of msgpack_reader.
+  /// Errors: those of msgpack_reader.
   expected<unit> hear(const identity& sibling, byte_view greeting);
   void forget_others();
 
-  /// Errors: `unsupported_version` if a sibling runs on Hanse 0.6, and `permission_denied` if an engine that shall have
-  /// keys admits a caller that one which has them refuses.
+  /// Errors: `permission_denied` if an engine that shall have keys admits a caller that one which has them refuses.
   expected<unit> check(const resharding_state& change) const;
 
 private:
@@ -31,7 +30,7 @@ private:
     std::uint8_t level_max = 0;
   };
   struct terms {
-    identity node; ///< none: it runs on Hanse 0.6
+    identity node;
     std::vector<rule> rules;
   };
 

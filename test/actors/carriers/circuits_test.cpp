@@ -114,14 +114,7 @@ TEST_CASE_FIXTURE(internet, "a stranger reaches a node behind a NAT by its ticke
 }
 
 TEST_CASE_FIXTURE(internet, "a transfer beyond the relay's rate gets slow, and arrives") {
-  relay_settings relay{.forwards = true};
-  SUBCASE("a rate for a second") {
-    relay.bytes_per_second = 50'000;
-  }
-  SUBCASE("a quota for a minute") {
-    relay.bytes_per_minute = 3'000'000;
-  }
-  start_team(relay);
+  start_team({.forwards = true, .bytes_per_second = 50'000});
   REQUIRE(calls("alice", "bob"));
   const auto began_ms = w.now_ms();
   for (int i = 0; i < 8; ++i)

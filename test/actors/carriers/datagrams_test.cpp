@@ -3,7 +3,7 @@
 #include "actors/watch_drops.hpp"
 
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/transport/datagrams.hpp"
+#include "hanse/actors/sockets/datagram_sockets.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/link/datagram_link.hpp"
 
@@ -15,21 +15,13 @@ namespace {
 
 struct udp_node {
   std::unique_ptr<node> n;
-  std::unique_ptr<node_datagrams> datagrams;
 
   udp_node(node_fixture& f, std::vector<std::string> listen, std::vector<std::string> advertise = {},
-           std::string links = {}) {
-    auto sockets = datagram_sockets::open(listen);
-    REQUIRE_MESSAGE(sockets, (sockets ? "" : to_string(sockets.error())));
-    node_options o;
-    auto tuning = std::make_shared<node_tuning>();
-    tuning->schemes.insert("dtls");
-    o.tuning = std::move(tuning);
-    o.advertise_too = advertise.empty() ? (*sockets)->addresses() : std::move(advertise);
-    n = f.start(std::move(links), std::move(o));
-    auto d = node_datagrams::start(*n, std::move(*sockets));
-    REQUIRE_MESSAGE(d, (d ? "" : to_string(d.error())));
-    datagrams = std::move(*d);
+           const std::string& links = {}) {
+    node_options o{.listen = std::move(listen), .advertise_too = std::move(advertise)};
+    if (!links.empty()) o.listen.push_back(links);
+    o.schemes.emplace_back("dtls");
+    n = f.start("", std::move(o));
   }
 };
 
@@ -141,8 +133,8 @@ TEST_CASE("a message that prefers datagrams uses the link if no session can be m
 TEST_CASE("a limited number of messages waits for a session, and they fail if the peer does not answer") {
   node_fixture f;
   udp_node a{f, {}};
-  const auto unread = datagram_sockets::open(anywhere).value();
-  udp_node silent{f, {}, unread->addresses()};
+  datagram_sockets unread;
+  udp_node silent{f, {}, {"dtls://127.0.0.1:" + std::to_string(unread.listen("127.0.0.1", 0).value())}};
   REQUIRE(a.n->add(silent.n->ticket()));
   std::vector<std::future<answer>> all;
   const std::string body(datagram_payload_max / 2, 'x'); // the limit counts payloads, and each has room for one
@@ -167,12 +159,11 @@ TEST_CASE("a banned node cannot connect by datagrams") {
 }
 
 TEST_CASE("datagram sockets refuse two addresses of one family, a port in use, and private addresses behind a name") {
-  auto first = datagram_sockets::open(anywhere);
-  REQUIRE(first);
-  REQUIRE((*first)->addresses().size() == 1);
-  CHECK(datagram_sockets::open((*first)->addresses()).code() == errc::already_exists);
-  CHECK(datagram_sockets::open({"dtls://127.0.0.1:0", "dtls://127.0.0.1:0"}).code() == errc::bad_config);
-  CHECK(datagram_sockets::open({"tls://127.0.0.1:0"}).code() == errc::bad_config);
+  datagram_sockets first, second;
+  const auto port = first.listen("127.0.0.1", 0);
+  REQUIRE(port);
+  CHECK(second.listen("127.0.0.1", *port).code() == errc::already_exists);
+  CHECK(first.listen("127.0.0.1", 0).code() == errc::bad_config);
   CHECK(resolve_datagram_host("127.0.0.1", 1, false).code() == errc::permission_denied);
   CHECK(resolve_datagram_host("127.0.0.1", 1, true)->size() == 1);
 }

@@ -1,9 +1,9 @@
 // Two nodes with a directory each and nothing else between them; a test that copies is the courier. Not the machine's
 // own cases (test/transport/carriers/spool_test.cpp).
 #include "actors/watch_drops.hpp"
+#include "kit/own_spool.hpp"
 
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/carriers/spools.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
 
 #include <fstream>
@@ -21,22 +21,17 @@ struct spooled_node {
   test::temporary_directory data;
   key_pair key;
   std::unique_ptr<node> n;
-  std::unique_ptr<node_spool> spool;
 
   spooled_node(node_fixture& f, std::uint64_t seed) : key(key_of(seed)) { start(f); }
   void start(node_fixture& f) {
     node_options o;
     o.key = key;
     o.data_dir = data.path;
-    o.speaks = spool_node_protocols();
-    n = f.start("", std::move(o));
-    auto s = node_spool::start(*n, {.directory = files.path, .scan_ms = 20});
-    REQUIRE_MESSAGE(s, (s ? "" : to_string(s.error())));
-    spool = std::move(*s);
+    o.spool.scan_ms = 20;
+    n = f.start("spool://" + files.path.string(), std::move(o));
   }
   void stop() {
     n->stop();
-    spool.reset();
     n.reset();
   }
   std::vector<fs::path> bundles() const {
@@ -179,8 +174,10 @@ TEST_CASE("bundles of a banned node are refused and removed") {
 TEST_CASE("a full spool refuses messages, and their senders get the reason") {
   node_fixture f;
   spooled_node a{f, 1}, b{f, 2};
+  a.stop();
+  const spool_options small{.directory = a.files.path, .scan_ms = 20, .quota = {.files_max = 1}};
+  a.n = f.start("", {.key = a.key, .transports = {std::make_shared<test::own_spool>(small)}});
   REQUIRE(a.n->add(b.n->ticket()));
-  a.spool = *node_spool::start(*a.n, {.directory = a.files.path, .scan_ms = 20, .quota = {.files_max = 1}});
   const auto ask_b = [&] {
     post p;
     p.message.destination = b.n->id();

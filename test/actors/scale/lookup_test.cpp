@@ -36,7 +36,7 @@ struct of_one_operator : far_apart {
   of_one_operator() : far_apart(1, true) {}
 };
 
-/// Returns the options of a node that does not offer lookups, like one of 0.4.
+/// Returns the options of a node that does not offer lookups.
 node_options without_lookups() {
   auto tuning = std::make_shared<node_tuning>();
   tuning->share_adverts = false;
@@ -216,28 +216,19 @@ TEST_CASE("nodes behind NATs are found, and the network does not rely on them") 
 }
 
 TEST_CASE_FIXTURE(far_apart, "a stranger that cannot look up does not make a large network flood") {
-  start("old", {"alice"}, without_lookups());
+  start("quiet", {"alice"}, without_lookups());
   w.run_for(10'000);
   host("bob", "news");
   w.run_for(3000);
   CHECK(std::ranges::count_if(names, [&](const auto& name) { return knows(*this, name, "news"); }) < 24);
 }
 
-TEST_CASE_FIXTURE(of_one_operator, "while an established node cannot look up, the flood serves it in both directions") {
-  start("old", {"alice"}, without_lookups());
+TEST_CASE_FIXTURE(of_one_operator, "an established node that cannot look up does not make a large network flood") {
+  start("quiet", {"alice"}, without_lookups());
   w.run_for(10'000);
   host("bob", "news");
   w.run_for(3000);
-  CHECK(ask("old", "bob/0") == 42);
-  CHECK(ask("old", "news") == 42);
-  CHECK(ask("n27", "old/0") == 42);
-  vanish("old");
-  w.run_for(1000);
-  w.sleep(3 * 3'600'000);
-  w.run_for(70'000);
-  host("bob", "later");
-  w.run_for(3000);
-  CHECK(std::ranges::count_if(names, [&](const auto& name) { return knows(*this, name, "later"); }) < 24);
+  CHECK(std::ranges::count_if(names, [&](const auto& name) { return knows(*this, name, "news"); }) < 24);
 }
 
 TEST_CASE("the adverts of many nodes that have gone do not end the flood of a small network") {

@@ -73,37 +73,4 @@ TEST_CASE("atoms, optionals and tuples do not grow") {
   CHECK_FALSE(decode_body<std::vector<std::optional<int>>>(*encode_body(std::vector<std::vector<int>>{{}})));
 }
 
-TEST_CASE("an event names its handler for older subscribers, but not at a node that has met one of release 0.2") {
-  using desk_actor = caf::typed_actor<caf::result<void>(second::job), caf::result<void>(second::complaint)>;
-  test::world w{test::seed()};
-  w.start("new");
-  w.start("old");
-  const auto desk = w["new"].create_domain("lab")->topic<desk_actor>("desk");
-  bytes heard;
-  const topic_listener_actor listener = w.actors().spawn([&heard]() -> topic_listener_actor::behavior_type {
-    return {[&heard](const std::vector<topic_delivery>& events) { heard = to_bytes(events.back().body.view()); }};
-  });
-  REQUIRE(w["new"].parts()->topics->open(
-      {.topic = desk.id(), .listener = caf::actor_cast<caf::strong_actor_ptr>(listener)}));
-  const second::complaint complaint{"a", "b"};
-  const auto is_plain = [&] {
-    REQUIRE(desk.publish(complaint));
-    w.run_for(2000);
-    return heard == *encode_body(complaint);
-  };
-  CHECK_FALSE(is_plain());
-  CHECK_FALSE(decode_message(handlers_of<first::worker_actor>(), heard));
-
-  auto advert = w["old"].core()->advert.value; // that release does not speak the protocol of actors
-  std::erase(advert.protocols, restores_protocol());
-  advert.version += 1'000'000;
-  const auto signed_advert = sign(advert, w.key("node old"));
-  compat::anon_send(w["new"].core()->router, learn_atom_v, identity{}, std::vector<bytes>{signed_advert.wire});
-  w.run_for(1000);
-  w.crash("old");
-  w.restart("old");
-  w.run_for(5000);
-  CHECK(is_plain());
-}
-
 } // namespace growing_types_test

@@ -1,23 +1,20 @@
-"""An operator moves keys between engines, and restores an engine. Usage: run.sh HANSE spread_test.py HANSE_0_6 [TEST…]"""
+"""An operator moves keys between engines, and restores an engine. Usage: run.sh HANSE spread_test.py [TEST…]"""
 
 import asyncio
 import itertools
 import json
 import os
 import pathlib
-import shutil
 import signal
 import socket
 import struct
 import subprocess
-import sys
 import unittest
 
 import hanse
 from hanse.values import identity_bytes
-from kit import PROGRAM, NodeTest
+from kit import NodeTest
 
-PREVIOUS = sys.argv.pop(1)
 GUIDE = """
 # [spread]
 hanse engine spread --from one two --to one two three
@@ -553,145 +550,6 @@ class SpreadTest(NodeTest):
         await self.shell("engine", "restore", "one", "--from", self.folder / "monday")
         await self.open("one")
         self.assertEqual(await self.remote(self.one).read("ann"), "monday")
-
-
-def is_release_0_6(program):
-    return os.path.exists(program) and " 0.6." in subprocess.check_output([program, "--version"], text=True)
-
-
-@unittest.skipUnless(is_release_0_6(PREVIOUS), "test/released/build_release.sh 0.6 builds the program that this needs")
-class UpgradeTest(NodeTest):
-    """The node a runs this release, and the node b runs 0.6 until its upgrade. Each has an engine of its own name."""
-
-    async def begin(self, name, **options):
-        node = await self.start(name, **options)
-        return node, (await node.durable_engine("accounts/1.0", name=name)(Accounts)).identity
-
-    async def asyncSetUp(self):
-        await super().asyncSetUp()
-        (self.node, self.a), (self.old_node, self.b) = await self.begin("a"), await self.begin("b", program=PREVIOUS)
-        await self.old_node.join((await self.node.create_domain("bank")).ticket)
-
-    def remote(self, engine, key=None):
-        return self.node.remote(engine, "accounts/1.0", reliable=True, timeout=60, idempotency_key=key)
-
-    async def upgrade(self):
-        await self.old_node.stop()
-        await self.begin("b")
-
-    async def finish(self):
-        async with asyncio.timeout(60):
-            for name in "ab":
-                while "finished" not in await self.shell("engine", "spread", name, at=name):
-                    await asyncio.sleep(0.1)
-
-    async def check_that_keys_move_after_the_upgrade(self, giver, taker):
-        self.assertEqual(await self.remote(giver, key=7).append("ann", "$"), 1)
-        change = "engine", "spread", "--from", giver, "--to", taker
-        await self.shell(*change, at="b")
-        async with asyncio.timeout(60):
-            while not (said := await asyncio.to_thread(subprocess.run, self.command(*change), capture_output=True, text=True)).returncode:
-                self.assertIn("waiting", said.stdout)
-        self.assertIn("upgrade its node", said.stderr)
-        self.assertEqual((await self.error_of(self.remote(taker, key=7).append("ann", "$"))).code, "table_full")
-        self.assertEqual(await self.remote(giver).read("ann"), "$")
-        await self.upgrade()
-        await self.finish()
-        self.assertEqual([await self.remote(engine, key=7).append("ann", "$") for engine in (taker, giver)], [1, 1])
-
-    async def test_keys_wait_for_the_upgrade_of_their_new_engine(self):
-        await self.check_that_keys_move_after_the_upgrade(self.a, self.b)
-
-    async def test_keys_wait_for_the_upgrade_of_their_old_engine(self):
-        await self.check_that_keys_move_after_the_upgrade(self.b, self.a)
-
-    async def test_a_change_right_after_the_upgrade_takes_the_idempotency_keys_of_0_6_along(self):
-        self.assertEqual(await self.remote(self.b, key=7).append("ann", "$"), 1)
-        self.assertEqual(await self.remote(self.b, key=8).close("ann"), "$")
-        await self.upgrade()
-        for name in "ab":
-            await self.shell("engine", "spread", "--from", self.b, "--to", self.a, at=name)
-        self.assertEqual(await self.remote(self.a, key=7).append("ann", "$"), 1)
-        self.assertEqual(await self.remote(self.a).read("ann"), "")
-
-    async def test_requests_that_0_6_has_promised_or_postponed_take_effect_once_although_their_object_moves(self):
-        calls = [asyncio.ensure_future(self.remote(self.b, key=1).wait("ann")),
-                 asyncio.ensure_future(self.remote(self.b, key=2).extend("bob", "$"))]
-        while len(json.loads(await self.shell("--json", "engine", "objects", "b", at="b"))["objects"]) < 2:
-            pass
-        await self.upgrade()
-        await self.shell("engine", "spread", "--from", self.b, "--to", self.a, at="b")
-        await self.shell("engine", "spread", "--from", self.b, "--to", self.a)
-        await self.finish()
-        await self.remote(self.a).wake("ann")
-        await self.remote(self.a).append("bob", "x")
-        self.assertEqual(await self.remote(self.a, key=1).wait("ann"), "awake")
-        self.assertEqual([await self.remote(self.a, key=2).extend("bob", "$"), await self.remote(self.a).read("bob")], [2, "x$"])
-        await asyncio.gather(*calls, return_exceptions=True)
-
-    async def move_ann_on_0_6(self):
-        """Returns the node c and its engine, to which the engine b has given an object with the idempotency key 7."""
-        other_node, other = await self.begin("c", program=PREVIOUS)
-        await other_node.join((await self.node.create_domain("branch")).ticket)
-        await self.remote(self.b, key=7).append("ann", "$")
-        for name in "bc":
-            await self.shell("engine", "spread", "--from", self.b, "--to", other, at=name)
-        self.assertEqual(await self.remote(other).read("ann"), "$")
-        return other_node, other
-
-    async def test_no_request_waits_for_an_engine_of_0_6_that_is_gone(self):
-        other_node, other = await self.move_ann_on_0_6()
-        await self.old_node.stop()
-        await other_node.stop()
-        await self.begin("c")
-        self.assertEqual([await self.remote(other, key=8).append("ann", "$") for _ in range(2)], [2, 2])
-
-    async def test_payments_arrive_after_a_restored_engine_has_gone_back_to_0_6(self):
-        payer_node, payer = await self.begin("c", program=PREVIOUS)
-
-        async def pay(text):
-            await self.shell("add", (await self.old_node.status())["ticket"], at="c")
-            await payer_node.remote(payer, "accounts/1.0", reliable=True, timeout=60).pay("ann", self.b, text)
-            async with asyncio.timeout(60):
-                while not (await self.remote(self.b).read("ann")).endswith(text):
-                    await asyncio.sleep(0.1)
-            await payer_node.stop()
-
-        await pay("old")
-        subprocess.run([PROGRAM, "node", "backup", self.folder / "before", "--stopped", self.folder / "c"], check=True, capture_output=True)
-        for text, program in (" new", PROGRAM), (" back", PREVIOUS):
-            shutil.rmtree(self.folder / "c")
-            subprocess.run([PROGRAM, "node", "restore", self.folder / "before", self.folder / "c"], check=True, capture_output=True)
-            payer_node, _ = await self.begin("c", program=program)
-            await pay(text)
-        self.assertEqual(await self.remote(self.b).read("ann"), "old new back")
-
-    async def test_a_request_that_0_6_has_passed_on_and_postponed_takes_effect_once_after_the_upgrade(self):
-        other_node, other = await self.move_ann_on_0_6()
-        call = asyncio.ensure_future(self.remote(self.b, key=8).extend("bob", "$"))
-        while "bob" not in await self.shell("engine", "objects", "c", at="c"):
-            pass
-        await self.upgrade()
-        await other_node.stop()
-        await self.begin("c")
-        await self.remote(other, key=9).append("bob", "x")
-        self.assertEqual(await self.remote(other).read("bob"), "x$")
-        self.assertEqual(await self.remote(other, key=8).extend("bob", "$"), 2)
-        await asyncio.gather(call, return_exceptions=True)
-
-    async def test_a_node_of_0_6_takes_a_large_import(self):
-        lines = [json.dumps({"key": str(i), "state": "x" * 200_000}) for i in range(4)]
-        self.assertEqual(await self.shell("engine", "set-states", "b", "-", given="\n".join(lines), at="b"), "states written: 4\n")
-
-    async def test_a_change_that_has_begun_on_0_6_goes_on_while_one_node_is_upgraded(self):
-        other_node, other = await self.begin("c", program=PREVIOUS)
-        await other_node.join((await self.node.create_domain("branch")).ticket)
-        await self.remote(self.b, key=7).append("ann", "$")
-        for name in "bc":
-            await self.shell("engine", "spread", "--from", self.b, "--to", other, at=name)
-        await self.upgrade()
-        self.assertEqual(await self.remote(self.b).append("ann", "$"), 2)
-        self.assertEqual(await self.remote(other).read("ann"), "$$")
 
 
 if __name__ == "__main__":

@@ -3,9 +3,10 @@
 // months later nothing of the flood may be left. It names the limits that no seed has reached.
 #include "generated/generator.hpp"
 #include "generated/access_control/plan.hpp"
+#include "kit/own_spool.hpp"
+#include "kit/temporary_directory.hpp"
 
 #include <hanse/actors/base/internal/ask.hpp>
-#include <hanse/actors/carriers/spools.hpp>
 #include <hanse/actors/engine/handles/handle_table.hpp>
 #include <hanse/actors/node_parts.hpp>
 #include <hanse/actors/objects.hpp>
@@ -18,10 +19,7 @@
 #include <hanse/lab/world/world.hpp>
 #include <hanse/protocols/routing/idempotency_table.hpp>
 #include <hanse/protocols/wire/internal/wire_fields.hpp>
-#include <hanse/transport/carriers/relay.hpp>
 #include <hanse/transport/router/router.hpp>
-
-#include <unistd.h>
 
 #include <fstream>
 #include <iostream>
@@ -156,7 +154,7 @@ private:
     for (std::size_t i = is_member ? 1 : between(1, 4); i > 0; --i) flooders_.push_back("flooder-" + std::to_string(i));
     w_.use_tiny_limits(2, {"host"});
     auto options = quiet();
-    options.relay.forwards = true;
+    options.transports = {std::make_shared<test::own_spool>(spool_options{.directory = spool_.path})};
     for (const auto& name : flooders_)
       if (!is_member) options.trust[id("node " + name)] = trust_default - 1; // the world adds each node by its ticket
     w_.start("honest", {}, quiet());
@@ -235,21 +233,15 @@ private:
   }
 
   void flood_spool_from(const std::string& node) {
-    const auto folder = std::filesystem::temp_directory_path() / ("hanse-shares-" + std::to_string(::getpid()));
-    w_.work_for("host");
-    const auto spool = must(node_spool::start(w_["host"], {.directory = folder}));
     for (int n = 0; n < 12; ++n) {
       const auto file = must(make_bundle(w_.key("node " + node), id("node host"), as_byte_view(std::to_string(n)),
                                          w_.wall_ms(), 60'000, random_));
-      std::ofstream{folder / to_string(file.name)} << as_text(file.bytes);
+      std::ofstream{spool_.path / to_string(file.name)} << as_text(file.bytes);
     }
     w_.run_for(3000);
-    std::filesystem::remove_all(folder);
-    w_.work_for(node);
   }
 
-  /// Invents nodes and has their adverts kept, watches engines, holds references, begins large messages, and has
-  /// messages relayed.
+  /// Invents nodes and has their adverts kept, watches engines, holds references, and begins large messages.
   void flood_services_from(const std::string& node) {
     const auto self = id("node " + node), host = id("node host");
     const auto tell = [&](const identity& to, const protocol_id& protocol, bytes body) {
@@ -275,10 +267,6 @@ private:
       auto piece = encode(first);
       append(piece, internal::encode_array(random_.below(32), to_bytes("end")));
       tell(id("kiosk"), actors_protocol(), std::move(piece));
-
-      relay wrapper{w_.key("node " + node), {}, random_};
-      auto wrapped = must(wrapper.send(id("node honest"), {host}, as_byte_view("noise"), w_.wall_ms(), 60'000));
-      tell(host, {std::string{relay_protocol_name}, 1, 0}, std::move(wrapped.body));
       w_.run_for(5);
     }
     for (int n = 0; n < 10; ++n) tell(id("stuck"), {"vault", 1, 0}, *encode_body(text(2000, 'x')));
@@ -398,6 +386,7 @@ private:
   text town_; ///< the ticket of a domain of the host and its only flooder; empty: the flooders are strangers
   std::vector<std::string> flooders_;
   std::uint64_t rounds_ = 0;
+  test::temporary_directory spool_; ///< of the host
   test::world w_;
 };
 

@@ -199,26 +199,24 @@ TEST_CASE("the messages of a burst are signed one by one, and open one by one or
   for_each_bit_flip(payload.view(), [](byte_view bad) { CHECK(open_error(bad) != errc::none); });
 }
 
-TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a list's, and no bit of it can change") {
+TEST_CASE("each message of a tree can be forwarded alone, and no bit of it can change") {
   const auto all = plain_envelopes(5);
   const auto first = burst_of(all);
-  for (const auto form : {batch_form::tree, batch_form::list}) {
-    const std::array<message_burst, 1> burst{{{&first, all.size()}}};
-    seeded_random random{1};
-    const shared_bytes payload{seal(key(1), burst, random, form)};
-    const auto opened = open(payload).value();
-    REQUIRE(opened.messages == all);
-    const auto refused = [](byte_view bad) { CHECK(open_error(bad) != errc::none); };
-    for_each_bit_flip(payload.view(), refused);
-    for (std::size_t i = 0; i < all.size(); ++i) {
-      const auto alone = payload_alone(opened, i);
-      const auto forwarded = open(shared_bytes{alone}).value();
-      CHECK(forwarded.messages == std::vector{all[i]});
-      CHECK(forwarded.root == message_hash(encode(all[i])));
-      CHECK(payload_alone(forwarded, 0) == alone);
-    }
-    for_each_bit_flip(payload_alone(opened, 2), refused);
+  const std::array<message_burst, 1> burst{{{&first, all.size()}}};
+  seeded_random random{1};
+  const shared_bytes payload{seal(key(1), burst, random)};
+  const auto opened = open(payload).value();
+  REQUIRE(opened.messages == all);
+  const auto refused = [](byte_view bad) { CHECK(open_error(bad) != errc::none); };
+  for_each_bit_flip(payload.view(), refused);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    const auto alone = payload_alone(opened, i);
+    const auto forwarded = open(shared_bytes{alone}).value();
+    CHECK(forwarded.messages == std::vector{all[i]});
+    CHECK(forwarded.root == message_hash(encode(all[i])));
+    CHECK(payload_alone(forwarded, 0) == alone);
   }
+  for_each_bit_flip(payload_alone(opened, 2), refused);
 }
 
 TEST_CASE("a batch that is signed whole opens as it was sealed, and no bit of it can change") {
@@ -274,22 +272,8 @@ TEST_CASE("large batches are hashed with BLAKE3 if the peer reads it, and small 
   CHECK(fastest_form(batch_form::blake3_whole, burst, true) == batch_form::whole);
   CHECK(fastest_form(batch_form::blake3_whole, burst, false) == batch_form::blake3_whole);
   message.body = shared_bytes{bytes(65'536)};
-  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
+  for (const auto form : {batch_form::tree, batch_form::whole, batch_form::blake3_whole})
     for (const bool has_sha256 : {false, true}) CHECK(fastest_form(form, burst, has_sha256) == form);
-}
-
-TEST_CASE("the hashes of a list are salted, so that a forwarded message does not confirm guesses about the others") {
-  const auto all = plain_envelopes(2);
-  const auto hashes_with = [&](std::uint64_t seed) {
-    return open(shared_bytes{sealed(key(1), all, seed, batch_form::list)}).value().hashes;
-  };
-  CHECK(hashes_with(1)[0] != hashes_with(2)[0]);
-  CHECK(hashes_with(1)[0] != message_hash(encode(all[0])));
-}
-
-TEST_CASE("the longest list can be read, and its last message forwarded") {
-  const auto opened = open(shared_bytes{sealed(key(1), plain_envelopes(batch_size_max), 1, batch_form::list)}).value();
-  CHECK(open(shared_bytes{payload_alone(opened, batch_size_max - 1)}));
 }
 
 TEST_CASE("a burst is refused if it is empty, has values that are not binary, or ids out of range") {
@@ -391,7 +375,7 @@ TEST_CASE("the signature is checked before an envelope is decoded") {
 }
 
 TEST_CASE("a batch is refused if it contains a message of another source") {
-  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole}) {
+  for (const auto form : {batch_form::tree, batch_form::whole, batch_form::blake3_whole}) {
     auto messages = plain_envelopes(3);
     CHECK(open_error(sealed(key(2), messages, 1, form)) == errc::wrong_signer);
     messages[2].source = id(2);
@@ -400,7 +384,7 @@ TEST_CASE("a batch is refused if it contains a message of another source") {
 }
 
 TEST_CASE("a broken signature and a false signer are refused for one reason in every form") {
-  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
+  for (const auto form : {batch_form::tree, batch_form::whole, batch_form::blake3_whole})
     for (const std::size_t count : {1, 3}) {
       CAPTURE(static_cast<int>(form));
       CAPTURE(count);

@@ -32,19 +32,17 @@ TEST_CASE("after the handshake, both links know the peer's identity and hello") 
   }
 }
 
-TEST_CASE("batches are lists only if the peer is new enough to read them") {
-  for (const auto& [minor, form] : {std::pair{2, batch_form::tree}, std::pair{3, batch_form::list}}) {
-    pair_options options;
-    options.config.ours.protocols[0].minor = static_cast<std::uint16_t>(minor);
-    link_pair p{options};
-    p.up();
-    CHECK(p.a.machine->batches() == form);
-  }
+TEST_CASE("a peer with an older link protocol is refused as too old, and one with a newer protocol is not") {
+  const hello ours{{link_protocol}, {}};
+  const auto old = agree_on_link(ours, {{{"link", 1, 1}}, {}});
+  REQUIRE(old.code() == errc::unsupported_version);
+  CHECK(old.error().detail == "a node that speaks link/1.1 is too old; upgrade it");
+  CHECK(agree_on_link(ours, {{{"link", 1, 3}}, {}}).value() == protocol_id{"link", 1, 2});
 }
 
 TEST_CASE("a link signs whole batches, and hashes them with BLAKE3, only if both sides read that") {
   const std::array additions{whole_batches_protocol, blake3_protocol};
-  const std::array forms{batch_form::list, batch_form::whole, batch_form::blake3_whole};
+  const std::array forms{batch_form::tree, batch_form::whole, batch_form::blake3_whole};
   for (std::size_t common = 0; common < forms.size(); ++common) {
     pair_options options;
     for (std::size_t i = 0; i < additions.size(); ++i)

@@ -3,6 +3,7 @@
 #include "hanse/transport/router/router.hpp"
 
 #include "hanse/transport/link/link_debt.hpp"
+#include "hanse/transport/router/release.hpp"
 
 #include <doctest/doctest.h>
 
@@ -89,6 +90,14 @@ struct test_node final : router_observer {
   void dropped(const envelope*, const error& why) override { ++drops[why.code]; }
   void traced(const envelope&, std::string_view, const std::string&) override { ++traces; }
   void learned(const identity&, std::uint64_t) override {}
+  void refused_peer(const identity&, const error& why) override { refusals.push_back(why.detail); }
+
+  /// Signs the advert of a node of Hanse that lists `release`.
+  void run_release(const protocol_id& release) {
+    const auto version = machine.known().adverts().node(key.identity())->value.version + 1;
+    machine.known().add_own(
+        sign(node_advert{key.identity(), version, {}, {node_protocol(), monitor_protocol(), release}, ""}, key));
+  }
 
   seeded_random random;
   key_pair key, engine;
@@ -99,6 +108,7 @@ struct test_node final : router_observer {
   std::vector<answer> answers;
   std::vector<engine_gone> gone;
   std::map<errc, int> drops;
+  std::vector<std::string> refusals; ///< of peers
   int traces = 0;
   link_id link = 0; ///< to the other node
 };
@@ -942,6 +952,63 @@ TEST_CASE("a node restores a closed link if it watches engines on the other node
     REQUIRE(out.dial.size() == (watches ? 1 : 0));
     if (watches) CHECK(out.dial[0].peer == nodes.b.key.identity());
   }
+}
+
+TEST_CASE("a node of 0.7 or earlier is too old, and neither a later node nor a foreign peer is") {
+  const auto code_of = [](std::vector<protocol_id> protocols) {
+    return internal::check_release({{}, 1, {}, std::move(protocols), ""}).code();
+  };
+  const auto &node = node_protocol(), &monitor = monitor_protocol();
+  CHECK(code_of({node, monitor}) == errc::unsupported_version);
+  CHECK(code_of({node, monitor, {"hanse.actors", 1, 0}}) == errc::unsupported_version);
+  CHECK(code_of({node, monitor, {"hanse.actors", 1, 1}}) == errc::unsupported_version);
+  CHECK(code_of({node, monitor, {"hanse.actors", 1, 2}}) == errc::none);
+  CHECK(code_of({node, monitor, internal::release_protocol()}) == errc::none);
+  CHECK(code_of({}) == errc::none);
+  CHECK(code_of({node, {"hanse.unicast", 1, 0}}) == errc::none);
+}
+
+TEST_CASE("no message passes to or from a peer that is too old, both callers learn why, and its upgrade ends that") {
+  router_pair nodes;
+  auto &a = nodes.a, &b = nodes.b;
+  const auto is_told = [](const test_node& caller) {
+    return caller.last_fault() == errc::unsupported_version &&
+           caller.answers.back().fault->detail.find("is too old") != std::string::npos;
+  };
+  b.run_release({"hanse.actors", 1, 1});
+  nodes.connect();
+  CHECK(a.refusals.size() == 1);
+  a.send(b.engine.identity(), false, message_kind::ask);
+  b.send(a.engine.identity(), false, message_kind::ask);
+  b.send(a.engine.identity(), true, message_kind::tell, 0, "waits");
+  nodes.pass(1000);
+  CHECK(is_told(a));
+  CHECK(is_told(b));
+  CHECK(a.deliveries.empty());
+  CHECK(b.deliveries.empty());
+
+  nodes.cut();
+  b.run_release({"hanse.actors", 1, 2});
+  nodes.connect();
+  a.send(b.engine.identity(), false, message_kind::tell, 0, "welcome");
+  nodes.pass(5000);
+  CHECK(a.texts() == std::vector<std::string>{"waits"});
+  CHECK(b.texts() == std::vector<std::string>{"welcome"});
+  CHECK(a.refusals.size() == 1);
+}
+
+TEST_CASE("a call that has left before its peer proved too old fails with that reason") {
+  router_pair nodes;
+  auto &a = nodes.a, &b = nodes.b;
+  nodes.connect();
+  a.send(b.engine.identity(), false, message_kind::ask);
+  nodes.run();
+  REQUIRE(b.deliveries.size() == 1);
+  b.run_release({"hanse.actors", 1, 1});
+  nodes.run();
+  b.reply(b.deliveries.back().message);
+  nodes.run();
+  CHECK(a.last_fault() == errc::unsupported_version);
 }
 
 TEST_CASE(

@@ -7,9 +7,8 @@
 // invented nodes take from a network what it had. All other adverts are *transient*: the node forgets them when they
 // are not used.
 //
-// Nodes tell each other in a *note* until when all must publish their adverts, because a node is large, and until when
-// the flood must stay on, because a node cannot look up. Only an established peer is believed about the flood.
-//   ["advert-flood", 1, publish until, flood until]     among the adverts of a frame
+// Nodes tell each other in a *note* until when all must publish their adverts, because a node is large.
+//   ["advert-flood", 1, publish until, 0]     among the adverts of a frame; the last number is ignored
 //
 // A crowded node begins a link with nothing but its own advert, because most of its links serve one lookup. It *greets*
 // the peer with the adverts of its engines as soon as either side uses the link for more.
@@ -93,10 +92,6 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
-  struct note {
-    time_ms publish_until_ms = 0, flood_until_ms = 0;
-  };
-
   time_ms now() const noexcept { return scope_.now(); }
   identity node_of(const identity& subject) const;
   bool is_close(const identity& node) const;
@@ -111,11 +106,11 @@ private:
   const advert_store& store_;
   known_peers peers_;
   forget_function forget_;
-  std::map<identity, bool> greeted_;        ///< connected peers; true: it was asked for the adverts of a common domain
-  std::set<identity> peers_without_lookup_; ///< connected peers that are established and cannot look up
-  std::set<identity> early_hosts_;          ///< the nodes that had engines when this node became crowded
+  std::map<identity, bool> greeted_; ///< connected peers; true: it was asked for the adverts of a common domain
+  std::set<identity> early_hosts_;   ///< the nodes that had engines when this node became crowded
   std::unordered_map<identity, time_ms> transient_; ///< when each was last used
-  note note_, sent_note_;
+  time_ms publish_until_ms_ = 0;
+  time_ms announced_until_ms_ = 0; ///< `publish_until_ms_` in the last note to all peers
   time_ms due_ms_ = UINT64_MAX, forget_ms_ = 0;
   bool takes_part_ = false, is_crowded_ = false, publishes_ = false, is_on_ = true;
   bool has_many_nodes_ = false, has_many_links_ = false;

@@ -14,6 +14,7 @@
 #include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/pool/address.hpp"
+#include "hanse/transport/router/release.hpp"
 
 #include <unistd.h>
 
@@ -101,8 +102,8 @@ std::string address_of_link(const peer_info& p) {
   const auto fits = [&p](const weighted_address& a) {
     const auto parsed = parse_transport_address(a.address);
     if (!p.connected || !parsed) return !p.connected;
-    return parsed->scheme != "relay" &&
-           (parsed->form == address_form::relayed) == p.load.is_relayed; // no link is "relay"
+    return parsed->scheme != "relay" && // nodes of 0.9 advertise such addresses, and no link uses them
+           (parsed->form == address_form::relayed) == p.load.is_relayed;
   };
   const auto found = std::ranges::find_if(p.addresses, fits);
   return found == p.addresses.end() ? std::string{} : found->address;
@@ -181,10 +182,12 @@ control_result counters(const node_parts& n) {
 control_result add(const node_parts& n, control_request& r) {
   const auto ticket = r.in.required_text("ticket");
   HANSE_CHECK(r.check());
+  HANSE_TRY(const auto known, parse_ticket(ticket));
+  if (const auto fits = internal::check_release(known.value); !fits)
+    return error{fits.code(), fits.error().detail + ", and add the ticket that it prints then"};
   HANSE_TRY(const auto before, n.node->peers());
   HANSE_CHECK(n.node->add(ticket));
   HANSE_CHECK(await_disk(n));
-  HANSE_TRY(const auto known, parse_ticket(ticket));
   auto answer = HANSE_MEMBERS(known.value, name, addresses);
   answer["identity"] = known.value.node;
   answer["fresh"] = std::ranges::find(before, known.value.node, &peer_info::id) == before.end();
