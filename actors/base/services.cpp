@@ -38,7 +38,7 @@ node_counters::node_counters(caf::actor_system& system, const identity& node)
   add(batches_received, "batches-received", "Signed batches received.");
   add(bytes_sent, "bytes-sent", "Bytes written to links.");
   add(bytes_received, "bytes-received", "Bytes read from links.");
-  add(relayed, "bundles-relayed", "Messages of circuits passed on for other nodes.");
+  add(relayed, "bundles-relayed", "Messages passed on for other nodes.");
   add(bundles_sent, "bundles-sent", "Bundles given to a courier.");
   add(bundles_received, "bundles-received", "Bundles opened.");
   links = &metrics_->gauge("links", "Links that are up.");

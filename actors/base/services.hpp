@@ -93,7 +93,7 @@ public:
     }
   };
   dual sent, received, delivered, batches_sent, batches_received, bytes_sent, bytes_received;
-  dual relayed, bundles_sent, bundles_received; ///< messages of circuits for others; bundles of this node
+  dual relayed, bundles_sent, bundles_received; ///< messages for others; bundles of this node
   caf::telemetry::int_gauge* links = nullptr;
 
   /// The node's lines in CAF's registry. They are withdrawn when the node stops.

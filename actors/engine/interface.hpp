@@ -219,8 +219,8 @@ template <class Handle>
 } // namespace internal
 } // namespace hanse
 
-/// Tells the node the interface of a typed handle in a message. It needs that only for engines that are not C++ actors
-/// or run on Hanse 0.2. Handles travel without this, too.
+/// Tells the node the interface of a typed handle in a message. It needs that only for engines that are not C++ actors.
+/// Handles travel without this, too.
 template <class... Signatures>
 struct caf::inspector_access<caf::typed_actor<Signatures...>>
     : caf::inspector_access_base<caf::typed_actor<Signatures...>> {

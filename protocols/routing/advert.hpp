@@ -57,7 +57,7 @@ struct engine_advert {
 inline constexpr std::uint32_t first_generation = 100; ///< of data that was never moved or restored
 
 /// The last protocol in the advert of a durable engine. Its version carries the engine's generation, which grows
-/// whenever the engine starts from moved or restored data. Release 0.3 advertises generation 0, which means unknown.
+/// whenever the engine starts from moved or restored data. A stored advert of 0.3 has generation 0: unknown.
 protocol_id durable_protocol(std::uint32_t generation);
 std::uint32_t generation_of(const engine_advert& advert); ///< 0 also if the engine is not durable, or has ended
 

@@ -87,7 +87,7 @@ struct missing_cause {
 };
 
 /// A message in the outbox of a durable engine, by its number; see protocols/turn/internal/turn_causes.hpp. It travels
-/// as a dep that has expired, so streams do not wait for it, and neither do earlier releases.
+/// as a dep that has expired, so streams do not wait for it.
 struct lasting_cause {
   identity source, destination;
   std::uint64_t number = 0;

@@ -13,7 +13,7 @@ constexpr std::size_t call_prefix_size = call_magic.size() + 2;                 
 constexpr std::size_t call_field_count = 7;
 constexpr std::size_t call_header_capacity = 128; ///< bytes; enough for a header without lineages and type names
 constexpr std::size_t deadline_field = 13, form_field = 14;
-constexpr std::size_t call_field_count_max = 15; ///< earlier releases refuse more
+constexpr std::size_t call_field_count_max = 15; ///< nodes of 0.9 refuse more
 
 void write_reference(msgpack_writer& out, const reference& r) {
   if (r)
@@ -235,7 +235,7 @@ expected<unit> internal::remove_header(envelope& e, const checked_call& call) {
   if (!call.has_header) return ok();
   const auto& h = call.header;
   if (h.kind != call_kind::call || h.target || h.types || h.transfer || h.form == call_form::burst)
-    return error{errc::unsupported_version, "only a C++ engine on a node of Hanse 0.3 or later takes this message"};
+    return error{errc::unsupported_version, "only a C++ engine takes this message"};
   e.body = e.body.slice(call.arguments);
   return ok();
 }

@@ -168,7 +168,7 @@ struct fault_body {
   std::string detail;                          ///< at most 512 bytes
   std::uint8_t engine_code = 0;                ///< the engine's own error code, with errc::engine_error only
   std::string engine_category;                 ///< name of the engine's error enum, at most 128 bytes; likewise
-  std::optional<request_outcome> outcome = {}; ///< none: its maker has not said, as a node or a program of Hanse 0.5
+  std::optional<request_outcome> outcome = {}; ///< none: its maker has not said, as a foreign peer does not
 
   /// The outcome is no part of the error.
   friend bool operator==(const fault_body& a, const fault_body& b) {
@@ -183,7 +183,7 @@ inline request_outcome outcome_of(const fault_body& f) noexcept {
 }
 
 /// Accepts any text: cuts it at a character if it is too long, and replaces non-ASCII bytes by '?' if it is not UTF-8.
-/// It leaves the outcome out, so that every release reads the result.
+/// It leaves the outcome out, so that every peer reads the result.
 bytes encode(const fault_body& f);
 
 /// The same with the outcome, for a node that advertises `outcomes_protocol` (call_header.hpp).

@@ -41,7 +41,7 @@ bytes encode(const fault_body& f) {
   return encode_fault(f);
 }
 
-/// An outcome that the code implies is left out, so that Hanse 0.5 can take over most stored answers.
+/// An outcome that the code implies is left out.
 bytes encode_with_outcome(const fault_body& f) {
   const bool is_implied = f.code == errc::engine_error
                               ? f.outcome == request_outcome::failed

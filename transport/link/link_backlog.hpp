@@ -1,5 +1,5 @@
 // Follows how far the peer of a link has read, and whether a backlog moves. The link asks for a receipt behind what it
-// sends (link::ask_receipt), which nodes of every release return. A trickle of small messages needs no receipts.
+// sends (link::ask_receipt), which every peer returns. A trickle of small messages needs no receipts.
 //
 // This is the one record of *progress* that the time limits above a link read. It holds only what has arrived at one of
 // the two ends. Bytes that the system has buffered are no progress, and neither are heartbeats. A peer's report that

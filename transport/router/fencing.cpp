@@ -110,7 +110,7 @@ bool fencing::is_replaced(const link_peer& far, const link_in_use* present, time
   const auto* advert = known_.node(far.node);
   if (!advert || theirs >= incarnation::in(advert->value.protocols).id) return false;
   if (theirs != 0) return true;
-  // A node without an incarnation may also be one of release 0.6 or one with an empty disk. Neither is fenced by the
+  // A node without an incarnation may also be one with an empty disk. That one is not fenced by the
   // advert that it is shown, so it gets a link when it comes again.
   std::erase_if(warned_, [this](const auto& entry) { return !known_.node(entry.first); });
   auto& [life, since_ms] = warned_[far.node];

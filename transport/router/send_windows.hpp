@@ -2,8 +2,8 @@
 // This is back-pressure for each receiver. The congestion window of a link is another thing (link/send_window.hpp).
 //
 // After every few MiB for one receiver, the router sends it a barrier (call_kind::barrier without a sender). The answer
-// confirms that all that came before is handled. While too much is unconfirmed, further messages wait here. Nodes have
-// answered barriers since Hanse 0.3, so nothing has to be negotiated. An early barrier asks how much the receiver's
+// confirms that all that came before is handled. While too much is unconfirmed, further messages wait here. All nodes
+// answer barriers, so nothing has to be negotiated. An early barrier asks how much the receiver's
 // node has room for, and confirms nothing.
 #pragma once
 

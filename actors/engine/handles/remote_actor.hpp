@@ -22,7 +22,7 @@ class proxy_context;
 
 class remote_actor final : public compat::proxy {
 public:
-  /// An empty `address` stands for a caller that cannot be sent messages: the shell, Python, or a node of Hanse 0.2.
+  /// An empty `address` stands for a caller that cannot be sent messages: the shell, Python, or a foreign peer.
   /// A proxy that `ends_at_loss` is reliable; see handle_rules. Call `set_channel` next.
   remote_actor(caf::actor_config& config, std::shared_ptr<proxy_context> context, const actor_address& address,
                const identity& source, const remote_options& options, lineage named = {}, bool ends_at_loss = false);

@@ -1,7 +1,7 @@
 // What an advert says about the other copies of its engine. See transport/router/internal/fencing.hpp.
 //
 // A key that is retired advertises a higher generation with `retired_protocol`, and then its end. Nodes keep both
-// adverts, and use them to fence a restored copy with that key. Nodes of release 0.6 do so, too.
+// adverts, and use them to fence a restored copy with that key.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"

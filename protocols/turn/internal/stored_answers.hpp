@@ -50,7 +50,7 @@ post stored_answer(const identity& engine, const identity& asker, const question
 /// Turns the reply or the fault for a durable call into a stored answer.
 post as_stored_answer(const post& reply, const question_id& call_id);
 
-/// Asks whether the asker still waits. It is a stored answer without an outcome, which release 0.6 ignores.
+/// Asks whether the asker still waits. It is a stored answer without an outcome.
 post doubt_about(const identity& engine, const identity& asker, const question_id& call_id);
 
 bool is_stored_answer(const envelope& message);
