@@ -26,6 +26,9 @@ struct relay_settings {
   std::vector<std::string> tickets = {}; ///< of the relays of this node, if others cannot dial it; at most three
   std::size_t bytes_per_second = 16 * 1024 * 1024;        ///< the rate of the circuits from one neighbour
   std::size_t bytes_per_second_in_all = 32 * 1024 * 1024; ///< likewise, for all neighbours together
+  /// Whether a relay also forwards between two strangers. Otherwise, one end must be established: a node that the relay
+  /// has added or trusts, or a member of one of its domains.
+  bool serves_strangers = false;
 };
 
 /// For the directory "spool:///…" in `listen`, whose bundles of messages somebody carries from and to other nodes.

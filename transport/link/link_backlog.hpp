@@ -23,7 +23,7 @@ inline constexpr time_ms backlog_age_ms = 1000;  ///< messages that are unread f
 inline constexpr time_ms receipt_overdue_ms = 60'000;
 
 /// A receipt comes only behind a whole frame, which may take minutes. So the receiver of a slow frame sends pings of
-/// this value. Nodes of every release do that, but earlier ones only every five seconds.
+/// this value.
 inline constexpr std::uint64_t frame_report_ping = 0;
 inline constexpr std::uint64_t frame_report_receipt = UINT64_MAX - 1; ///< how link_effects shows such a ping
 /// A frame is slow after the first time, and is reported at the second interval. Both are below the time that a stop

@@ -913,6 +913,7 @@ std::vector<peer_info> directory::peers() const {
     if (const auto i = connected_.find(n.node); i != connected_.end()) {
       p.connected = true;
       p.load = i->second;
+      if (const auto fits = check_link_release(n.node); !fits) p.trouble = fits.error();
     } else if (const auto* failed = failed_lately(undialable_, n.node)) {
       p.trouble = failed->why;
     }

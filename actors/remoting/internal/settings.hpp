@@ -39,6 +39,14 @@ public:
     return static_cast<bool>(value);
   }
 
+  /// The same for a value that no error may repeat.
+  template <class T>
+  bool take_secret(const std::string& key, T& into) {
+    const bool is_taken = take(key, into);
+    if (!is_taken && caf::get_if(&given_, key)) problem_.detail = key + " has the wrong type; --help shows its type";
+    return is_taken;
+  }
+
   /// Error: `bad_config` if a setting had another type.
   expected<unit> check() const { return problem_.code == errc::none ? ok() : problem_; }
 

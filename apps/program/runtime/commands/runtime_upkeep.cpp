@@ -406,7 +406,7 @@ bool examine_relays(const node_parts& n, const std::vector<peer_info>& peers, js
   return !relays.empty();
 }
 
-/// Reports peers that the operator added and that have no link, and peers of an older version.
+/// Reports peers that the operator added and that have no link, and peers that are too old.
 void examine_peers(const std::vector<peer_info>& peers, json& findings) {
   std::string older;
   for (const auto& p : peers) {
@@ -417,10 +417,10 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
     else if (p.pinned && !p.connected)
       findings.push_back(
           finding("peer", false, name + ": " + to_string(p.trouble), "Is it running? See its log.", name));
-    if (p.load.measured_ms != 0 && !p.load.clock_ahead_ms) older += " " + name;
+    if (p.connected && p.trouble == errc::unsupported_version) older += " " + name;
   }
-  findings.push_back(as_hint(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "older peers:" + older,
-                                     "Upgrade them; they work together with this node, but don't tell it the time.")));
+  findings.push_back(as_hint(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "peers that are too old:" + older,
+                                     "Upgrade them; this node exchanges no messages with them.")));
 }
 
 /// Reports the links that send small packets, because their paths drop large ones.

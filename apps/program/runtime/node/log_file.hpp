@@ -15,7 +15,8 @@ public:
   /// Opens the file, and returns a sink that appends to it. Errors: those of io_failure.
   expected<log_sink> open(const std::filesystem::path& path) {
     path_ = path;
-    file_.reset(std::fopen(path.c_str(), "ae"));
+    const unique_fd created = open_for_appending();
+    if (created) file_.reset(std::fopen(path.c_str(), "ae")); // fopen cannot choose the mode
     if (!file_) return io_failure(path, errno);
     return make_logfmt_sink(file_.get());
   }
@@ -41,15 +42,20 @@ public:
   /// Lets the sink write to the file that has the name now, as after a log rotation. Does nothing unless it is open.
   expected<unit> reopen() {
     if (!file_ || ::fileno(file_.get()) < 0) return ok();
-    const unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
+    const unique_fd log = open_for_appending();
     if (!log || ::dup3(log.get(), ::fileno(file_.get()), O_CLOEXEC) < 0) return io_failure(path_, errno);
     return ok();
   }
 
 private:
+  /// Only its owner can read a new log, because it has the names and addresses of peers, and the errors of engines.
+  unique_fd open_for_appending() const {
+    return unique_fd{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600)};
+  }
+
   expected<unit> append(std::string_view text) {
     if (kept_) return write_all(kept_.get(), as_byte_view(text), path_);
-    unique_fd log{::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
+    unique_fd log = open_for_appending();
     if (!log) return io_failure(path_, errno);
     HANSE_CHECK(write_all(log.get(), as_byte_view(text), path_));
     // A new descriptor has the lowest free number, so this leaves three quarters of them to the engines.
