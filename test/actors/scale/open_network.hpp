@@ -2,6 +2,7 @@
 // too.
 #pragma once
 
+#include "hanse/actors/base/node_core.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/test/world.hpp"

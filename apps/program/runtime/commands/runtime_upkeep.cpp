@@ -419,8 +419,9 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
           finding("peer", false, name + ": " + to_string(p.trouble), "Is it running? See its log.", name));
     if (p.connected && p.trouble == errc::unsupported_version) older += " " + name;
   }
-  findings.push_back(as_hint(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "peers that are too old:" + older,
-                                     "Upgrade them; this node exchanges no messages with them.")));
+  findings.push_back(
+      as_hint(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "peers that are too old:" + older,
+                      "Upgrade them; this node exchanges no messages with them.")));
 }
 
 /// Reports the links that send small packets, because their paths drop large ones.
