@@ -42,7 +42,8 @@ public:
   const identity& id() const noexcept;
   const std::string& name() const noexcept;
 
-  /// What other nodes pass to `join`: "hdomain1…". It does not contain the pre-shared key.
+  /// What other nodes pass to `join`. If Hanse has generated the domain's key, this is an invitation,
+  /// "hinvite1…", which contains that key: keep it secret. Otherwise it is the public ticket, "hdomain1…".
   const std::string& ticket() const noexcept;
 
   /// Returns the same domain for the actor `self`.

@@ -13,7 +13,7 @@ namespace hanse {
 using internal::ask;
 
 std::vector<protocol_id> domain_node_protocols() {
-  return {join_protocol(), domain_advert_protocol(), domain_protocol(), protocol_stack{}.membership.id};
+  return {join_protocol(), domain_advert_protocol(), advertised_domain_protocol(), protocol_stack{}.membership.id};
 }
 
 std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) {
@@ -126,6 +126,10 @@ expected<signed_domain_advert> node_domains::advert(const identity& domain) {
   HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, get_advert_atom_v, domain));
   if (wires.empty()) return errc::not_found;
   return decode_domain_advert(wires.front());
+}
+
+expected<enrolment> node_domains::enrolment_of(const identity& domain) {
+  return ask<enrolment>(*core_, actor_, get_enrolment_atom_v, domain);
 }
 
 expected<signed_domain_advert> node_domains::find(const identity& domain) {

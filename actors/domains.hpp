@@ -63,6 +63,9 @@ public:
   /// Returns the latest advert that this node has. Error: `not_found`.
   expected<signed_domain_advert> advert(const identity& domain);
 
+  /// Returns the latest advert of a domain that this node is in, with the keys that it has now. Error: `not_found`.
+  expected<enrolment> enrolment_of(const identity& domain);
+
   /// Asks known nodes for the domain's advert, for up to 10 s. Errors: `not_found`.
   expected<signed_domain_advert> find(const identity& domain);
 

@@ -391,9 +391,9 @@ public:
   /// Errors: `bad_value`, `too_long` (the name has at most 64 bytes), `table_full`.
   expected<domain_handle> create_domain(const std::string& name, const create_options& options = {});
 
-  /// Joins a domain, and returns when this node is a member. With a `data_dir`, it stays one after a restart. It is no
-  /// error to join again. Errors: `bad_proof` (the key), `permission_denied`, `timed_out`, those of
-  /// parse_domain_ticket.
+  /// Joins a domain by its ticket or an invitation, and returns when this node is a member. With a `data_dir`, it stays
+  /// one after a restart. It is no error to join again. Errors: `bad_proof` (the key), `bad_config` (a key for an open
+  /// domain), `permission_denied`, `timed_out`, those of parse_invitation.
   expected<domain_handle> join(const std::string& ticket, const join_options& options = {});
 
   /// Returns a domain that this node is in, by its name or its identity as text.

@@ -115,7 +115,7 @@ class Bench:
             "--protocol", "dissemination=plumtree/1")
         nodes[0].command("domain", "publish", file)
         self.id = nodes[0].ask("domain_status")["domains"][0]["domain"]
-        ticket = nodes[0].ask("domain_status", domain=self.id)["domains"][0]["ticket"]
+        ticket = nodes[0].ask("domain_invite", domain=self.id)["invitation"]
         with ThreadPoolExecutor(16) as pool:
             list(pool.map(lambda node: node.ask("domain_enter", advert=ticket), nodes[1:]))
         wait_for_all(nodes, "all members", lambda node: self._status(node)["members"] == len(nodes))

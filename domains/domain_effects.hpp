@@ -119,6 +119,7 @@ struct domain_report : membership_status {
   std::vector<identity> expelled_outright = {};
   std::vector<identity> departed_voluntarily = {}; ///< those of `departed` that have withdrawn themselves
   time_ms founded_ms = 0;                          ///< when the history that this node knows begins; 0: unknown
+  bool has_key = false;                            ///< this node has a pre-shared key of the domain
 
   /// Whether that history began recently, and long after the advert was signed. An introducer that has lost its disk
   /// starts such a history.

@@ -13,6 +13,12 @@ inline const protocol_id& domain_protocol() {
   return p;
 }
 
+/// What a node's advert lists. The minor version 1 says that the node can verify a large event whose secret is derived
+/// from no pre-shared key (domain_node::secrets). The bodies are those of 1.0.
+inline protocol_id advertised_domain_protocol() {
+  return {domain_protocol().name, 1, 1};
+}
+
 /// [1, 1, domain, body]: a message of the domain's blocklace.
 struct lattice_body {
   identity domain;

@@ -58,6 +58,16 @@ expected<unit> check_form(const signed_domain_advert* known, const domain_config
                                  "this version with --protocol membership=blocklace/2"};
 }
 
+/// Gives an entry new keys. A member also keeps its oldest key, as an expired one, for the same reason as `rotate`.
+void replace_keys(auto& e, psk_list keys) {
+  if (e.role == domain_role::member && !e.keys.empty() && !keys.empty() && keys.size() < psk_count_max) {
+    const auto& oldest = e.keys.back().text;
+    if (std::ranges::none_of(keys, [&oldest](const pre_shared_key& key) { return equal(key.text, oldest); }))
+      keys.push_back({oldest, time_ms{0}});
+  }
+  e.keys = std::move(keys);
+}
+
 /// Adds to a successor's refusal what the operator can do.
 error with_advice(const error& why) {
   return {why.code, why.detail + ". If the pre-shared key has changed, copy an introducer's key file over this node's. "
@@ -187,10 +197,11 @@ void domain_node::start(time_ms now, domain_effects& out) {
   }
 }
 
-expected<unit> domain_node::set_keys(const identity& domain, psk_list keys) {
+expected<unit> domain_node::set_keys(const identity& domain, psk_list keys, const std::string& moved_file) {
   auto* e = find_entry(domain);
   if (!e) return errc::not_found;
-  e->keys = std::move(keys);
+  replace_keys(*e, std::move(keys));
+  if (!moved_file.empty()) e->key_file = moved_file;
   if (e->is_active()) serve(*e);
   return ok();
 }
@@ -247,7 +258,8 @@ void domain_node::serve(entry& e) {
   if (!advert || level == level_none || e.role != domain_role::member) return introducer_.stop(e.domain);
   // This node serves even if the advert does not name it as an introducer. That costs nothing, and nodes with an older
   // advert may still ask it.
-  (void)introducer_.serve({*advert, e.keys, level});
+  // A node without the key of a domain that has just become private must not go on admitting by the open version.
+  if (introducer_.serve({*advert, e.keys, level}).code() == errc::bad_config) introducer_.stop(e.domain);
 }
 
 /// Writes a newer advert into the lattice, if this node published it or is an introducer.
@@ -272,12 +284,32 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto domain = wanted.advert.value.domain;
   const auto* known = adverts_.find(domain);
   const bool is_newer = known != nullptr && known->value.version < wanted.advert.value.version;
+  const bool expects_open = wanted.advert.value.auth == auth_mechanism::none;
   if (known != nullptr && known->value.version > wanted.advert.value.version) wanted.advert = *known;
   HANSE_CHECK(check_form(known, wanted.advert.value));
   const auto& config = wanted.advert.value;
   HANSE_CHECK(make_membership(domain, stack_of(config, wanted.instance), true));
-  if (config.auth == auth_mechanism::psk && wanted.keys.empty())
-    return error{errc::bad_proof, "the domain asks for a pre-shared key: name its file with --psk-file"};
+  const bool needs_key = config.auth == auth_mechanism::psk;
+  if (!needs_key && expects_open && !wanted.keys.empty())
+    return error{errc::bad_config,
+                 "the domain is open to everybody, so a pre-shared key would protect nothing. Leave the key out, or "
+                 "let the owner close the domain: `hanse domain create --replaces FILE --auth psk`"};
+  if (const auto* old = find_entry(domain); needs_key && old != nullptr && !old->keys.empty()) {
+    const bool is_member = old->role == domain_role::member;
+    if (wanted.keys.empty() ? is_member || old->role == domain_role::expelled : is_member && wanted.keeps_own_keys) {
+      wanted.keys = old->keys;
+      wanted.key_file = old->key_file;
+    }
+  }
+  if (needs_key && wanted.keys.empty() && is_introducer(config, self_)) { // members will come with the old keys
+    if (const auto* old = find_active(predecessor_of(config))) {
+      wanted.keys = old->keys;
+      wanted.key_file = old->key_file;
+    }
+  }
+  if (needs_key && wanted.keys.empty())
+    return error{errc::bad_proof, "the domain asks for a pre-shared key: name its file with --psk-file, give it as "
+                                  "`psk` in a program, or join with an invitation (`hanse domain invite` at a member)"};
   if (!wanted.instance.empty() && !find_instance(config, wanted.instance))
     return error{errc::not_found, "the domain names no instance " + wanted.instance};
   const auto takes_other_place = [&domain](const auto& other) {
@@ -292,7 +324,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto put =
       adverts_.put(std::move(wanted.advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   if (!put && put.code() != errc::already_exists) return put;
-  e->keys = std::move(wanted.keys);
+  replace_keys(*e, std::move(wanted.keys));
   e->key_file = std::move(wanted.key_file);
   if (e->role == domain_role::member) {
     keep_role(*e, out);

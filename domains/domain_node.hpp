@@ -44,6 +44,9 @@ struct enrolment {
   psk_list keys = {};        ///< only with auth psk
   std::string key_file = {}; ///< stored, so that the host can read the keys again after a restart; may be empty
   std::string instance = {}; ///< the instance to join; empty: any
+  /// The keys serve only to get in, and a member keeps those that it has. Otherwise an old invitation would undo a
+  /// rotation, and a forged one would change who an introducer admits.
+  bool keeps_own_keys = false;
 };
 
 /// Not thread-safe. `random` must outlive the machine.
@@ -66,10 +69,10 @@ public:
 
   /// Enters a domain. This node founds an instance if the advert names it as an introducer; otherwise it joins. It is
   /// in the domain when this returns, or after a later `domain_role_changed`. A node that is already a member takes the
-  /// new keys, and the advert if it is newer.
-  /// Errors: `unsupported_protocol`, `unsupported_version`, `bad_config` (the protocol stack), `bad_proof` (no
-  /// pre-shared key), `not_found` (no introducer to ask), `already_exists` (joining or leaving is under way),
-  /// `table_full`.
+  /// new keys, if there are any, and the advert if it is newer.
+  /// Errors: `unsupported_protocol`, `unsupported_version`, `bad_config` (the protocol stack, or a key for an open
+  /// domain), `bad_proof` (no pre-shared key), `not_found` (no introducer to ask), `already_exists` (joining or leaving
+  /// is under way), `table_full`.
   expected<unit> enter(enrolment e, time_ms now, domain_effects& out);
 
   /// Errors: `not_found` (not in that domain).
@@ -124,8 +127,16 @@ public:
   /// The operator confirms that every block that this node has ever written is here. Errors: `not_found`.
   expected<unit> assume_current(const identity& domain, time_ms now, domain_effects& out);
 
-  /// Replaces the pre-shared keys. Errors: `not_found`.
-  expected<unit> set_keys(const identity& domain, psk_list keys);
+  /// Replaces the pre-shared keys at once. `moved_file`: the key file is there now. Errors: `not_found`.
+  expected<unit> set_keys(const identity& domain, psk_list keys, const std::string& moved_file = {});
+
+  /// Returns the convergence secrets of a domain: first the one for new large events, then that of each pre-shared
+  /// key, the newest first, and last that of no key. Errors: `not_found` (not in that domain).
+  ///
+  /// A replica must know the secret of a large event to verify it, and members have different keys after a rotation.
+  /// So large events use the secret of no key. A node of 0.9 tries only the secrets of its keys. While a member may be
+  /// such a node, they use the oldest key.
+  expected<std::vector<eris_key>> secrets(const identity& domain);
 
   /// Sets the topics that this node takes part in (`topics::take_rosters`), for the members that the domain's overlay
   /// reaches. Errors: `not_found`, `too_long`.
@@ -173,7 +184,6 @@ public:
   bool is_entering(const identity& domain) const;
   std::string key_file(const identity& domain) const;
   psk_list keys(const identity& domain) const;
-  expected<eris_key> convergence(const identity& domain) const; ///< Errors: `not_found` (not in that domain)
   const identity& self() const noexcept { return self_; }
 
 private:
@@ -240,6 +250,7 @@ private:
   const entry* heir_of(const identity& domain) const;
   void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
+  bool may_have_members_of_0_9(entry& e) const;
   bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;
   const signed_domain_advert* sought_advert(const search_asked& asked) const;

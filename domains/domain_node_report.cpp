@@ -163,10 +163,40 @@ psk_list domain_node::keys(const identity& domain) const {
   return e ? e->keys : psk_list{};
 }
 
-expected<eris_key> domain_node::convergence(const identity& domain) const {
-  const auto* e = find_entry(domain);
-  if (!e || !e->is_active()) return error{errc::not_found, "this node is not in that domain"};
-  return convergence_secret(domain, e->keys);
+/// Judges each member by the advert of its link, or else by the one with which it was admitted or named an introducer.
+bool domain_node::may_have_members_of_0_9(entry& e) const {
+  const auto is_upgraded = [](byte_view wire) {
+    const auto advert = decode_node_advert(wire);
+    const auto wanted = advertised_domain_protocol();
+    return advert && std::ranges::any_of(advert->value.protocols, [&wanted](const protocol_id& p) {
+             return p.name == wanted.name && p.major == wanted.major && p.minor >= wanted.minor;
+           });
+  };
+  const auto introducers = introducers_of(adverts_.find(e.domain)->value);
+  const auto before = std::exchange(e.upgraded_members, {}); // verifying an advert is slow
+  const auto members = e.membership->members();
+  for (const auto& m : members) {
+    const auto& id = m.view.member;
+    const auto linked = node_adverts_.find(id);
+    const auto named = std::ranges::find(introducers, id, &introducer::node);
+    if (id == self_ || std::ranges::binary_search(before, id) ||
+        (linked != node_adverts_.end() && is_upgraded(linked->second)) ||
+        (named != introducers.end() && is_upgraded(named->advert)) || is_upgraded(m.view.value))
+      e.upgraded_members.push_back(id);
+  }
+  std::ranges::sort(e.upgraded_members);
+  return !e.is_complete || e.upgraded_members.size() < members.size();
+}
+
+expected<std::vector<eris_key>> domain_node::secrets(const identity& domain) {
+  auto* e = find_active(domain);
+  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  const auto keyless = convergence_secret(domain, {});
+  std::vector<eris_key> all{keyless};
+  for (const auto& key : e->keys) all.push_back(convergence_secret(domain, {key}));
+  if (!e->keys.empty() && may_have_members_of_0_9(*e)) all.front() = all.back();
+  all.push_back(keyless);
+  return all;
 }
 
 expected<domain_report> domain_node::summary(const identity& domain) const {
@@ -179,6 +209,7 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
     r.name = a->value.name;
     r.version = a->value.version;
     r.auth = a->value.auth;
+    r.has_key = !keys(domain).empty();
     r.successor = a->value.successor;
     r.allowed = a->value.permissions;
     r.stack = stack_of(a->value, e ? e->instance : std::string{});

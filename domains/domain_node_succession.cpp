@@ -13,15 +13,14 @@ namespace {
 
 constexpr time_ms first_word_ms = 10'000; ///< shorter: members that are only slow get adverts that they have
 
-identity predecessor_of(const domain_config& config) {
-  const auto& parameters = config.stack.membership.parameters;
-  const auto named = parameters.find(predecessor_parameter);
-  const auto id = named == parameters.end() ? errc::not_found : identity::parse(named->second);
-  return id ? *id : identity{};
-}
-
 bool is_among(const std::vector<identity>& domains, const identity& domain) {
   return std::find(domains.begin(), domains.end(), domain) != domains.end();
+}
+
+/// A member enters a private successor with the keys of the predecessor.
+enrolment with_keys_of(const auto& predecessor, const signed_domain_advert& successor) {
+  if (successor.value.auth != auth_mechanism::psk) return {successor};
+  return {successor, predecessor.keys, predecessor.key_file};
 }
 
 } // namespace
@@ -39,7 +38,7 @@ void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
   if (!next || find_entry(next) != nullptr) return;
   if (e.role != domain_role::member || heir_of(e.domain) != nullptr) return;
   if (const auto* known = adverts_.find(next)) {
-    if (auto entered = enter({*known, e.keys, e.key_file, {}}, now, out); !entered)
+    if (auto entered = enter(with_keys_of(e, *known), now, out); !entered)
       out.push_back(domain_event{"successor_refused", next, self_, entered.error()});
   } else if (now >= e.follows_at) {
     e.follows_at = now + config_.follow_ms;
@@ -93,7 +92,7 @@ expected<unit> domain_node::follow_by_file(const std::vector<bytes>& adverts, ti
   (void)publish(link.mapped(), now, out); // fails if this version or a newer one is known, which then decides
   if (adverts_.find(old.domain)->value.successor != link.key()) return errc::not_found;
 
-  if (e == nullptr) HANSE_CHECK(enter({next, old.keys, old.key_file, {}}, now, out));
+  if (e == nullptr) HANSE_CHECK(enter(with_keys_of(old, next), now, out));
   e = find_entry(domain);
   if (e->role == domain_role::member) return ok();
   HANSE_CHECK(open_membership(*e, true));

@@ -13,6 +13,7 @@ struct put_request {
   std::uint64_t lease_ms = 0; ///< from now; 0: forever here, and at others for as long as they allow
   std::uint32_t replicas = 0; ///< how many other members also keep it
   bool is_shared = false;     ///< as in put_options
+  bool is_event = false;      ///< the body of a large event, whose secret every member must know
 };
 
 /// Content that is durable here, and the members that also keep it. `last_refusal` may say why replicas are missing.

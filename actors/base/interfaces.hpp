@@ -95,6 +95,7 @@ CAF_ADD_ATOM(hanse, hanse, expel_atom)
 CAF_ADD_ATOM(hanse, hanse, promote_atom)
 CAF_ADD_ATOM(hanse, hanse, assume_complete_atom)
 CAF_ADD_ATOM(hanse, hanse, get_secret_atom)
+CAF_ADD_ATOM(hanse, hanse, get_enrolment_atom)
 CAF_ADD_ATOM(hanse, hanse, find_domain_atom)
 CAF_ADD_ATOM(hanse, hanse, find_timeout_atom)
 CAF_ADD_ATOM(hanse, hanse, list_members_atom)
@@ -252,7 +253,8 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(promote_atom, identity, identity, uint8_t),           //
     caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
     caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here
-    caf::result<std::vector<bytes>>(get_secret_atom, identity),             // eris_keys, the newest first
+    caf::result<std::vector<bytes>>(get_secret_atom, identity),             // domain_node::secrets
+    caf::result<enrolment>(get_enrolment_atom, identity),                   // its advert and its keys as they are now
     caf::result<std::vector<bytes>>(find_domain_atom, identity),            // its signed DomainAdvert
     caf::result<void>(find_atom, identity),                                 // domain_node::find_secretly
     caf::result<std::vector<domain_report>>(list_atom),                     //

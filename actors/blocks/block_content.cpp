@@ -30,9 +30,10 @@ expected<eris_key> secret_for(const put_request& wish, const node_core& core, co
   eris_key secret{};
   if (wish.is_private) {
     core.services->random().fill(secret);
-  } else if (wish.is_shared) {
-    if (of_domain.empty() || of_domain.front().size() != secret.size()) return errc::internal;
-    std::ranges::copy(of_domain.front(), secret.begin());
+  } else if (wish.is_shared || wish.is_event) {
+    const std::size_t wanted = wish.is_event ? 0 : 1; // see domain_node::secrets
+    if (of_domain.size() <= wanted || of_domain[wanted].size() != secret.size()) return errc::internal;
+    std::ranges::copy(of_domain[wanted], secret.begin());
   } else {
     // The node's key outlasts restarts and restores. Each domain gets another secret, so that a member of two domains
     // cannot see that the node has put the same file into both.

@@ -184,13 +184,19 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         return act([&](auto& out) { return node().assume_current(domain, now(), out); });
       },
       [this](get_secret_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
-        const auto secret = node().convergence(domain);
-        if (!secret) return to_caf(secret.error());
-        std::vector<bytes> secrets{to_bytes(byte_view{*secret})};
-        const auto keys = node().keys(domain);
-        for (std::size_t older = 1; older < keys.size(); ++older)
-          secrets.push_back(to_bytes(byte_view{convergence_secret(domain, {keys[older]})}));
-        return secrets;
+        reread_keys(domain);
+        const auto secrets = node().secrets(domain);
+        if (!secrets) return to_caf(secrets.error());
+        std::vector<bytes> answer;
+        for (const auto& secret : *secrets) answer.push_back(to_bytes(byte_view{secret}));
+        return answer;
+      },
+      [this](get_enrolment_atom, const identity& domain) -> caf::result<enrolment> {
+        const auto* advert = node().advert(domain);
+        if (advert == nullptr || node().membership(domain) == nullptr)
+          return to_caf(error{errc::not_found, "this node is not in that domain"});
+        reread_keys(domain);
+        return enrolment{*advert, node().keys(domain), node().key_file(domain)};
       },
       [this](find_domain_atom, const identity& domain) { return find(domain); },
       [this](find_atom, const identity& destination) {
@@ -296,6 +302,9 @@ void domain_shell::receive(const inbound& in, domain_effects& out) {
   if (*which != domain_channel::join) return handle(in, *which, out);
   if (!in.channel) return core_->services->refuse("domain_body_refused", in.peer, errc::link_closed);
   look_up_advert(in.peer, [this, in] { // a newcomer's advert goes into the map, and may have come after its link
+    const auto body = decode_join_body(in.message.body.view());
+    const auto* proof = body ? std::get_if<join_answer>(&*body) : nullptr;
+    if (proof != nullptr && !reread_keys(proof->domain)) return; // the newcomer repeats it
     domain_effects later;
     handle(in, domain_channel::join, later);
     perform(std::move(later));
@@ -420,6 +429,29 @@ void domain_shell::after_commit(std::function<void()> then) {
 void domain_shell::keep_keys(const identity& domain, bool is_inside) {
   compat::anon_send(core_->store, write_atom_v,
                     std::vector<record>{internal::kept_keys_record(*core_, node(), domain, is_inside)});
+}
+
+/// Takes the keys that the domain's key file has now, so that a rotation needs neither a restart nor a command.
+/// Returns false if the file is there but unreadable. It may revoke a key, so the node must then admit nobody.
+bool domain_shell::reread_keys(const identity& domain) {
+  const auto file = node().key_file(domain);
+  const auto* membership = node().membership(domain);
+  if (file.empty() || membership == nullptr || !membership->is_member(node().self())) return true;
+  auto keys = load_psk_file(file);
+  if (!keys && keys.code() != errc::not_found) {
+    if (unreadable_keys_.insert(domain).second)
+      core_->services->log(log_level::error, "psk_file_unreadable",
+                           {{"reason", file + ": " + to_string(keys.error())}, {"effect", "the node admits nobody"}});
+    return false;
+  }
+  unreadable_keys_.erase(domain);
+  if (!keys) return true; // as at a start, the node uses the keys that it last read
+  const auto before = to_psk_text(node().keys(domain));
+  (void)node().set_keys(domain, *std::move(keys));
+  if (equal(before, to_psk_text(node().keys(domain)))) return true;
+  keep_keys(domain, true);
+  core_->services->log(log_level::info, "psk_file_changed", {{"domain", to_short_string(domain)}, {"file", file}});
+  return true;
 }
 
 void domain_shell::perform(domain_effects effects) {

@@ -77,7 +77,7 @@ expected<unit> restore_keys(const node_core& core, domain_node& machine) {
           uses_copy ? log_level::warning : log_level::error, "psk_file_unreadable",
           {{"reason", file.string() + ": " + to_string(keys.error())},
            {"effect", uses_copy ? "the node uses the keys that it last read there" : "the node admits nobody"}});
-    if (keys || uses_copy) (void)machine.set_keys(report.domain, keys ? *keys : kept->keys);
+    if (keys || uses_copy) (void)machine.set_keys(report.domain, keys ? *keys : kept->keys, keys ? file.string() : "");
   }
   if (fresh.empty()) return ok();
   return ask<unit>(core, core.store, write_atom_v, std::move(fresh));

@@ -1,6 +1,7 @@
 // Creates, joins and opens domains, for a node and for an engine's context.
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/domains/config/invitation.hpp"
 
 #include <algorithm>
 
@@ -89,15 +90,18 @@ void open_when_ready(const operation& op, const identity& domain, std::uint32_t 
   internal::await_members(op, domain, 1, timeout_ms, [=] {
     look_up_domain(op, domain, [=](const domain_report& summary, const signed_domain_advert* advert) {
       if (!advert) return op.fail({errc::not_found, "this node is not in that domain"});
-      done(std::make_shared<internal::domain_state>(
-          internal::domain_state{op.parts, domain, advert->value.name, to_ticket(*advert), summary.origin()}));
+      op.ask<enrolment>(op.actors().domains, std::tuple{get_enrolment_atom_v, domain}, [=](const enrolment& now) {
+        done(std::make_shared<internal::domain_state>(internal::domain_state{
+            op.parts, domain, now.advert.value.name, text_to_join({now.advert, now.keys}), summary.origin()}));
+      });
     });
   });
 }
 
+/// Enters with the key in `options`, or else with `other_keys`.
 void enter_and_open(const operation& op, const signed_domain_advert& advert, const join_options& options,
-                    const opened_domain& done) {
-  enrolment wanted{advert, {}, {}, options.instance};
+                    const psk_list& other_keys, const opened_domain& done) {
+  enrolment wanted{advert, other_keys, {}, options.instance, options.psk.empty()};
   if (!options.psk.empty()) {
     const auto is_printable = [](char c) { return c >= '!' && c <= '~'; };
     auto keys = parse_psk_text(as_byte_view(options.psk));
@@ -105,8 +109,6 @@ void enter_and_open(const operation& op, const signed_domain_advert& advert, con
       return op.fail({errc::bad_value, "a pre-shared key has 16 to 256 printable ASCII characters, no blanks, and no # "
                                        "at its start; `hanse domain psk` makes one"});
     wanted.keys = *std::move(keys);
-  } else if (advert.value.auth == auth_mechanism::psk) {
-    return op.fail({errc::bad_proof, "the domain asks for a pre-shared key: give it as `psk`"});
   }
   auto adverts = introducer_adverts(wanted, op.core().services->self);
   const auto open = [=] {
@@ -125,6 +127,12 @@ key_pair owner_key_of(const node_core& core, const std::string& name) {
   return key_pair::from_seed(mac(secret, {as_byte_view(name)}));
 }
 
+/// The key is derived, so invitations stay valid if a node without a `data_dir` creates its domain again.
+pre_shared_key generated_psk_of(const node_core& core, const std::string& name) {
+  const auto secret = core.key->with_seed([](auto seed) { return mac_key::derive("hanse-domain-psk-v1", seed); });
+  return generated_psk(mac(secret, {as_byte_view(name)}));
+}
+
 /// Whether `config` names this node as an introducer at other addresses than it has now.
 bool has_moved(const domain_config& config, const signed_node_advert& self) {
   const auto named = std::ranges::find(config.introducers, self.value.node, &introducer::node);
@@ -135,6 +143,8 @@ bool has_moved(const domain_config& config, const signed_node_advert& self) {
 
 entrance creating(std::string name, create_options options) {
   return [name = std::move(name), options = std::move(options)](const operation& op, const opened_domain& done) {
+    if (options.is_open && !options.psk.empty())
+      return op.fail({errc::bad_value, "an open domain has no pre-shared key; give only one of the two"});
     const auto owner = owner_key_of(op.core(), name);
     look_up_domain(op, owner.identity(), [=](const domain_report& summary, const signed_domain_advert* known) {
       const auto role = summary.role;
@@ -145,7 +155,8 @@ entrance creating(std::string name, create_options options) {
       if (!known) config.introducers = {make_introducer(self)};
       if (has_moved(config, self))
         *std::ranges::find(config.introducers, self.value.node, &introducer::node) = make_introducer(self);
-      if (!options.psk.empty()) config.auth = auth_mechanism::psk;
+      if (!known || !options.psk.empty()) config.auth = auth_mechanism::psk;
+      if (options.is_open) config.auth = auth_mechanism::none;
       if (options.remove_silent_s != 0)
         config.stack.membership.parameters[remove_silent_parameter] = std::to_string(options.remove_silent_s);
       if (const auto silence = remove_silent_ms(config.stack); !silence) return op.fail(silence.error());
@@ -153,7 +164,10 @@ entrance creating(std::string name, create_options options) {
       if (is_new_version) config.version = internal::rising_number::after(config.version, op.core().services->now_ms());
       if (auto fine = check(config); !fine) return op.fail({fine.code(), "the domain's " + fine.error().detail});
       const auto advert = is_new_version ? sign(config, owner) : *known;
-      if (role != domain_role::member || !options.psk.empty()) return enter_and_open(op, advert, {options.psk}, done);
+      const auto generated =
+          config.auth == auth_mechanism::psk ? psk_list{generated_psk_of(op.core(), name)} : psk_list{};
+      if (role != domain_role::member || !options.psk.empty() || (options.is_open && summary.has_key))
+        return enter_and_open(op, advert, {options.psk}, generated, done);
       const auto open = [=] { open_when_ready(op, owner.identity(), operation_timeout_ms, done); };
       if (!is_new_version) return open();
       op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{advert.wire}}, open);
@@ -163,21 +177,24 @@ entrance creating(std::string name, create_options options) {
 
 entrance joining(std::string ticket, join_options options) {
   return [ticket = std::move(ticket), options = std::move(options)](const operation& op, const opened_domain& done) {
-    const auto given = parse_domain_ticket(ticket);
-    if (!given) return op.fail(given.error());
+    const auto invited = parse_invitation(ticket);
+    if (!invited) return op.fail(invited.error());
+    const auto given = std::make_shared<const signed_domain_advert>(invited->advert);
     look_up_domain(op, given->value.domain, [=](const domain_report& summary, const signed_domain_advert* known) {
       const auto role = summary.role;
       const bool has_newer_advert = !known || known->value.version < given->value.version;
       const auto open = [=] { open_when_ready(op, given->value.domain, options.timeout_ms, done); };
       const auto enter = [=, advert = has_newer_advert ? *given : *known] {
-        enter_and_open(op, advert, options, done);
+        if (advert.value.auth == auth_mechanism::psk || given->value.auth == auth_mechanism::none)
+          return enter_and_open(op, advert, options, invited->keys, done);
+        enter_and_open(op, advert, {{}, options.instance, options.timeout_ms}, {}, done); // the owner has opened it
       };
       if (role == domain_role::leaving)
         return op.retry(options.timeout_ms, {errc::timed_out, "this node is still leaving the domain; join again"},
                         [=] { joining(ticket, options)(op, done); });
       if (role == domain_role::joining && has_newer_advert) // begin again, because the introducers may have moved
         return op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, given->value.domain}, enter);
-      if (role == domain_role::joining) return open();
+      if (role == domain_role::joining && options.psk.empty()) return open();
       if (role != domain_role::member || !options.psk.empty()) return enter();
       if (!has_newer_advert) return open();
       op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{given->wire}}, open);

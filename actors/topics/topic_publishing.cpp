@@ -237,7 +237,7 @@ void topic_shell::publishing::put_body(const publisher_key& key, const identity&
   shell_.ask_for_secret(domain);
   compat::request(
       shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
-      put_request{.domain = shell_.carrier_of(domain), .lease_ms = topic_content_lease_ms, .is_shared = true},
+      put_request{.domain = shell_.carrier_of(domain), .lease_ms = topic_content_lease_ms, .is_event = true},
       std::move(content))
       .then(
           [this, key, p](const content_kept& kept) mutable {

@@ -303,7 +303,7 @@ private:
     std::size_t members = 0;
     std::string dissemination;
     error refusal;                      ///< set if the machine has refused these settings
-    std::vector<eris_key> secrets = {}; ///< of its content, newest first, as of the last large event
+    std::vector<eris_key> secrets = {}; ///< domain_node::secrets, as of the last large event
   };
 
   topics& machine() { return machine_->node; }

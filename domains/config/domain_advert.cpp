@@ -5,6 +5,7 @@
 #include "hanse/crypto/bech32m.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/domains/config/internal/domain_payload.hpp"
+#include "hanse/domains/config/invitation.hpp"
 #include "hanse/domains/migrations/domain_advert_0_1.hpp"
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
@@ -123,6 +124,10 @@ std::string to_ticket(const signed_domain_advert& advert) {
 }
 
 expected<signed_domain_advert> parse_domain_ticket(std::string_view text) {
+  if (is_invitation(text)) {
+    HANSE_TRY(auto invited, parse_invitation(text));
+    return std::move(invited.advert);
+  }
   HANSE_TRY(const auto decoded, decode_bech32m(without_spaces(text), domain_ticket_size_max));
   if (decoded.prefix != domain_ticket_prefix) return error{errc::bad_value, "not a domain's ticket"};
   HANSE_TRY(const auto wire, from_groups(decoded.groups));

@@ -34,7 +34,7 @@ expected<signed_domain_advert> decode_domain_advert(byte_view wire);
 /// A pasteable DomainAdvert: bech32m, `hdomain1…`.
 std::string to_ticket(const signed_domain_advert& advert);
 
-/// Reads and verifies a ticket, which may also be all upper case.
+/// Reads and verifies a ticket, which may also be all upper case. Of an invitation, it returns the ticket within.
 /// Errors: `bad_checksum`, `bad_value`, `too_long`, `not_canonical` and those of decode_domain_advert.
 expected<signed_domain_advert> parse_domain_ticket(std::string_view text);
 

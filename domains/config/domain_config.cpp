@@ -134,6 +134,13 @@ void set_value_entries(domain_config& config, bool wanted) {
     if (i.stack) change(*i.stack);
 }
 
+identity predecessor_of(const domain_config& config) {
+  const auto& parameters = config.stack.membership.parameters;
+  const auto named = parameters.find(predecessor_parameter);
+  const auto id = named == parameters.end() ? errc::not_found : identity::parse(named->second);
+  return id ? *id : identity{};
+}
+
 bool is_introducer(const domain_config& config, const identity& node) noexcept {
   const auto names_it = [&](const std::vector<introducer>& list) {
     return std::ranges::find(list, node, &introducer::node) != list.end();

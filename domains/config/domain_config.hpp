@@ -103,6 +103,9 @@ void set_value_entries(domain_config& config, bool wanted);
 /// A parameter of `blocklace/2`: the domain from which this one inherits, if that names it as its successor.
 inline constexpr const char* predecessor_parameter = "predecessor";
 
+/// Empty if that parameter names no domain.
+identity predecessor_of(const domain_config& config);
+
 /// Whether `node` is one of the introducers.
 bool is_introducer(const domain_config& config, const identity& node) noexcept;
 

@@ -46,12 +46,10 @@ expected<pre_shared_key> parse_line(std::string_view line, std::size_t number) {
   return key;
 }
 
-} // namespace
+constexpr std::string_view generated_psk_prefix = "invite-";
 
-pre_shared_key make_psk(random_source& random) {
-  secret_bytes data(32);
-  random.fill(data);
-  pre_shared_key key;
+pre_shared_key hexadecimal_psk(std::string_view prefix, byte_view data) {
+  pre_shared_key key{to_secret(prefix), {}};
   constexpr std::string_view digits = "0123456789abcdef"; // not to_hex: its string would not be wiped
   for (const auto byte : data) {
     key.text.push_back(static_cast<std::byte>(digits[std::to_integer<std::size_t>(byte >> 4)]));
@@ -60,12 +58,27 @@ pre_shared_key make_psk(random_source& random) {
   return key;
 }
 
+} // namespace
+
+pre_shared_key make_psk(random_source& random) {
+  secret_bytes data(32);
+  random.fill(data);
+  return hexadecimal_psk({}, data);
+}
+
+pre_shared_key generated_psk(byte_view secret) {
+  return hexadecimal_psk(generated_psk_prefix, secret);
+}
+
+bool is_generated(const pre_shared_key& key) noexcept {
+  return as_text(key.text).starts_with(generated_psk_prefix);
+}
+
 expected<psk_list> rotate(const psk_list& keys, pre_shared_key fresh, time_ms now, time_ms until) {
   psk_list all{std::move(fresh)};
-  for (auto key : keys) {
-    if (!key.valid_at(now)) continue;
-    key.valid_until = std::min(key.valid_until.value_or(until), until);
-    all.push_back(std::move(key));
+  for (const auto& key : keys) {
+    if (!key.valid_at(now) && &key != &keys.back()) continue;
+    all.push_back({key.text, std::min(key.valid_until.value_or(until), until)});
   }
   if (all.size() > psk_count_max)
     return error{errc::table_full, "more than " + std::to_string(psk_count_max) + " keys would be valid at once"};

@@ -38,8 +38,14 @@ using psk_list = std::vector<pre_shared_key>;
 /// A fresh key of 64 hexadecimal digits, valid forever.
 pre_shared_key make_psk(random_source& random);
 
+/// Makes the key of a domain whose owner has chosen none, from 32 secret bytes. Its text begins with "invite-", which
+/// tells each node that has it to hand out invitations in place of tickets (invitation.hpp).
+pre_shared_key generated_psk(byte_view secret);
+bool is_generated(const pre_shared_key& key) noexcept;
+
 /// Rotates the keys. `fresh` comes first, the others expire at `until` at the latest, and those that have expired at
-/// `now` are left out. Error: `table_full` (more than psk_count_max).
+/// `now` are left out. The oldest key stays even then, because some members may have no other to verify large events
+/// with. Error: `table_full` (more than psk_count_max).
 expected<psk_list> rotate(const psk_list& keys, pre_shared_key fresh, time_ms now, time_ms until);
 
 /// Reads the text of a key file. Errors: `too_long`; `bad_value` for no key, more than psk_count_max keys, a key that
@@ -53,10 +59,9 @@ secret_bytes to_psk_text(const psk_list& keys);
 /// Reads a key file. Errors: those of read_private_file (`bad_permissions` if others can read it) and parse_psk_text.
 expected<psk_list> load_psk_file(const std::filesystem::path& file);
 
-/// The convergence secret of a domain: the MAC of its identity under a key derived from the newest pre-shared key.
-/// Members that store the same content get the same blocks, but others cannot test whether content that they guess is
-/// stored (ERIS 1.0 section 2.2; docs/reference/content.md). Without pre-shared keys, anybody who knows the domain can.
-/// After a key rotation, equal content is stored again.
+/// A convergence secret of a domain: the MAC of its identity under a key derived from the newest of `keys`. Members
+/// that store the same content with it get the same blocks, but others cannot test whether content that they guess is
+/// stored (ERIS 1.0 section 2.2; docs/reference/content.md). Without keys, anybody who knows the domain can.
 eris_key convergence_secret(const identity& domain, const psk_list& keys);
 
 } // namespace hanse

@@ -109,7 +109,7 @@ class Findings(Case):
     def share_topics(self, *topics):
         self.call(HANSE, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(HANSE, "domain", "create", "--owner", "lab.key", "--name", "lab", "--introducer", self.nodes[self.hub].ready["ticket"],
-                  "--out", "lab.json")
+                  "--auth", "none", "--out", "lab.json")
         self.on(self.hub, "domain", "publish", "lab.json")
         self.on(self.deaf, "domain", "join", ask(self.hub, command="domain_status")["domains"][0]["domain"])
         for name, topic in itertools.product((self.hub, self.deaf), topics):

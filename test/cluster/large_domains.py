@@ -31,7 +31,7 @@ class LargeDomains(Case):
         start_other()
         names.append("other")
         for name in names[1:]:
-            self.on(name, "domain", "join", "lab.json")
+            self.on(name, "domain", "join", "lab.json", "--psk-file", "lab.psk")
         for name in names:
             self.until(lambda name=name: sum(m["online"] for m in self.ask(name, "domain", "members", "lab")["members"]) == 10)
         self.call(HANSE, "id", "new", "--no-passphrase", "--out", "news.key")
@@ -69,8 +69,7 @@ class LargeDomains(Case):
 
     def test_content_and_events_may_follow_a_join_at_once(self):
         self.found(self.node("n0"))
-        domain = self.ask("n0", "domain", "status", "lab")
-        domain = domain.get("domains", [domain])[0]
+        invitation = self.ask("n0", "domain", "invite", "lab")["invitation"]
         Path("file").write_text("content")
         for name in ("a", "b"):
             self.node(name)
@@ -84,7 +83,7 @@ class LargeDomains(Case):
                     self.assertTrue(answer["ok"], answer)
                     return answer["result"]
 
-                ask(command="domain_enter", advert=domain["ticket"])
+                ask(command="domain_enter", advert=invitation)
                 topic = ask(command="topic_create", domain="lab", name="news")["topic"]
                 while ask(command="domain_status")["domains"][0]["role"] != "member":
                     pass

@@ -81,7 +81,7 @@ class LastingDomains(Case):
         self.on("gate", "domain", "set", heir, "news", "from the heir")
         self.assertTrue(any("from the heir" in line for line in watch.stdout))
         self.assertEqual(self.keys_at("ann"), ["ann", "eve", "news"])
-        self.assertIn("expelled", self.on("eve", "domain", "join", "heir.json", status=1))
+        self.assertIn("expelled", self.on("eve", "domain", "join", "heir.json", "--psk-file", "lab.psk", status=1))
 
     def test_the_only_introducer_gets_the_domain_back_after_it_has_lost_its_disk(self):
         self.found_lab(HANSE, "ann")

@@ -55,15 +55,16 @@ new_nodes() { # new_nodes SETTINGS NODE…: SETTINGS are further members of the 
     started "$n"
   done
 }
-new_domain() { # new_domain NAME OPTIONS…: with the node behind $ticket as introducer; prints its ticket; reads form
+new_domain() { # new_domain NAME OPTIONS…: with the node behind $ticket as introducer; prints what others join with; reads form
+  local made
   "$hanse" id new --no-passphrase --out "$1.key" >/dev/null
-  "$hanse" domain create --owner "$1.key" --name "$1" --introducer "$ticket" --out "$1.json" "${@:2}" >/dev/null
+  made=$("$hanse" --json domain create --owner "$1.key" --name "$1" --introducer "$ticket" --out "$1.json" ${form:+--auth none} "${@:2}")
   if [ "${form:-}" = blocklace/1 ]; then # the file as an earlier release wrote it
     sed -i -e 's#blocklace/2#blocklace/1#' -e '/"signatures"/,$d' "$1.json"
     echo '"signatures": []}' >>"$1.json"
-    "$hanse" domain sign "$1.json" --key "$1.key" >/dev/null
+    made=$("$hanse" --json domain sign "$1.json" --key "$1.key")
   fi
-  value "$("$hanse" --json domain show "$1.json")" ticket
+  value "$made" ticket
 }
 joined_lab() { # joined_lab NODE…: members of a new domain lab, whose introducer is the first; sets ticket and lab; reads form
   local n first=$1

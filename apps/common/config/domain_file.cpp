@@ -4,6 +4,7 @@
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/domains/domain_node.hpp"
 #include "hanse/domains/migrations/domain_advert_0_1.hpp"
 
 #include <algorithm>
@@ -347,37 +348,51 @@ expected<signed_domain_advert> complete(const domain_file& domain) {
   return is_signature_of_0_1(c, domain.signatures.front()) ? attach_0_1(c, signature) : attach(c, signature);
 }
 
-expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std::string& ticket_or_file) {
+expected<std::variant<invitation, domain_file>> read_domain(const std::string& ticket_or_file) {
   const auto has_domain_ticket = [](const std::string& pasted) { // quotation marks may come before it
     const auto first = pasted.find_first_of("/0123456789abcdefghijklmnopqrstuvwxyz");
-    return first != pasted.npos && pasted.compare(first, 8, "hdomain1") == 0;
+    return first != pasted.npos && (pasted.compare(first, 8, "hdomain1") == 0 || is_invitation(pasted.substr(first)));
   };
   const auto compact = without_spaces(ticket_or_file);
   std::error_code ignored;
-  const bool is_ticket = compact.starts_with("hdomain1") || compact.starts_with("HDOMAIN1") ||
+  const bool is_ticket = compact.starts_with("hdomain1") || compact.starts_with("HDOMAIN1") || is_invitation(compact) ||
                          (has_domain_ticket(compact) && !std::filesystem::exists(ticket_or_file, ignored));
   HANSE_TRY(const auto text, is_ticket ? ticket_or_file : read_text_file(ticket_or_file, json_file_size_max));
   if (looks_like_object(text)) {
     HANSE_TRY(auto domain, parse_domain_file(text, ticket_or_file));
-    return std::variant<signed_domain_advert, domain_file>{std::move(domain)};
+    return std::variant<invitation, domain_file>{std::move(domain)};
   }
-  auto advert = parse_domain_ticket(text);
-  if (advert) return std::variant<signed_domain_advert, domain_file>{*std::move(advert)};
+  auto advert = parse_invitation(text);
+  if (advert) return std::variant<invitation, domain_file>{*std::move(advert)};
   if (is_ticket || has_domain_ticket(without_spaces(text))) return advert.error();
   return error{errc::bad_value, ticket_or_file + ":1: this is neither a domain file nor a domain's ticket; give what "
                                                  "`hanse domain create` wrote or printed"};
 }
 
-expected<signed_domain_advert> read_domain_advert(const std::string& ticket_or_file) {
+expected<invitation> read_invitation(const std::string& ticket_or_file) {
   HANSE_TRY(const auto read, read_domain(ticket_or_file));
-  if (const auto* advert = std::get_if<signed_domain_advert>(&read)) return *advert;
+  if (const auto* invited = std::get_if<invitation>(&read)) return *invited;
   const auto& file = std::get<domain_file>(read);
   auto advert = complete(file);
-  if (advert.code() != errc::threshold_not_met) return advert;
+  if (advert) return invitation{*std::move(advert)};
+  if (advert.code() != errc::threshold_not_met) return advert.error();
   return error{
       errc::threshold_not_met,
       "too few owners have signed the file (" + std::to_string(file.signatures.size()) +
           " so far); `hanse domain show` lists who is missing, and each of them signs with `hanse domain sign`"};
+}
+
+std::filesystem::path psk_file_beside(const std::filesystem::path& domain_file) {
+  auto file = domain_file;
+  if (file.extension() == ".json") return file.replace_extension(".psk");
+  return file += ".psk";
+}
+
+enrolment enrolment_of(invitation invited, const std::string& key_file, const std::string& default_key_file,
+                       const std::string& instance) {
+  if (!key_file.empty()) return {std::move(invited.advert), {}, key_file, instance};
+  const bool lacks_key = invited.keys.empty() && invited.advert.value.auth == auth_mechanism::psk;
+  return {std::move(invited.advert), std::move(invited.keys), lacks_key ? default_key_file : "", instance, true};
 }
 
 } // namespace hanse::app

@@ -4,10 +4,14 @@
 #pragma once
 
 #include "hanse/crypto/signatures/signature.hpp"
-#include "hanse/domains/config/domain_advert.hpp"
+#include "hanse/domains/config/invitation.hpp"
 
 #include <filesystem>
 #include <nlohmann/json_fwd.hpp>
+
+namespace hanse {
+struct enrolment;
+}
 #include <variant>
 
 namespace hanse::app {
@@ -62,11 +66,19 @@ expected<unit> add_signature(domain_file& domain, const member_signature& part);
 /// The signed advert. Error: `threshold_not_met` while signatures are missing.
 expected<signed_domain_advert> complete(const domain_file& domain);
 
-/// Reads a ticket, a file with a ticket, or a domain file, which may lack signatures.
-expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std::string& ticket_or_file);
+/// Reads a ticket, an invitation, a file with one of these, or a domain file, which may lack signatures.
+expected<std::variant<invitation, domain_file>> read_domain(const std::string& ticket_or_file);
 
 /// The same, but a domain file must be complete. Errors: also `threshold_not_met` while signatures are missing.
-expected<signed_domain_advert> read_domain_advert(const std::string& ticket_or_file);
+expected<invitation> read_invitation(const std::string& ticket_or_file);
+
+/// The file in which `hanse domain create` puts the key that it generates: lab.psk for lab.json.
+std::filesystem::path psk_file_beside(const std::filesystem::path& domain_file);
+
+/// Chooses the keys with which a node enters. A `key_file` replaces those that the node has. Without one, a member
+/// keeps its own, and another node takes those of the invitation, or else `default_key_file` if the domain is private.
+enrolment enrolment_of(invitation invited, const std::string& key_file, const std::string& default_key_file,
+                       const std::string& instance);
 
 /// Reads "membership=name/1", or "membership.key=value", into `stack`. Errors: `bad_value`.
 expected<unit> set_protocol(protocol_stack& stack, std::string_view text);

@@ -7,6 +7,7 @@
 #include "hanse/common/config/migrations/relayed_messages.hpp"
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/domains/config/invitation.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/pool/address.hpp"
@@ -145,7 +146,8 @@ std::vector<domain_entry_config> read_domains(object_reader& in, const fs::path&
   in.each("domains", [&](object_reader& d) {
     domain_entry_config domain;
     domain.advert = d.required_text("advert");
-    if (!without_spaces(domain.advert).starts_with("hdomain1")) domain.advert = resolve(domain.advert, base).string();
+    if (!without_spaces(domain.advert).starts_with("hdomain1") && !is_invitation(domain.advert))
+      domain.advert = resolve(domain.advert, base).string();
     domain.psk_file = resolve(d.text("psk_file"), base);
     domain.instance = d.text("instance");
     domains.push_back(std::move(domain));

@@ -44,7 +44,7 @@ expected<unit> keep_domain(cluster_domain& d, const signed_domain_advert& advert
 step_action domain_create(step_reader& r) {
   const auto publisher = r.step.kind == "domain_publish" ? r.node() : "";
   const auto name = publisher.empty() ? r.in.required_text("domain") : r.domain();
-  const auto psk = r.in.flag("psk");
+  const bool keeps_auth = !r.in.has("psk"), wants_psk = r.in.flag("psk");
   std::map<std::string, std::vector<std::string>> instances; // introducers by instance; "" is the domain as a whole
   if (r.in.has("introducers")) instances[""] = r.in.texts("introducers");
   r.in.object("instances", [&](object_reader& i) {
@@ -76,6 +76,8 @@ step_action domain_create(step_reader& r) {
     } else {
       HANSE_TRY(d, w.nodes.domains.get(name));
     }
+    const bool psk = keeps_auth ? !d.key_file.empty() : wants_psk;
+    if (!psk) d.key_file.clear();
     domain_config config;
     config.domain = d.owner->identity();
     config.version = d.version + 1;

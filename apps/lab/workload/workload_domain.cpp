@@ -62,7 +62,8 @@ void workload_node::operate() {
     if (run_.what.limits == limit_sizes::tiny && alive())
       for (const auto& introducer : d.advert.value.introducers)
         if (!adverts().node(introducer.node)) run_.judge.is_given_advert(index_, owner(introducer.node));
-    if (const auto done = parts_.domains->enter({d.advert, knows_key ? d.keys : d.wrong_keys}); !done)
+    const auto& keys = knows_key ? d.keys : d.wrong_keys;
+    if (const auto done = parts_.domains->enter({d.advert, d.rule.psk ? keys : psk_list{}}); !done)
       drop(0, done.code());
   } else if (!enters_ && (role == domain_role::member || role == domain_role::joining)) {
     (void)parts_.domains->leave(d.domain());

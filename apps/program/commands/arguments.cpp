@@ -75,7 +75,7 @@ void read_numbers_as_written(CLI::App& command) {
 std::vector<std::string> join_pasted_words(std::vector<std::string> words) {
   for (auto first = words.begin(); first != words.end(); ++first) {
     const auto prefix = first->substr(0, first->find('1'));
-    if (prefix != "hticket" && prefix != "hdomain" && prefix != "hk" && prefix != "hg") continue;
+    if (prefix != "hticket" && prefix != "hdomain" && prefix != "hinvite" && prefix != "hk" && prefix != "hg") continue;
     std::string whole;
     for (auto last = first; last != words.end() && !last->starts_with('-'); ++last) {
       whole += without_spaces(*last);

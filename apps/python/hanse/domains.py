@@ -21,7 +21,7 @@ class Domain:
         self._node = node
         self.identity: str = status["domain"]
         self.name: str = status["name"]
-        self.ticket: str = status["ticket"]  # what other nodes need to join, beside the key
+        self.ticket: str = status["ticket"]  # what other nodes pass to `join`; a secret if it begins with "hinvite1"
 
     async def topic(self, name: str) -> Topic:
         """Returns the topic of this name, and creates it if it is new. It is the same topic for all members."""

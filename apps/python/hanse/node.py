@@ -150,22 +150,32 @@ class Node:
         event loop is a caller of its own. To repeat a call after the program's restart, use `remote` of an engine with a name."""
         return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key)
 
-    async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0) -> Domain:
-        """Creates a domain that this node owns, or returns the one that it has created under this name. With `psk`, a
-        pre-shared key such as secrets.token_hex(32), only nodes that know this key can join. Members that have been silent for
-        `remove_silent` seconds are removed. Needs the owner's rights."""
-        options = _options((), psk=psk, remove_silent_s=math.ceil(remove_silent) or None)
+    async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, open: bool = False) -> Domain:
+        """Creates a domain that this node owns, or returns the one that it has created under this name. A new domain is
+        private: it gets a generated key, and its `ticket` is a secret invitation that contains the key. With `psk`, a
+        pre-shared key such as secrets.token_hex(32), nodes need that key beside the ticket. With `open`, everybody may join.
+        Members that have been silent for `remove_silent` seconds are removed. Needs the owner's rights."""
+        options = _options((), psk=psk or None, remove_silent_s=math.ceil(remove_silent) or None)
+        if open or not psk:  # a node of 0.9 refuses the argument, where it would otherwise make an open domain
+            options["open"] = open
         return Domain(self, await self._link.look("domain_create", name=name, **options))
 
     async def join(self, ticket: str, psk: str | None = None, *, timeout: float = 20.0) -> Domain:
-        """Joins a domain by its ticket, and returns when the node is a member. Needs the owner's rights."""
+        """Joins a domain by its ticket or an invitation, and returns when the node is a member. Needs the owner's rights."""
         key = {} if psk is None else {"psk": psk}
         timeout_ms = round(1000 * min(3600.0, timeout))
         return Domain(self, await self._link.look("domain_join", ticket=ticket, timeout_ms=timeout_ms, **key))
 
     async def domain(self, name: str) -> Domain:
         """Returns a domain that the node is in, by name or identity."""
-        return Domain(self, (await self._link.look("domain_status", domain=name))["domains"][0])
+        status = (await self._link.look("domain_status", domain=name))["domains"][0]
+        if status["auth"] == "psk" and status["role"] == "member":
+            try:
+                status["ticket"] = (await self._link.look("domain_invite", domain=status["domain"]))["ticket"]
+            except Error as e:
+                if e.code != "permission_denied":  # only the node's owner may invite
+                    raise
+        return Domain(self, status)
 
     @property
     def _topic_lock(self) -> asyncio.Lock:

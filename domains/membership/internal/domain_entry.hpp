@@ -24,6 +24,7 @@ struct domain_node::entry {
   std::string instance;
   std::string key_file;
   psk_list keys;
+  std::vector<identity> upgraded_members; ///< known to be newer than 0.9 at the last `secrets`; ascending
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts

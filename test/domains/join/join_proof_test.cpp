@@ -87,9 +87,11 @@ TEST_CASE("during a rotation, both keys are valid, the old one until its end") {
   CHECK(holds_at(good, 1'000'000) == &keys[0]);
 }
 
-TEST_CASE("a rotation never extends the life of a key, drops expired keys, and keeps a limited number") {
-  const auto keys = rotate({psk("aaaaaaaaaaaaaaaa", 2000), psk("bbbbbbbbbbbbbbbb", 900)}, good, 1000, 5000).value();
-  REQUIRE(keys.size() == 2);
+TEST_CASE("a rotation never extends the life of a key, drops expired keys but the oldest, and keeps few") {
+  const psk_list before{psk("aaaaaaaaaaaaaaaa", 2000), psk("bbbbbbbbbbbbbbbb", 900), psk("cccccccccccccccc", 800)};
+  const auto keys = rotate(before, good, 1000, 5000).value();
+  REQUIRE(keys.size() == 3);
+  CHECK(keys[2].valid_until == time_ms{800});
   CHECK(keys[1].valid_until == time_ms{2000});
   psk_list many;
   for (char c = 'a'; c < 'a' + static_cast<char>(psk_count_max); ++c) many.push_back(psk(std::string(16, c)));

@@ -1,5 +1,6 @@
 #include "generated/topics/fleet.hpp"
 
+#include "hanse/domains/config/invitation.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 #include "hanse/domains/history/internal/log_rows.hpp"
 
@@ -425,7 +426,7 @@ void fleet::change_owner() {
   last.successor = next.domain = owner().identity();
   last.version = next.version = std::max(last.version + 1, w.wall_ms());
   next.stack.membership.parameters["predecessor"] = to_string(last.domain);
-  ticket_ = to_ticket(sign(next, owner()));
+  ticket_ = to_string(hanse::invitation{sign(next, owner()), hanse::parse_invitation(ticket_)->keys});
   done(w, w[founder.name].join(ticket_), "the founder enters the successor");
   done(w, domains.publish(sign(last, old_owner)), "the owner names a successor");
 }

@@ -1,8 +1,9 @@
-// hanse domain create, sign, show, psk: the commands that only work with files and need no running node.
+// hanse domain create, sign, show, psk: the commands that work with files and need no running node.
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/config/domain_file.hpp"
+#include "hanse/common/control/control_client.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/common/json/units.hpp"
@@ -89,9 +90,38 @@ bool runs_old_form(const domain_config& config) {
   return upgraded != config;
 }
 
+pre_shared_key make_generated_psk(random_source& random) {
+  secret_bytes secret(32);
+  random.fill(secret);
+  return generated_psk(secret);
+}
+
+struct made_domain {
+  domain_file file;
+  psk_list keys; ///< of a new domain whose owner has not chosen how newcomers prove themselves; otherwise empty
+};
+
+/// Writes the domain file, and with `needs_key` a key beside it. A key file that is there already is used as it is.
+expected<made_domain> write_domain(domain_file domain, const std::string& out, bool needs_key) {
+  const auto psk_file = psk_file_beside(out);
+  HANSE_CHECK(write_new_file(out, encode_domain_file(domain), 0644));
+  if (!needs_key) return made_domain{std::move(domain), {}};
+  auto keys = load_psk_file(psk_file);
+  if (keys.code() == errc::not_found) {
+    system_random random;
+    keys = psk_list{make_generated_psk(random)};
+    if (const auto written = write_private_file(psk_file, to_psk_text(*keys), random); !written) keys = written.error();
+  }
+  if (keys) return made_domain{std::move(domain), *std::move(keys)};
+  std::error_code ignored;
+  std::filesystem::remove(out, ignored); // so that the command can be repeated
+  return error{keys.code(), "the domain's key in " + psk_file.string() + ": " + keys.error().detail};
+}
+
 /// Applies settings in this order: the replaced file, --config, the other options.
-expected<domain_file> make_domain(const create_options& options) {
+expected<made_domain> make_domain(const create_options& options) {
   domain_file domain;
+  bool has_chosen_auth = !options.auth.empty() || !options.replaces.empty() || !options.settings_of.empty();
   std::uint64_t version_before = 0;
   if (!options.replaces.empty()) {
     HANSE_TRY(domain, load_domain_file(options.replaces));
@@ -115,7 +145,10 @@ expected<domain_file> make_domain(const create_options& options) {
   if (!options.config.empty()) {
     HANSE_TRY(const auto text, read_text_file(options.config, json_file_size_max));
     HANSE_TRY(domain.config, parse_domain_settings(text, options.config, domain.config));
+    HANSE_TRY(const auto settings, json_document::parse(text, options.config));
+    has_chosen_auth = has_chosen_auth || settings.root().contains("auth");
   }
+  if (!has_chosen_auth) domain.config.auth = auth_mechanism::psk;
   HANSE_CHECK(apply_flags(options, domain.config));
   if (had_entries && !has_value_entries(domain.config))
     return error{errc::bad_config, "a domain of the form blocklace/2 cannot return to an earlier one"};
@@ -134,8 +167,7 @@ expected<domain_file> make_domain(const create_options& options) {
   if (auto checked = check(domain.config); !checked)
     return error{errc::bad_config, to_string(checked.error())}; // flags and files have no common FILE:LINE
   if (key) HANSE_CHECK(add_signature(domain, sign_member(*key, domain.config.domain, hash_to_sign(domain.config))));
-  HANSE_CHECK(write_new_file(options.out, encode_domain_file(domain), 0644));
-  return domain;
+  return write_domain(std::move(domain), options.out, !has_chosen_auth);
 }
 
 struct sign_options {
@@ -224,7 +256,8 @@ void print_config(std::ostream& out, const domain_config& c) {
 }
 
 /// Prints the configuration, and then the ticket or the missing signatures. The advice names `file`, if given.
-void print_domain(command_context& c, const domain_file& domain, const std::string& file) {
+/// With the `keys` that are beside that file, it prints an invitation in place of the ticket.
+void print_domain(command_context& c, const domain_file& domain, const std::string& file, const psk_list& keys = {}) {
   std::vector<identity> signed_by, unsigned_by;
   for (const auto& part : domain.signatures) signed_by.push_back(part.signer);
   for (const auto& id : signers_for(domain.config.domain, domain.groups))
@@ -234,12 +267,17 @@ void print_domain(command_context& c, const domain_file& domain, const std::stri
   j["complete"] = advert.has_value();
   j["signed_by"] = signed_by;
   j["not_signed_by"] = unsigned_by;
-  j["ticket"] = advert ? json(to_ticket(*advert)) : json(nullptr);
+  j["ticket"] = advert ? json(to_string(invitation{*advert, keys})) : json(nullptr);
+  if (!keys.empty()) j["psk_file"] = psk_file_beside(file).string();
   c.print(j, [&] {
     print_config(c.out, domain.config);
+    if (!keys.empty()) c.out << "pre-shared key " << psk_file_beside(file).string() << "; introducers need this file\n";
     for (const auto& id : signed_by) c.out << "signed by      " << to_string(id) << '\n';
     if (advert) {
-      c.out << "\nNo signature is missing. Others join with this ticket:\n" << to_ticket(*advert) << '\n';
+      const auto* means = !keys.empty()                               ? "this invitation, which is secret"
+                          : domain.config.auth == auth_mechanism::psk ? "the pre-shared key and this ticket"
+                                                                      : "this ticket";
+      c.out << "\nNo signature is missing. Others join with " << means << ":\n" << field(j, "ticket") << '\n';
       return;
     }
     for (const auto& id : unsigned_by) c.out << "not yet by     " << to_string(id) << '\n';
@@ -265,9 +303,9 @@ void print_domain(command_context& c, const signed_domain_advert& advert) {
 void domain_create(command_context& c, const create_options& o) {
   if (!o.replaces.empty() && o.replaces == o.out)
     return c.usage_error("--out must not be the file that --replaces names: it is never overwritten");
-  const auto domain = make_domain(o);
-  if (!domain) return c.fail("make the domain", domain.error());
-  print_domain(c, *domain, o.out);
+  const auto made = make_domain(o);
+  if (!made) return c.fail("make the domain", made.error());
+  print_domain(c, made->file, o.out, made->keys);
 }
 
 void domain_sign(command_context& c, const sign_options& o) {
@@ -280,13 +318,13 @@ void domain_sign(command_context& c, const sign_options& o) {
 void domain_show(command_context& c, const std::string& what) {
   const auto read = read_domain(what);
   if (!read) return c.fail("show " + printable(what, 64), read.error());
-  if (const auto* advert = std::get_if<signed_domain_advert>(&*read)) return print_domain(c, *advert);
+  if (const auto* invited = std::get_if<invitation>(&*read)) return print_domain(c, invited->advert);
   print_domain(c, std::get<domain_file>(*read), what);
 }
 
 struct psk_options {
   std::string out, rotate;
-  std::uint32_t overlap_hours = 24; // a day to hand the new key out
+  std::uint32_t overlap_hours = 0;
 };
 
 expected<psk_list> make_keys(const psk_options& options) {
@@ -297,10 +335,29 @@ expected<psk_list> make_keys(const psk_options& options) {
     return keys;
   }
   HANSE_TRY(const auto before, load_psk_file(options.rotate));
+  if (is_generated(before.front())) keys = {make_generated_psk(random)};
   const auto now = wall_clock_ms();
   HANSE_TRY(keys, rotate(before, std::move(keys.front()), now, now + options.overlap_hours * std::uint64_t{3'600'000}));
   HANSE_CHECK(replace_private_file(options.rotate, to_psk_text(keys), random));
   return keys;
+}
+
+/// Says where a rotation has taken effect, by the node's answer to `domain_rotated`.
+void print_rotation(command_context& c, const control_result& answer) {
+  const auto domains = answer ? answer->value("domains", json::array()) : json::array();
+  for (const auto& d : domains) {
+    const auto name = field(d, "name").empty() ? field(d, "domain") : field(d, "name");
+    if (d.value("has_new_key", false)) c.out << "In " << name << ", this node uses the new key now.\n";
+    if (d.at("needed_by").empty()) continue;
+    c.out << "These introducers of " << name << " accept the old key until you copy the file over theirs:\n";
+    for (const auto& i : d.at("needed_by")) c.out << "  " << field(i, "identity") << "  " << field(i, "name") << '\n';
+  }
+  if (!domains.empty()) return;
+  c.out << "An introducer that reads this file uses the new key now. Every other introducer accepts the old key\n"
+           "until you copy the file over its own; `hanse domain show` lists them. They are not named here, because\n"
+        << (answer ? "this node is in no domain with these keys"
+                   : "the node could not be asked: " + to_string(answer.error()))
+        << ".\n";
 }
 
 void domain_psk(command_context& c, const psk_options& options) {
@@ -308,11 +365,22 @@ void domain_psk(command_context& c, const psk_options& options) {
   const auto keys = make_keys(options);
   const auto& file = options.rotate.empty() ? options.out : options.rotate;
   if (!keys) return c.fail((options.rotate.empty() ? "make a key in " : "rotate the keys in ") + file, keys.error());
-  c.print({{"file", file}, {"keys", keys->size()}}, [&] {
-    c.out << "A new pre-shared key is in " << file
-          << ".\nGive the file to introducers and to nodes that may join, over a secure channel.\n";
-    if (keys->size() > 1)
-      c.out << "The keys before it are accepted for " << options.overlap_hours << " more hours at most.\n";
+  json result{{"file", file}, {"keys", keys->size()}};
+  if (options.rotate.empty())
+    return c.print(result, [&] {
+      c.out << "A new pre-shared key is in " << file
+            << ".\nGive the file to introducers and to nodes that may join, over a secure channel.\n";
+    });
+  const json question{{"command", "domain_rotated"}, {"key_file", std::filesystem::absolute(file).string()}};
+  const auto answer = ask_node(c.socket(), question, std::chrono::seconds{10});
+  result["domains"] = answer ? answer->value("domains", json{}) : json{};
+  c.print(result, [&] {
+    c.out << "A new pre-shared key is in " << file << ". The keys before it ";
+    if (options.overlap_hours == 0)
+      c.out << "have expired.\n";
+    else
+      c.out << "are accepted for " << options.overlap_hours << " more hours at most.\n";
+    print_rotation(c, answer);
   });
 }
 
@@ -324,9 +392,10 @@ void add_domain_commands(CLI::App& program, command_context& context) {
 
   auto [create, o] = add_command(
       domain, context, "create", "Write a domain's configuration, or its next version, to a file", domain_create,
-      "Other options override --config, which overrides --replaces.\n\n"
+      "Other options override --config, which overrides --replaces.\n"
+      "Without --auth, a new domain is private. Its key goes into lab.psk beside lab.json, unless that exists.\n\n"
       "Example: a domain of two of three people; they sign it next\n"
-      "  hanse domain create --owner board.json --auth psk --introducer hticket1… --out lab.json\n"
+      "  hanse domain create --owner board.json --introducer hticket1… --out lab.json\n"
       "  hanse domain sign lab.json --key alice.key");
   create.add_option("--owner", o.owner, "The owner: a key file, which signs at once, or a group file")->required();
   create.add_option("--out", o.out, "The file to write; never overwritten")->required();
@@ -341,7 +410,8 @@ void add_domain_commands(CLI::App& program, command_context& context) {
       ->excludes(replaces);
   create.add_option("--successor", o.successor, "The identity of the domain that members should move to");
   create.add_option("--name", o.name, "A name for people");
-  create.add_option("--auth", o.auth, "How newcomers prove themselves")
+  create
+      .add_option("--auth", o.auth, "none: everybody may join. psk: you supply the key. By default, a key is generated")
       ->check(CLI::IsMember(std::vector<std::string>{"none", "psk"}));
   create.add_option("--introducer", o.introducers, "The ticket of a node that lets newcomers in")
       ->allow_extra_args(false);
@@ -367,17 +437,19 @@ void add_domain_commands(CLI::App& program, command_context& context) {
   auto [show, what] =
       add_command(domain, context, "show", "Print a domain file or a domain's ticket, and check its signatures",
                   domain_show, "Example:\n  hanse domain show lab.json");
-  show.add_option("FILE|TICKET", what, "A domain file, a ticket (hdomain1…), or a file with one")->required();
+  show.add_option("FILE|TICKET", what, "A domain file, a ticket (hdomain1…), an invitation, or a file with one")
+      ->required();
 
   auto [psk, p] = add_command(domain, context, "psk",
                               "Create a pre-shared key for joining a domain, or rotate the keys in a file", domain_psk,
                               "Example: a key, and another one a year later\n"
                               "  hanse domain psk --out lab.psk\n"
-                              "  hanse domain psk --rotate lab.psk --overlap-hours 48");
+                              "  hanse domain psk --rotate lab.psk");
   auto* out = psk.add_option("--out", p.out, "The file to write; never overwritten");
   auto* rotate = psk.add_option("--rotate", p.rotate, "A key file that gets a new key, while the old ones expire");
   out->excludes(rotate);
-  psk.add_option("--overlap-hours", p.overlap_hours, "How long old keys are accepted after a rotation")
+  psk.add_option("--overlap-hours", p.overlap_hours,
+                 "How long old keys are accepted after a rotation; by default not at all")
       ->needs(rotate)
       ->check(CLI::Range(0U, 24U * 365U));
 

@@ -1,5 +1,5 @@
-// hanse domain publish, join, leave, expel, promote, members, status, graph, find: the commands that ask a running
-// node. domain_command.cpp has those that work with files.
+// hanse domain publish, join, invite, leave, expel, promote, members, status, graph, find: the commands that ask a
+// running node. domain_command.cpp has those that work with files.
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/config/domain_file.hpp"
@@ -93,7 +93,7 @@ void print_roles(command_context& c, const json& answer) {
     if (i > 0) c.out << '\n';
     print_status(c, domains[i]);
   }
-  if (domains.empty()) c.out << "This node knows no domain. Join one: hanse domain join TICKET --psk-file FILE\n";
+  if (domains.empty()) c.out << "This node knows no domain. Join one: hanse domain join INVITATION\n";
 }
 
 void print_member_table(command_context& c, const json& answer) {
@@ -120,9 +120,9 @@ std::optional<std::string> ticket_of(command_context& c, const std::string& what
     if (!found) return std::nullopt;
     return field(*found, "ticket");
   }
-  auto advert = read_domain_advert(what);
-  if (advert) return to_ticket(*advert);
-  c.fail("read the domain's advert", advert.error());
+  const auto invited = read_invitation(what);
+  if (invited) return to_string(*invited);
+  c.fail("read the domain's advert", invited.error());
   return std::nullopt;
 }
 
@@ -166,6 +166,9 @@ void enter(command_context& c, const enter_options& o) {
   json request{{"command", o.publishes ? "domain_publish" : "domain_enter"}, {"advert", *ticket}};
   if (!o.psk_file.empty()) request["key_file"] = fs::absolute(o.psk_file).string();
   if (!o.instance.empty()) request["instance"] = o.instance;
+  const auto generated = psk_file_beside(o.advert);
+  if (std::error_code ignored; o.psk_file.empty() && fs::exists(generated, ignored))
+    request["default_key_file"] = fs::absolute(generated).string();
   auto answer = c.ask(o.publishes ? "publish the domain" : "join the domain", request);
   if (!answer) return;
   if (o.publishes) return print_entered(c, *answer);
@@ -175,16 +178,17 @@ void enter(command_context& c, const enter_options& o) {
 void add_entrances(CLI::App& domain, command_context& context) {
   auto [publish, p] =
       add_command(domain, context, "publish", "Start a signed domain at an introducer, or publish its next version",
-                  enter, "Example:\n  hanse domain publish lab.json --psk-file lab.psk");
+                  enter, "Example:\n  hanse domain publish lab.json");
   p.publishes = true;
   publish.add_option("ADVERT|TICKET", p.advert, "A signed domain file, or a ticket (hdomain1…)")->required();
-  auto [join, j] = add_command(domain, context, "join", "Become a member of a domain", enter,
-                               "Example:\n  hanse domain join hdomain1… --psk-file lab.psk\n\n"
-                               "The node stays in the domain after a restart. Leave the key file where it is.");
+  auto [join, j] =
+      add_command(domain, context, "join", "Become a member of a domain", enter,
+                  "Example:\n  hanse domain join hinvite1…\n  hanse domain join hdomain1… --psk-file lab.psk\n\n"
+                  "The node stays in the domain after a restart. Leave the key file where it is.");
   join.add_option("ADVERT|TICKET", j.advert,
-                  "A ticket (hdomain1…), a file, or the identity of a domain that other nodes know")
+                  "An invitation (hinvite1…), a ticket (hdomain1…), a file, or the identity of a domain")
       ->required();
-  const auto* key_help = "The file with the domain's pre-shared keys";
+  const auto* key_help = "The file with the domain's pre-shared keys; by default lab.psk beside lab.json";
   publish.add_option("--psk-file", p.psk_file, key_help);
   join.add_option("--psk-file", j.psk_file, key_help);
   join.add_option("--instance", j.instance, "The instance to join; by default any");
@@ -284,6 +288,13 @@ void add_questions(CLI::App& domain, command_context& context) {
   request_command(domain, context, "status", "Show the node's role in its domains", "hanse domain status",
                   "ask for domains", {{"command", "domain_status"}}, print_roles)
       .add("DOMAIN", "domain", "The domain's identity, or its name");
+  about_domain(domain, context, "invite", "Print an invitation: the domain's ticket with its secret key", "",
+               "make an invitation", [](command_context& c, const json& answer) {
+                 if (answer.at("invitation").is_null())
+                   return c.fail("make an invitation",
+                                 {errc::not_found, "this node lacks the pre-shared key; ask an introducer"});
+                 c.out << field(answer, "invitation") << '\n';
+               });
   about_domain(domain, context, "find", "Ask other nodes for a domain's advert", "", "find the domain",
                [](command_context& c, const json& answer) {
                  for (const auto* key : {"name", "version", "ticket"})

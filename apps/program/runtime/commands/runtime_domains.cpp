@@ -44,10 +44,10 @@ json json_of(const domain_report& r, time_ms now) {
 
 expected<enrolment> read_enrolment(control_request& r, const std::string& instance = {}) {
   const auto advert = r.in.required_text("advert");
-  const auto key_file = absolute_path(r.in, "key_file");
+  const auto key_file = absolute_path(r.in, "key_file"), default_key_file = absolute_path(r.in, "default_key_file");
   HANSE_CHECK(r.check());
-  HANSE_TRY(auto read, read_domain_advert(advert));
-  return enrolment{std::move(read), {}, key_file, instance};
+  HANSE_TRY(auto read, read_invitation(advert));
+  return app::enrolment_of(std::move(read), key_file, default_key_file, instance);
 }
 
 control_result domain_status_of(const node_parts& n, const identity& domain) {
@@ -71,8 +71,9 @@ control_result status_with_ticket(const node_parts& n, const domain_handle& doma
 control_result domain_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name"), psk = r.in.text("psk");
   const auto remove_silent_s = r.in.count("remove_silent_s", 0, UINT32_MAX, 0);
+  const auto is_open = r.in.flag("open");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s}));
+  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s, is_open}));
   return status_with_ticket(n, domain);
 }
 
@@ -100,8 +101,11 @@ control_result domain_publish(const node_parts& n, control_request& r) {
   const auto introducers = introducers_of(advert.value);
   const bool introduces = std::ranges::find(introducers, n.node->id(), &introducer::node) != introducers.end();
   const auto known = domains.report(advert.value.domain);
-  const bool founds = introduces && !(known && known->role == domain_role::member);
-  if (founds || !wanted.key_file.empty()) HANSE_CHECK(domains.enter(std::move(wanted)));
+  const bool is_member = known && known->role == domain_role::member;
+  const bool founds = introduces && !is_member;
+  const bool gives_keys = !wanted.key_file.empty() || !wanted.keys.empty();
+  if (founds || (gives_keys && (!wanted.keeps_own_keys || (introduces && !known->has_key))))
+    HANSE_CHECK(domains.enter(std::move(wanted)));
   if (!founds) {
     const auto published = domains.publish(advert);
     if (!published && !(published.code() == errc::already_exists && published.error().detail.empty()))
@@ -122,6 +126,45 @@ control_result domain_status(const node_parts& n, control_request& r) {
     if (const auto advert = n.domains->advert(one)) list.front()["ticket"] = to_ticket(*advert);
   if (one && list.empty())
     return error{errc::not_found, "that domain is not known here; `hanse domain find` asks other nodes"};
+  return json{{"domains", list}};
+}
+
+/// Only a member invites, because the keys of another node may be wrong.
+control_result domain_invite(const node_parts& n, control_request& r) {
+  HANSE_TRY(const auto domain, read_domain(n, r));
+  HANSE_TRY(const auto report, n.domains->report(domain));
+  if (report.role != domain_role::member)
+    return error{errc::not_found, "this node is not in that domain; ask one of its members"};
+  HANSE_TRY(const auto own, n.domains->enrolment_of(domain));
+  const invitation invited{own.advert, own.keys};
+  const bool lacks_key = report.auth == auth_mechanism::psk && own.keys.empty();
+  return json{{"domain", domain},
+              {"invitation", lacks_key ? json(nullptr) : json(to_string(invited))},
+              {"ticket", text_to_join(invited)}};
+}
+
+/// Names the domains of this node that use one of the keys in a file that has just been rotated, and for each the
+/// introducers that need the file. This node reads its own key files again, so it is named only if it uses a copy.
+control_result domain_rotated(const node_parts& n, control_request& r) {
+  r.in.require("key_file", "an absolute path");
+  const auto file = absolute_path(r.in, "key_file");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto rotated, load_psk_file(file));
+  HANSE_TRY(const auto all, n.domains->summaries());
+  auto list = json::array();
+  for (const auto& d : all) {
+    if (d.role != domain_role::member || d.auth != auth_mechanism::psk) continue;
+    HANSE_TRY(const auto own, n.domains->enrolment_of(d.domain));
+    const auto is_known = [&own](const pre_shared_key& key) {
+      return std::ranges::any_of(own.keys, [&key](const pre_shared_key& k) { return equal(k.text, key.text); });
+    };
+    if (std::ranges::none_of(rotated, is_known)) continue;
+    const bool has_new_key = is_known(rotated.front());
+    auto waiting = json::array();
+    for (const auto& id : d.introducers)
+      if (id != n.node->id() || !has_new_key) waiting.push_back({{"identity", id}, {"name", name_of(n, id)}});
+    list.push_back({{"domain", d.domain}, {"name", d.name}, {"has_new_key", has_new_key}, {"needed_by", waiting}});
+  }
   return json{{"domains", list}};
 }
 
@@ -291,6 +334,8 @@ command_table domain_commands(const node_parts& n, const node_life& life) {
           {"domain_enter", command_of(domain_enter, n)},
           {"domain_publish", command_of(domain_publish, n)},
           {"domain_status", command_of(domain_status, n)},
+          {"domain_invite", command_of(domain_invite, n)},
+          {"domain_rotated", command_of(domain_rotated, n)},
           {"domain_members", command_of(domain_members, n)},
           {"domain_graph", command_of(domain_graph, n)},
           {"domain_find", command_of(domain_find, n)},

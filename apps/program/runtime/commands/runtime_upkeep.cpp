@@ -497,6 +497,12 @@ expected<unit> examine_domains(const node_parts& n, json& findings) {
     if (d.role == domain_role::expelled)
       report("this node was expelled", "Leave the domain, or ask a member that may admit to promote this node.");
     if (d.role != domain_role::member) continue;
+    if (d.has_key && d.auth == auth_mechanism::none && d.introduces)
+      report("this node has a pre-shared key, but the domain is open to everybody",
+             "Close it with `hanse domain create --replaces FILE --auth psk`, or join it again without the key.");
+    if (!d.has_key && d.auth == auth_mechanism::psk && d.introduces)
+      report("this introducer admits nobody, because it lacks the pre-shared key",
+             "Run `hanse domain publish` here with --psk-file.");
     if (!d.lacks.empty())
       report("this node lacks " + d.lacks, "See `hanse peers`, and start the members that are away.");
     if (d.early_values > 0)

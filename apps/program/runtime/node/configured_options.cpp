@@ -14,10 +14,12 @@ namespace {
 expected<std::vector<enrolment>> configured_domains(const node_config& config) {
   std::vector<enrolment> all;
   for (const auto& d : config.domains) {
-    const auto advert = read_domain_advert(d.advert);
-    if (!advert)
-      return error{errc::bad_config, "domains: " + d.advert.substr(0, 64) + ": " + to_string(advert.error())};
-    all.push_back({*advert, {}, d.psk_file.string(), d.instance});
+    const auto read = read_invitation(d.advert);
+    if (!read) return error{errc::bad_config, "domains: " + d.advert.substr(0, 64) + ": " + to_string(read.error())};
+    std::error_code ignored;
+    const auto generated = psk_file_beside(d.advert);
+    const auto default_key_file = std::filesystem::exists(generated, ignored) ? generated.string() : "";
+    all.push_back(enrolment_of(*read, d.psk_file.string(), default_key_file, d.instance));
   }
   return all;
 }
