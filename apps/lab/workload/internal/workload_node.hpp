@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_observer.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/lab/workload/internal/run_state.hpp"
 
 namespace hanse::sim {
