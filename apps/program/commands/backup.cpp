@@ -3,9 +3,11 @@
 #include "hanse/actors/blocks/block_check.hpp"
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/base/text_table.hpp"
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/domains/config/private_text.hpp"
+#include "hanse/program/commands/later_bans.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/router.hpp"
 
@@ -59,7 +61,8 @@ expected<unit> write_backup_piece(const fs::path& folder, std::optional<database
 /// Writes the files of a backup to a folder, and returns its database.
 using backup_writer = std::function<expected<database>(const fs::path& folder)>;
 
-expected<unit> fill_backup(const fs::path& folder, const backup_writer& write) {
+/// `origin` is read after `write` has returned.
+expected<unit> fill_backup(const fs::path& folder, const backup_writer& write, const std::string& origin) {
   {
     HANSE_TRY(auto db, write(folder));
     HANSE_CHECK(db.write({copy_mark()})); // a node that starts with this flag knows that it may have missed something
@@ -72,7 +75,8 @@ expected<unit> fill_backup(const fs::path& folder, const backup_writer& write) {
     HANSE_TRY(const auto digest, hash_file(folder / name));
     hashes[name.string()] = to_hex(digest.hash.view());
   }
-  HANSE_CHECK(write_new_file(folder / backup_contents, to_line({{"blake2b-256", hashes}}, 2) + '\n'));
+  HANSE_CHECK(
+      write_new_file(folder / backup_contents, to_line({{"blake2b-256", hashes}, {"origin", origin}}, 2) + '\n'));
   return sync_tree(folder);
 }
 
@@ -249,14 +253,14 @@ void add_content_files(const fs::path& folder, const fs::path& data,
       if (fs::exists(folder / file, ignored)) files.emplace_back(file, data / file);
 }
 
-expected<unit> make_backup(const fs::path& folder, const backup_writer& write) {
+expected<unit> make_backup(const fs::path& folder, const std::string& origin, const backup_writer& write) {
   const auto place = folder.has_filename() ? folder : folder.parent_path();
   std::error_code failed;
   if (fs::exists(fs::symlink_status(place, failed))) return error{errc::already_exists, folder.string()};
   if (::access(place.parent_path().c_str(), W_OK) != 0) return io_failure(folder, errno);
   const auto temporary = temporary_name_beside(place);
   HANSE_CHECK(make_private_directory(temporary));
-  auto done = fill_backup(temporary, write);
+  auto done = fill_backup(temporary, write, origin);
   if (done && ::rename(temporary.c_str(), place.c_str()) != 0) done = io_failure(folder, errno);
   if (done) return sync_tree(place);
   fs::remove_all(temporary, failed);
@@ -269,16 +273,20 @@ json backup_piece(const fs::path& name, byte_view content) {
   return {{"file", name.string()}, {"hex", to_hex(content)}};
 }
 
-json backup_piece(const std::vector<record>& records) {
+json backup_piece(const std::vector<record>& records, const fs::path& config_file) {
   auto list = json::array();
   for (const auto& r : records) list.push_back(json::array({r.table, to_hex(r.key), to_hex(r.value)}));
-  return {{"records", std::move(list)}, {"format", database::version}};
+  return {{"records", std::move(list)}, {"format", database::version}, {"origin", fs::absolute(config_file).string()}};
 }
 
 expected<unit> write_backup(const fs::path& folder, const backup_source& source) {
-  return make_backup(folder, [&source](const fs::path& to) -> expected<database> {
+  std::string origin; // a node of 0.9 names none
+  return make_backup(folder, origin, [&](const fs::path& to) -> expected<database> {
     std::optional<database> db;
-    HANSE_CHECK(source([&](const json& piece) { return write_backup_piece(to, db, piece); }));
+    HANSE_CHECK(source([&](const json& piece) {
+      if (origin.empty()) origin = text_member(piece, "origin");
+      return write_backup_piece(to, db, piece);
+    }));
     if (!db) return error{errc::truncated, "the node has sent no database"};
     return *std::move(db);
   });
@@ -293,7 +301,7 @@ expected<unit> back_up_stopped_node(const fs::path& node, const fs::path& folder
   auto files = files_to_back_up(config);
   add_content_files(data, data, files);
   if (fs::exists(data / "node.db-wal", ignored)) files.emplace_back("node.db-wal", data / "node.db-wal");
-  return make_backup(folder, [&](const fs::path& to) -> expected<database> {
+  return make_backup(folder, fs::absolute(config.file).string(), [&](const fs::path& to) -> expected<database> {
     for (const auto& [name, place] : files)
       if (name != "engines" || fs::exists(place, ignored)) HANSE_CHECK(copy_durably(place, to / name));
     const auto checked = folder_check{to}.run(false); // it also rolls back what a crash has left unfinished
@@ -312,7 +320,8 @@ check_result check_stored_data(const fs::path& folder) {
   return folder_check{config->data_path()}.run(false);
 }
 
-expected<unit> restore_backup(const fs::path& backup, const fs::path& directory) {
+expected<std::optional<error>> restore_backup(const fs::path& backup, const fs::path& directory,
+                                              const fs::path& bans_from) {
   HANSE_TRY(const auto text, read_text_file(backup / "config.json", json_file_size_max));
   HANSE_TRY(const auto config, parse_node_config(text, directory / "config.json"));
   auto files = files_to_back_up(config);
@@ -322,29 +331,39 @@ expected<unit> restore_backup(const fs::path& backup, const fs::path& directory)
     if (fs::exists(place, failed))
       return error{errc::already_exists, place.string() + " already exists; restore into a new directory"};
   HANSE_CHECK(check_backup(backup));
+  const auto origin =
+      bans_from.empty() ? text_member(read_stored_object(backup / backup_contents), "origin") : bans_from.string();
+  const auto banned =
+      origin.empty() ? error{errc::not_found, "the backup does not say where the node was"} : read_bans(origin, backup);
+  if (!banned && !bans_from.empty()) return banned.error();
   HANSE_CHECK(make_private_directory(directory));
   HANSE_CHECK(make_private_directory(config.data_dir));
   std::ranges::reverse(files); // a node cannot start before its configuration is there
   for (const auto& [name, place] : files) {
     auto copied = name == "engines" && !fs::exists(backup / name, failed) ? ok() : copy_durably(backup / name, place);
+    if (copied && banned && name == "node.db") copied = write_bans(place, *banned);
     if (copied) continue;
     for (const auto& written : files) fs::remove_all(written.second, failed);
-    return copied;
+    return copied.error();
   }
-  return ok();
+  return banned ? std::nullopt : std::optional{banned.error()};
 }
 
-std::string what_a_backup_lacks(const fs::path& backup) {
+std::string what_a_backup_lacks(const fs::path& backup, const std::optional<error>& without_bans) {
   std::error_code ignored;
   std::string text = "The backup lacks:\n";
   if (!fs::exists(backup / content_databases.front(), ignored))
     text +=
         "  - Stored content. Other members copy their replicas here again. Get and put again what this node had put.\n";
+  if (without_bans)
+    text += "  - Later bans, because the node's old data cannot be read (" + printable(to_string(*without_bans)) +
+            "). If you still have that data or a later backup, remove this directory, and restore with --bans-from.\n";
   return text +
          "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"
          "  - Objects that resharding has moved here since. Only backups of their earlier engines have them.\n"
-         "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`. "
-         "Repeat them.\n"
+         "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`" +
+         (without_bans ? "" : " above 0") +
+         ". Repeat them.\n"
          "Its start fences the old machine, even if that still runs. To look into the backup instead, run `hanse "
          "engine "
          "states NAME --from " +

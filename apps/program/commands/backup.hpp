@@ -1,5 +1,5 @@
 // Writes, checks and restores backups. A backup is a folder with a node's configuration, keys and database, and with
-// contents.json, which has the hashes of the other files.
+// contents.json, which has the hashes of the other files, and the place of the node's configuration.
 #pragma once
 
 #include "hanse/actors/store/database.hpp"
@@ -12,9 +12,10 @@ inline constexpr const char* what_may_repeat =
     "What an engine has done since then is forgotten, also if it has answered. Its timers fire again, and its unsent "
     "messages are sent again. A message that it handles again may pay or send a second time.";
 
-/// The pieces in which a node sends a backup: a whole file, or some records of its database.
+/// The pieces in which a node sends a backup: a whole file, or some records of its database. The backup notes the
+/// node's `config_file`, so that a restore finds the node's later bans.
 nlohmann::json backup_piece(const std::filesystem::path& name, byte_view content);
-nlohmann::json backup_piece(const std::vector<record>& records);
+nlohmann::json backup_piece(const std::vector<record>& records, const std::filesystem::path& config_file);
 
 /// Calls `take` for each piece of a backup, until that fails.
 using backup_source = std::function<expected<unit>(const std::function<expected<unit>(const nlohmann::json&)>& take)>;
@@ -36,11 +37,16 @@ struct check_result {
 check_result check_stored_data(const std::filesystem::path& folder);
 
 /// Restores a node from a backup, after checking it. Never replaces a file, which may be newer than the backup or
-/// another node's only key. Errors: `already_exists`, `bad_value` (the backup is damaged), `io_error`.
-expected<unit> restore_backup(const std::filesystem::path& backup, const std::filesystem::path& directory);
+/// another node's only key. Adds the bans that read_bans finds in `bans_from`, which by default is where the node was.
+/// Returns why the default place had none to read, or no error. Errors: `already_exists`, `bad_value` (the backup is
+/// damaged), `io_error`, and those of read_bans for a `bans_from` that is given.
+expected<std::optional<error>> restore_backup(const std::filesystem::path& backup,
+                                              const std::filesystem::path& directory,
+                                              const std::filesystem::path& bans_from = {});
 
 /// Returns lines that tell an operator what a restore of this backup has not brought back, and what to do next.
-std::string what_a_backup_lacks(const std::filesystem::path& backup);
+/// `without_bans` is the result of restore_backup.
+std::string what_a_backup_lacks(const std::filesystem::path& backup, const std::optional<error>& without_bans);
 
 /// Gives `take` the state of each object of an engine in a backup, without starting a node. `engine` is a name or an
 /// identity. Errors: `not_found`, `bad_value` (the backup is damaged), and those of `take`.

@@ -320,7 +320,8 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                               "  hanse engine import calculator.engine --socket other/data/control.sock");
   out.add_option("ENGINE", x.engine, engine_help)->required();
   out.add_option("--out", x.file, "The file to write, 0600: it holds the engine's key and data")->required();
-  out.add_flag("--encrypt", x.encrypts, "Encrypt the key in the file with a passphrase, which the import then needs");
+  out.add_flag("--encrypt", x.encrypts,
+               "Ask for a passphrase for the key in the file; by default it gets the node's, if that has one");
   out.add_option("--passphrase-file", x.passphrase_file, "Encrypt it with the first line of this file");
 
   auto [in, i] = add_command(e, context, "import", "Start an exported engine here and remove the file", engine_import,

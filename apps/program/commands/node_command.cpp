@@ -284,7 +284,7 @@ void node_drain(command_context& c, const drain_options& o) {
 }
 
 struct backup_options {
-  std::string backup, directory;
+  std::string backup, directory, bans_from;
 };
 
 /// Writes the pieces that the node sends, so that the user's rights and view of the file system count.
@@ -319,11 +319,12 @@ void node_backup(command_context& c, const backup_options& o) {
 }
 
 void node_restore(command_context& c, const backup_options& o) {
-  if (const auto done = restore_backup(o.backup, o.directory); !done) return c.fail("restore the node", done.error());
-  c.print({{"directory", o.directory}}, [&] {
+  const auto without_bans = restore_backup(o.backup, o.directory, o.bans_from);
+  if (!without_bans) return c.fail("restore the node", without_bans.error());
+  c.print({{"directory", o.directory}, {"has_later_bans", !without_bans->has_value()}}, [&] {
     c.out << "restored; start it with `hanse node run " << shell_word((fs::path{o.directory} / "config.json").string())
           << "`\nIts durable engines go back to the time of the backup. " << what_may_repeat << '\n';
-    c.out << what_a_backup_lacks(o.backup);
+    c.out << what_a_backup_lacks(o.backup, *without_bans);
   });
 }
 
@@ -454,6 +455,10 @@ void add_node_commands(CLI::App& program, command_context& context) {
                   "Example:\n  hanse node restore /mnt/backup/alice-monday ~/.config/hanse");
   restored.add_option("BACKUP", s.backup, "What `hanse node backup` wrote")->required();
   restored.add_option("DIR", s.directory, "A new directory for the node")->required();
+  restored
+      .add_option("--bans-from", s.bans_from,
+                  "The node's old directory or a later backup, whose bans are kept; by default where the node was")
+      ->type_name("DIR");
 
   auto [check, k] = add_command(node, context, "check", "Look for damage in a backup, or in the data of a stopped node",
                                 node_check, "Example:\n  hanse node check /mnt/backup/alice-monday");

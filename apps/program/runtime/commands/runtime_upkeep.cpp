@@ -154,7 +154,7 @@ expected<unit> read_backup(const node_parts& n, const node_config& config, const
   HANSE_CHECK(disk.lock()->read_all([&](const std::vector<record>& batch) -> expected<unit> {
     lock.reset();
     if (life.is_ending()) return error{errc::cancelled, "the node is stopping"};
-    return take(backup_piece(batch));
+    return take(backup_piece(batch, config.file));
   }));
   for (const auto& file : files) HANSE_CHECK(take(file));
   return ok();
