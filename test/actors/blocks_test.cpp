@@ -144,11 +144,12 @@ TEST_CASE_FIXTURE(block_fixture, "removing a download or a replica by force spar
   auto a = host(238), b = host(239), c = host(240);
   const auto domain = domain_of(274, {a.get(), b.get(), c.get()});
   const auto longer = content_of(15, 100'000);
-  REQUIRE(c->blocks->put({.domain = domain, .replicas = 2}, longer));
+  REQUIRE(c->blocks->put({.domain = domain, .replicas = 2, .is_shared = true}, longer));
   REQUIRE(blocks_kept(*a, c->node->id()) == 5);
   for (const std::uint32_t replicas : {0u, 2u}) {
     CAPTURE(replicas);
-    const auto shorter = b->blocks->put({.domain = domain, .replicas = replicas}, byte_view{longer}.first(70'000));
+    const auto shorter =
+        b->blocks->put({.domain = domain, .replicas = replicas, .is_shared = true}, byte_view{longer}.first(70'000));
     REQUIRE(shorter);
     REQUIRE(a->blocks->get(domain, shorter->content, longer.size()));
     REQUIRE(a->blocks->remove(domain, shorter->content, true));
@@ -276,22 +277,26 @@ TEST_CASE_FIXTURE(block_fixture, "a get that a restart interrupted continues wit
   CHECK(done->blocks_fetched > 0);
 }
 
-TEST_CASE_FIXTURE(block_fixture, "all members of a domain encode public content into the same blocks") {
+TEST_CASE_FIXTURE(block_fixture, "two members encode equal content into the same blocks only if both share it") {
   auto a = host(213), b = host(214);
   const auto psk = std::string(64, 'a'), other = std::string(64, 'b');
   const auto domain = domain_of(254, {a.get(), b.get()}, psk);
   const auto second = domain_of(255, {a.get(), b.get()}, other);
   const auto content = content_of(6, 50'000);
-  const auto put = [&](node_with_parts& h, const identity& where, bool is_private) {
-    auto kept = h.blocks->put({.domain = where, .is_private = is_private}, content);
+  const auto put = [&](node_with_parts& h, const put_request& wish) {
+    const auto kept = h.blocks->put(wish, content);
     REQUIRE(kept);
     return kept->content;
   };
-  const auto first = put(*a, domain, false);
-  CHECK(put(*b, domain, false) == first);
-  CHECK(put(*a, second, false) != first);
-  CHECK(put(*a, domain, true) != first);
-  CHECK(put(*a, domain, true) != put(*a, domain, true));
+  const auto own = put(*a, {.domain = domain}), shared = put(*a, {.domain = domain, .is_shared = true});
+  CHECK(put(*a, {.domain = domain}) == own);
+  CHECK(put(*b, {.domain = domain}) != own);
+  CHECK(put(*a, {.domain = second}) != own);
+  CHECK(shared != own);
+  CHECK(put(*b, {.domain = domain, .is_shared = true}) == shared);
+  CHECK(put(*a, {.domain = second, .is_shared = true}) != shared);
+  CHECK(put(*a, {.domain = domain, .is_private = true}) != put(*a, {.domain = domain, .is_private = true}));
+  CHECK(a->blocks->put({.domain = domain, .is_private = true, .is_shared = true}, content).code() == errc::bad_value);
   // The key of the domain makes the difference, not its name alone.
   CHECK(convergence_secret(domain, *parse_psk_text(to_bytes(psk))) !=
         convergence_secret(domain, *parse_psk_text(to_bytes(other))));

@@ -382,6 +382,9 @@ TEST_CASE_FIXTURE(
   wrong.root.key[0] ^= std::byte{1};
   CHECK(!joined.get_file(wrong, files / "out"));
   CHECK(fs::file_size(files / "out") == 6);
+  fs::permissions(files / "out", fs::perms::owner_all);
+  must(joined.get_file(film, files / "out"));
+  CHECK(fs::status(files / "out").permissions() == fs::perms::owner_all);
 }
 
 TEST_CASE("nodes join the domain of a signed draft, and a later draft changes that domain") {

@@ -298,6 +298,16 @@ TEST_CASE("an invalid line gets an error, and the server goes on") {
   CHECK(s.ask({{"command", "status"}}));
 }
 
+TEST_CASE("a node that does not know a command or an argument is reported as older") {
+  served s;
+  for (const auto& request : {json{{"command", "novelty"}}, json{{"command", "status"}, {"novelty", true}}}) {
+    const auto answer = s.ask(request);
+    REQUIRE(answer.code() == errc::unsupported_version);
+    CHECK(answer.error().detail == R"(the node is older than this program, and does not know "novelty"; restart it)");
+  }
+  CHECK(s.ask({{"command", "echo"}, {"name", "A"}, {"body", json::array()}}).code() == errc::bad_value);
+}
+
 TEST_CASE("a request with an unknown, missing or wrong argument is refused") {
   scripted_backend backend;
   auto refusal = [&](const std::string& line) {

@@ -12,13 +12,13 @@ on a domain publish lab.json >/dev/null
 for n in b c; do on $n domain join "$lab" >/dev/null; done
 for n in a b c; do until_says '"members": 3' on $n --json block stat; done
 
-# A file, kept at another node, too, comes out everywhere; equal content is the same content, private content is not.
+# A file, kept at another node, too, comes out everywhere; its own node gives equal content the same capability.
 head -c 5000000 /dev/urandom >film
 film=$(on a put film --replicas 1)
 [[ $film == urn:eris:* ]] || fail "no capability: $film"
 for n in a b c; do on $n get "$film" -o film.$n; cmp film film.$n; done
-[ "$(on b put film)" = "$film" ] || fail "equal content has another capability"
-[ "$(on b put film --private)" != "$film" ] || fail "private content has the same capability"
+[ "$(on a put film)" = "$film" ] || fail "equal content has another capability"
+[ "$(on a put film --private)" != "$film" ] || fail "private content has the same capability"
 [ ! -e film.a.part ] || fail "a part is left"
 refused 'already exists' on a get "$film" -o film.a
 refused 'of 5 other members' on a put film --replicas 5

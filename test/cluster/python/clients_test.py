@@ -12,10 +12,8 @@ import signal
 import socket
 import subprocess
 import unittest
-import unittest.mock
 
 import hanse
-import hanse.session
 from kit import NodeTest
 
 
@@ -217,6 +215,26 @@ class Clients(NodeTest):
         target.write_text("old")
         await self.error_of(self.lab.get_file("urn:eris:nonsense", target))
         self.assertEqual([path.read_text() for path in target.parent.iterdir()], ["old"])
+
+    async def test_a_replaced_file_keeps_its_mode(self):
+        target = self.folder / "wages"
+        target.touch()
+        for mode in 0o600, 0o640, 0o755:
+            target.chmod(mode)
+            await self.lab.get_file(await self.owner.put(b"%o" % mode), target)
+            self.assertEqual((target.read_bytes(), target.stat().st_mode & 0o777), (b"%o" % mode, mode))
+
+    async def test_only_a_shared_put_uses_the_secret_of_the_domain(self):
+        (bid := self.folder / "bid").write_bytes(b"1000 euros")
+        shared = (await self.shell("put", bid, "--shared")).strip()
+        self.assertEqual([await self.owner.put(b"1000 euros", shared=True), await self.lab.put_file(bid, shared=True)], [shared] * 2)
+        self.assertEqual(await self.owner.put(b"1000 euros"), await self.lab.put_file(bid))
+        self.assertNotEqual(await self.lab.put_file(bid), shared)
+
+    async def test_a_node_that_does_not_know_a_command_or_an_argument_is_reported_as_older(self):
+        for request in self.owner._link.ask("novelty"), self.owner._link.ask("status", novelty=True):
+            refusal = await self.error_of(request)
+            self.assertEqual(str(refusal), 'unsupported_version: the node is older than this package, and does not know "novelty"; restart it')
 
     async def test_a_backup_has_the_keys_of_engines_in_programs(self):
         before = (await self.owner.engine("shop/1.0", name="shop")(Worker())).identity

@@ -169,7 +169,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
     all.parameters.push_back({p.at("name").get<std::string>(), p.at("values").get<std::vector<std::string>>()});
     all.parameters.back().values.resize(all.variants.size());
   }
-  // Scripts read the columns of earlier releases, which knew only whole nodes. So only other runs get this one.
+  // Only runs without whole nodes need this column. Elsewhere it would shift columns whose places the manual promises.
   if (levels.contains("engines") && std::ranges::count(all.parameters, fidelity.name, &compared_parameter::name) == 0)
     all.parameters.push_back(std::move(fidelity));
   std::map<std::uint64_t, std::size_t> variants_by_seed;
