@@ -13,7 +13,8 @@ void caf_module::add_module_options(caf::actor_system_config& config) {
   caf::config_option_adder{config.custom_options(), "hanse"}
       .add<std::string>("name", "the node's name, for people")
       .add<std::string>("data-dir", "the folder for the node's durable state")
-      .add<std::string>("log", "quiet, error, warning, info, debug or trace");
+      .add<std::string>("log", "quiet, error, warning, info, debug or trace")
+      .add<std::string>("default-callers", "who may call an engine without a rule: known or anybody");
   add_unchecked_option<std::vector<std::string>>(config, "listen", "addresses such as tls://127.0.0.1:0");
   add_unchecked_option<std::vector<std::string>>(config, "advertise",
                                                  "the addresses that other nodes dial, if they differ");
@@ -35,6 +36,11 @@ expected<node_options> caf_module::options(const caf::actor_system& system, node
     if (level == levels.end())
       return error{errc::bad_config, "hanse.log is \"" + name + "\"; use quiet, error, warning, info, debug or trace"};
     defaults.log = static_cast<log_level>(level - levels.begin());
+  }
+  if (std::string callers; given.take("hanse.default-callers", callers)) {
+    if (callers != "known" && callers != "anybody")
+      return error{errc::bad_config, "hanse.default-callers is \"" + callers + "\"; use known or anybody"};
+    defaults.default_callers = callers == "anybody" ? std::optional{caller_set::anybody()} : std::nullopt;
   }
   HANSE_CHECK(given.check());
   return defaults;

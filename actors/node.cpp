@@ -88,6 +88,21 @@ std::future<answer> post_to(const node_core& core, post p) {
   return future;
 }
 
+/// Tells the router who may call an engine without a rule. It learns the configured peers here, because calls may
+/// arrive before they are added.
+expected<unit> set_default_rule(node_core& core, const node_options& options,
+                                std::function<bool(const identity&)> also_knows, directory_options& directory) {
+  const auto& chosen = options.default_callers;
+  directory.has_default_rule = core.has_default_rule = !chosen || !chosen->is_anybody;
+  if (chosen && !chosen->is_anybody) {
+    HANSE_TRY(directory.default_callers, internal::access_of(core, {chosen}));
+  }
+  for (const auto& ticket : options.peers)
+    if (const auto advert = parse_ticket(ticket)) directory.listed_peers.push_back(advert->value.node);
+  directory.also_knows = std::move(also_knows);
+  return ok();
+}
+
 /// Gives a core what engines and their handles need, and nothing else; see node_tuning::stand_in_router.
 expected<unit> start_bare(node_core& core, node_options options, node_tuning tuning) {
   core.is_bare = true;
@@ -317,6 +332,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
+  HANSE_CHECK(set_default_rule(*core, options, std::move(tuning.also_knows), directory));
   if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
   core->transport = internal::spawn_on<transport_actor, transport_actor::stateful_impl<transport_shell>>(
@@ -419,12 +435,24 @@ std::string node::ticket() const {
   return to_ticket(core_->advert);
 }
 
-expected<identity> node::add(std::string_view ticket) {
+expected<identity> internal::add_peer(const node_core& core, std::string_view ticket, bool is_listed) {
   HANSE_TRY(auto advert, parse_ticket(ticket));
-  if (advert.value.node == id()) return error{errc::bad_value, "this is the node's own ticket"};
-  HANSE_CHECK(ask<std::uint64_t>(*core_, core_->router, learn_atom_v, identity{}, std::vector<bytes>{advert.wire}));
-  compat::anon_send(core_->router, keep_link_atom_v, advert.value.node, std::string{});
-  return advert.value.node;
+  const auto& peer = advert.value.node;
+  if (peer == core.services->self) return error{errc::bad_value, "this is the node's own ticket"};
+  HANSE_CHECK(check_may_wait());
+  compat::anon_send(core.router, put_atom_v, peer, is_listed); // the next answer shows that this is done
+  HANSE_CHECK(ask<std::uint64_t>(core, core.router, learn_atom_v, identity{}, std::vector<bytes>{advert.wire}));
+  compat::anon_send(core.router, keep_link_atom_v, peer, std::string{});
+  return peer;
+}
+
+expected<identity> node::add(std::string_view ticket) {
+  return internal::add_peer(*core_, ticket, false);
+}
+
+expected<unit> node::forget(const identity& peer) {
+  HANSE_CHECK(ask<unit>(*core_, core_->router, remove_atom_v, peer, false));
+  return ask<unit>(*core_, core_->store, write_atom_v, std::vector<record>{}); // a crash must not bring the peer back
 }
 
 expected<std::string> node::address_of(const identity& engine) const {

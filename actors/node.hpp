@@ -6,8 +6,8 @@
 //  auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
 //  if (!here || !there) return 1;
 //  auto engine = (*there)->spawn_engine<greeter_actor, greeter_engine>({.name = "greeter"});
-//  auto known = (*here)->add((*there)->ticket());
-//  if (!engine || !known) return 1;
+//  if (!engine) return 1;
+//  if (!(*here)->add((*there)->ticket()) || !(*there)->add((*here)->ticket())) return 1; // each admits the other
 //
 //  auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
 #pragma once
@@ -84,8 +84,8 @@ struct engine_options {
   std::vector<identity> supervisors = {};     ///< engines or nodes that may end it, by `send_exit`, a link or an error
   std::map<std::string, identity> peers = {}; ///< other engines by name, for engine_context::peers
   std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
-  /// Who may call the engine. Others get `permission_denied`, and do not see its name and protocols. None: anybody, or
-  /// the callers of the engine that spawns it.
+  /// Who may call the engine. Others get `permission_denied`, and do not see its name and protocols. None: the callers
+  /// of the engine that spawns it, or else the nodes that its node knows (node_options::default_callers).
   std::optional<caller_set> callers = {};
   /// Narrows that for single handlers. A handler is named by its first type, without namespaces and "_atom".
   std::map<std::string, caller_set> handler_callers = {};
@@ -146,6 +146,8 @@ key_pair new_key(const node_core& core);
 caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interface& interface, const identity& source,
                                     const identity& destination, const remote_options& options);
 caller_info caller_of(const caf::strong_actor_ptr& sender, const caf::strong_actor_ptr& self);
+/// Like node::add. A peer that `is_listed` in the configuration stays known only until the node stops.
+expected<identity> add_peer(const node_core& core, std::string_view ticket, bool is_listed);
 expected<identity> dial_engine(const node_core& core, std::string_view address);
 expected<std::vector<std::pair<identity, bytes>>> ask_group(const node_core& core, const identity& group,
                                                             std::string_view protocol, expected<bytes> body,
@@ -382,8 +384,12 @@ public:
   /// The addresses that other nodes dial, as text to copy and paste.
   std::string ticket() const;
 
-  /// Adds a node by its ticket, keeps a link to it, and returns its identity. Errors: those of parse_ticket.
+  /// Adds a node by its ticket, keeps a link to it, and returns its identity. That node may then call the engines here
+  /// that have no `callers`. With a `data_dir`, this outlasts a restart. Errors: those of parse_ticket.
   expected<identity> add(std::string_view ticket);
+
+  /// Undoes `add`. Errors: `not_found` (the node was not added), `bad_config` (it is in node_options::peers).
+  expected<unit> forget(const identity& peer);
 
   /// Creates a domain that this node owns and introduces newcomers to. The same node and name give the same domain, so
   /// a program can call this at every start; it then also publishes the node's new addresses. For a domain that a

@@ -61,7 +61,8 @@ int main(int argc, char** argv) {
   const auto thousands = argc > 1 ? std::strtol(argv[1], nullptr, 10) : 100;
   hanse::system_config<> config;
   caf::actor_system system{config};
-  const auto server = value_or_exit(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+  const auto server = value_or_exit(
+      hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}, .default_callers = hanse::caller_set::anybody()}));
   const auto client = value_or_exit(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   const auto engine = value_or_exit(server->spawn_engine<parent_actor, parent>({})).id;
   const auto far = value_or_exit(client->connect<parent_actor>(value_or_exit(server->address_of(engine))));

@@ -33,6 +33,7 @@ struct bench_node {
     o.data_dir = directory;
     o.listen = {"tls://127.0.0.1:0"};
     o.log = log_level::error;
+    o.default_callers = caller_set::anybody(); // a server prints its ticket, and gets none
     o.parts = std::make_shared<part_options>();
     own = must(node::start(system, std::move(o)), "start");
     parts = must(own->parts(), "parts");

@@ -70,7 +70,8 @@ int main(int argc, char** argv) {
   const std::chrono::seconds length{argc > 1 ? std::strtol(argv[1], nullptr, 10) : 20};
   hanse::system_config<> config, server_config;
   caf::actor_system system{config}, server_system{server_config};
-  const auto server = value_or_exit(hanse::node::start(server_system, {.listen = {"tls://127.0.0.1:0"}}));
+  const auto server = value_or_exit(hanse::node::start(
+      server_system, {.listen = {"tls://127.0.0.1:0"}, .default_callers = hanse::caller_set::anybody()}));
   const auto client = value_or_exit(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   const auto start_mill = [&] {
     const auto id = value_or_exit(server->spawn_engine<mill_actor, mill>({})).id;

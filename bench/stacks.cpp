@@ -255,8 +255,9 @@ void run_hanse(const process& self, settings which) {
   if (which == settings::remoting) config.load<hanse::remoting>();
   caf::actor_system system{config};
   const bool reliable = self.workload == "reliable";
-  const auto node = value_or_fail(hanse::node::start(
-      system, {.data_dir = reliable ? scratch_directory().string() : "", .listen = {"tls://127.0.0.1:0"}}));
+  const auto node = value_or_fail(hanse::node::start(system, {.data_dir = reliable ? scratch_directory().string() : "",
+                                                              .listen = {"tls://127.0.0.1:0"},
+                                                              .default_callers = hanse::caller_set::anybody()}));
   const auto spawn_sink = [&] { return value_or_fail(node->spawn_engine<sink_actor, sink_engine>({})).id; };
   if (self.is_server) {
     auto address = node->ticket();

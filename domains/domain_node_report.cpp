@@ -24,8 +24,10 @@ bool domain_report::has_started_late(time_ms now) const noexcept {
 domain_members domain_node::own_view(const entry& e) const {
   domain_members m;
   m.domain = e.domain;
-  if (const auto* a = adverts_.find(e.domain))
+  if (const auto* a = adverts_.find(e.domain)) {
     for (const auto& i : introducers_of(a->value)) m.introducers.push_back(i.node);
+    m.is_private = a->value.auth != auth_mechanism::none;
+  }
   if (e.role == domain_role::member && e.membership && e.membership->is_member(self_)) {
     m.members = e.membership->member_ids();
     if (e.witness && !m.contains(e.witness) && !e.membership->was_member(e.witness))

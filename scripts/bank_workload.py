@@ -46,7 +46,7 @@ class Bank:
             (node.folder / "log").symlink_to(place / f"{node.name}.log")
             stack.callback(node.kill)
             node.start()
-        for one, other in itertools.combinations([self.teller, *self.nodes], 2):
+        for one, other in itertools.permutations([self.teller, *self.nodes], 2):
             one.ask("add", ticket=other.ticket)
         self.homes = dict(zip(ACCOUNTS, self.nodes))
         # The second spawn gives each account the identities that the first has made.

@@ -174,8 +174,9 @@ using router_actor = caf::typed_actor<
     // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach.
     // The handle_table hears when it is gone.
     caf::result<void>(watch_engine_atom, identity),
-    caf::result<void>(unwatch_engine_atom, identity), // no handle needs that watch any more
-    caf::result<void>(handle_sent_atom, identity),    // a handle to that engine of this node was sent
+    caf::result<void>(unwatch_engine_atom, identity),        // no handle needs that watch any more
+    caf::result<void>(handle_sent_atom, identity),           // a handle to that engine of this node was sent
+    caf::result<void>(handle_sent_atom, identity, identity), // to that party, whose node may call the engine now
 
     // --- from whoever starts, moves or ends an engine ---
     caf::result<void>(add_engine_atom, engine_entry),                          // answers when it is advertised
@@ -215,6 +216,8 @@ using router_actor = caf::typed_actor<
 
     // --- from the node and its operator ---
     caf::result<void>(keep_program_link_atom, identity, std::string), // see router::keep_link_for_program
+    caf::result<void>(put_atom, identity, bool),                      // see router::add_peer
+    caf::result<void>(remove_atom, identity, bool),                   // see router::remove_peer
     caf::result<void>(set_trust_atom, identity, uint8_t),             //
     caf::result<void>(drop_idempotency_keys_atom, identity),          // of that node's requests
     caf::result<void>(end_waiting_atom, identity),                    // of that engine's messages, for their causes

@@ -57,6 +57,8 @@ struct node_tuning {
   std::function<void(directory_options&)> adjust_directory = {};
   bool replaces_middleman = false;         ///< as if the actor system had loaded hanse::remoting; for simulated nodes
   std::vector<std::string> own_peers = {}; ///< with hanse::remoting, in place of the setting `hanse.own-peers`
+  /// Whether the node knows another one that it has not added. The nodes of an experiment know each other in this way.
+  std::function<bool(const identity& node)> also_knows = {};
   /// For the simulator. If it is set, the node is *bare*: it has engines and their handles, and no other part. The
   /// result takes the router's place.
   std::function<caf::strong_actor_ptr(node_core&)> stand_in_router = {};
@@ -71,6 +73,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   services_ptr services;
   bool replaces_middleman = false; ///< see hanse::remoting
   bool is_bare = false;            ///< see node_tuning::stand_in_router
+  bool has_default_rule = false;   ///< false: anybody may call an engine that has no `callers`
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;

@@ -121,7 +121,8 @@ expected<unit> part_owner::start(node& n) {
     compat::anon_send(core_->router, domains_loaded_atom_v); // there are none to load
   HANSE_CHECK(transports_.start(n, true));
   for (const auto& ticket : options_.peers)
-    if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};
+    if (auto added = add_peer(*core_, ticket, true); !added)
+      return error{errc::bad_config, "peers: " + to_string(added.error())};
   for (const auto& peer : options_.permanent_links)
     compat::anon_send(core_->router, keep_link_atom_v, peer, std::string{});
   return ok();

@@ -98,6 +98,9 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
       [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
+      [this](handle_sent_atom, const identity& engine, const identity& guest) {
+        run([&] { router_.invite(engine, guest); });
+      },
 
       // from whoever starts, moves or ends an engine
       [this](add_engine_atom, engine_entry& e) -> caf::result<void> {
@@ -223,6 +226,10 @@ router_actor::behavior_type router_shell::make_behavior() {
       // from the node and its operator
       [this](keep_program_link_atom, const identity& peer, const std::string& address) {
         return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
+      },
+      [this](put_atom, const identity& peer, bool is_listed) { run([&] { router_.add_peer(peer, is_listed); }); },
+      [this](remove_atom, const identity& peer, bool is_listed) {
+        return answer_of(run([&] { return router_.remove_peer(peer, is_listed); }));
       },
       [this](set_trust_atom, const identity& id, std::uint8_t trust) {
         if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
@@ -654,6 +661,14 @@ void router_shell::traced_post(const post& p) {
 
 void router_shell::gave_up_order(internal::order_loss why, const identity& other) {
   services_->note_order_given_up(why, other);
+}
+
+void router_shell::refused_stranger(const identity& destination, const internal::party& stranger) {
+  const auto* engine = router_.engines().find(destination);
+  services_->log(log_level::warning, "stranger_refused",
+                 {{"peer", to_string(stranger.node ? stranger.node : stranger.id)},
+                  {"engine", engine && !engine->name.empty() ? engine->name : to_short_string(destination)},
+                  {"reason", "to admit that node, run `hanse add` with its ticket, or give the engine \"callers\""}});
 }
 
 void router_shell::troubled(std::string_view event, const identity& subject, const error& why) {

@@ -66,7 +66,7 @@ int main() {
     if (!engine) return std::cerr << to_string(engine.error()) << std::endl, 1;
     members.push_back(engine->handle);
     for (std::size_t j = 0; j < i; ++j)
-      if (!nodes[i]->add(nodes[j]->ticket())) return 1;
+      if (!nodes[i]->add(nodes[j]->ticket()) || !nodes[j]->add(nodes[i]->ticket())) return 1;
   }
   // A message to a group goes only to members that the sender knows, so we wait until each node knows all of them.
   for (auto& node : nodes)

@@ -31,8 +31,8 @@ int main() {
   auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
   if (!here || !there) return 1;
   auto engine = (*there)->spawn_engine<greeter_actor, greeter_engine>({.name = "greeter"});
-  auto known = (*here)->add((*there)->ticket());
-  if (!engine || !known) return 1;
+  if (!engine) return 1;
+  if (!(*here)->add((*there)->ticket()) || !(*there)->add((*here)->ticket())) return 1; // each admits the other
 
   auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
   // [use]

@@ -30,6 +30,7 @@ hanse::expected<hanse::bytes> countersign(caf::actor_system& system) {
   HANSE_TRY(auto office, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   HANSE_TRY(auto buyer, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   HANSE_CHECK(buyer->add(office->ticket()));
+  HANSE_CHECK(office->add(buyer->ticket()));
   std::vector<hanse::identity> notaries;
   for (int i = 0; i < 4; ++i) notaries.push_back(office->spawn_engine<notary_actor, notary>({})->id);
   HANSE_TRY(const auto chamber, hanse::signer_group::quorum_of(notaries)); // three of four

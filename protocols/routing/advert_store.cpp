@@ -252,6 +252,15 @@ bool advert_store::remove(const identity& subject, advert_effects& out) {
   return known;
 }
 
+void advert_store::unpin(const identity& id, advert_effects& out) {
+  const auto it = nodes_.find(id);
+  if (it == nodes_.end() || !it->second.advert || it->second.origin != advert_origin::pinned) return;
+  auto& e = it->second;
+  e.origin = advert_origin::learned;
+  rank(node_order_, id, e, true);
+  out.push_back(advert_persist{{key_of(node_key, id), value_of(e.origin, e.advert->wire)}});
+}
+
 void advert_store::disown(const identity& id, advert_effects& out) {
   const auto it = engines_.find(id);
   // Peers that are away must still learn of a newer generation, and of a deletion.

@@ -128,6 +128,9 @@ public:
   /// Removes the advert of an own engine that has ended. If that would lose its generation, it becomes a learned one.
   void disown(const identity& engine, advert_effects& out);
 
+  /// Treats the pinned advert of a node as a learned one from now on.
+  void unpin(const identity& id, advert_effects& out);
+
   const signed_node_advert* node(const identity& id) const noexcept;
   const signed_engine_advert* engine(const identity& id) const noexcept;
 

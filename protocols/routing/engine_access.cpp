@@ -29,6 +29,7 @@ engine_access::make(access_rules rules, const identity& host, const composite_ta
   if (rules == access_rules{}) return std::shared_ptr<const engine_access>{};
   engine_access made;
   made.host_ = host;
+  made.has_callers_ = rules.callers.has_value();
   made.callers_ = std::move(rules.callers).value_or(caller_set::anybody());
   made.handler_callers_ = std::move(rules.handler_callers);
   made.level_of_ = std::move(level_of);

@@ -15,7 +15,7 @@ namespace hanse {
 
 /// What an engine says about its callers. A handler's rule applies in addition to the engine's.
 struct access_rules {
-  std::optional<caller_set> callers = {}; ///< none: anybody
+  std::optional<caller_set> callers = {}; ///< none: the node's default rule
   std::map<std::string, caller_set> handler_callers = {};
   friend bool operator==(const access_rules&, const access_rules&) = default;
 };
@@ -29,6 +29,9 @@ public:
   /// Returns null if there are no rules. `host` is the engine's node. Errors: `bad_config` (an unknown group).
   static expected<std::shared_ptr<const engine_access>> make(access_rules rules, const identity& host,
                                                              const composite_table& groups, level_lookup level_of);
+
+  /// Whether there is a rule for the whole engine. If not, the node's default rule holds besides those of the handlers.
+  bool has_callers() const noexcept { return has_callers_; }
 
   /// Whether some nodes may not call the engine, and so must not see it.
   bool is_hidden() const noexcept { return !callers_.is_anybody || !inherited_.empty(); }
@@ -56,6 +59,7 @@ private:
 
   identity host_;
   caller_set callers_;
+  bool has_callers_ = false;
   std::vector<caller_set> inherited_; ///< of the handlers that have handed the actor out; each applies like `callers_`
   std::map<std::string, caller_set> handler_callers_;
   level_lookup level_of_;

@@ -12,6 +12,10 @@ verdict refused(std::string why, errc code = errc::permission_denied) {
   return {verdict::kind::no, {code, std::move(why)}};
 }
 
+verdict while_domains_load() {
+  return {verdict::kind::not_yet, {errc::queue_full, "the engine's node is still loading its domains; try again"}};
+}
+
 std::string party_in_words(const party& who, const visit& v) {
   if (!who.id) return "all the parties that have passed its handle on";
   const auto name = to_short_string(who.id) + (who.node ? " on the node " + to_short_string(who.node) : "");
@@ -58,6 +62,28 @@ verdict by_rules(const engine_access& access, const visit& v) {
   return result;
 }
 
+/// A party that the engine's options name is no stranger to it.
+bool is_stranger_to(const gate& g, const party& who) {
+  if (g.default_rule(who) || is_supervisor(g, who)) return false;
+  const auto is_it = [&who](const identity& id) { return id == who.id || id == who.node; };
+  return !g.access || std::ranges::none_of(g.access->individuals(), is_it);
+}
+
+verdict by_default_rule(const gate& g, const visit& v) {
+  if (!g.default_rule || (v.what == purpose::answer && g.is_durable) || (v.what == purpose::send_piece && v.is_awaited))
+    return {};
+  for (std::size_t i = 0; i <= v.named.namers.size(); ++i) {
+    const auto& who = i == 0 ? v.signer : v.named.namers[i - 1];
+    if (!is_stranger_to(g, who)) continue;
+    if (v.are_domains_loading) return while_domains_load();
+    auto result = refused("the node " + to_short_string(g.host) + " does not know " + party_in_words(who, v) +
+                          "; its operator must run `hanse add` with that node's ticket, or give the engine a rule");
+    result.stranger = who.id ? who : v.signer;
+    return result;
+  }
+  return {};
+}
+
 verdict judge(const gate& g, const visit& v) {
   const auto& access = g.access;
   assert_that(g.is_engine || !access, "only an engine has rules");
@@ -71,12 +97,12 @@ verdict judge(const gate& g, const visit& v) {
     return refused("a topic or a service takes no message through a handle that another node has passed");
   if (!g.is_engine || (v.what == purpose::answer && g.is_durable)) return {};
 
+  if (auto by_default = by_default_rule(g, v); !by_default) return by_default;
   auto result = access ? by_rules(*access, v) : verdict{};
   const bool is_all_open = result && result.closed.empty();
   assert_that(result ? result.why.code == errc::none : result.why.code != errc::none,
               "the rules give a reason exactly if they refuse");
-  if (!is_all_open && v.are_domains_loading && access->names_domain())
-    return {verdict::kind::not_yet, {errc::queue_full, "the engine's node is still loading its domains; try again"}};
+  if (!is_all_open && v.are_domains_loading && access->names_domain()) return while_domains_load();
   if (v.what == purpose::send_piece && v.is_awaited) return {};
   if (!result) return result;
   if (v.flaw.code != errc::none) return {verdict::kind::no, v.flaw};
@@ -98,6 +124,12 @@ admission verdict::admitted() const {
 
 verdict gate::decide(const visit& v) const {
   auto result = judge(*this, v);
+  if (result) result.pass = admission{};
+  return result;
+}
+
+verdict gate::decide_by_default(const visit& v) const {
+  auto result = by_default_rule(*this, v);
   if (result) result.pass = admission{};
   return result;
 }

@@ -4,6 +4,9 @@
 // The router asks the gate before it keeps or delivers anything for an engine with rules, and before it tells another
 // node of the engine. A durable engine asks again when the turn of a stored message begins, and the gateway of a C++
 // engine when it decodes a message, because only the gateway knows the handlers. None of them has rules of its own.
+//
+// Only the router's gates have the node's default rule. So that rule judges a message once, when it arrives, and it
+// judges no event.
 #pragma once
 
 #include "hanse/protocols/routing/engine_access.hpp"
@@ -57,6 +60,7 @@ struct verdict {
   error why = {};                            ///< unless it is yes
   std::vector<std::string_view> closed = {}; ///< handlers that must not run and must not be described
   std::optional<admission> pass = {};        ///< if a gate has said yes
+  party stranger = {};                       ///< whom the default rule has refused
 
   explicit operator bool() const noexcept { return is == kind::yes; }
   admission admitted() const; ///< precondition: a gate has said yes
@@ -74,14 +78,21 @@ struct gate {
   std::vector<identity> supervisors = {};
   bool is_durable = false; ///< then the node's program ends the engine through its gate, too
   bool is_engine = true;   ///< false: a service, or an actor that is open to all who were given its reference
+  /// Says whom the node admits to an engine that has no rule for all its handlers. Empty: anybody. It is only as
+  /// thread-safe as its maker.
+  std::function<bool(const party&)> default_rule = {};
 
   verdict decide(const visit& v) const;
 
   /// Decides before the node keeps a message, or before the turn of one that it has kept. Only rules can refuse it
   /// there, so `make_visit` is not called without them.
   verdict decide_at_node(const auto& make_visit) const {
-    return access ? decide(make_visit()) : verdict{.pass = admission{}};
+    if (access) return decide(make_visit());
+    return default_rule ? decide_by_default(make_visit()) : verdict{.pass = admission{}};
   }
+
+  /// Applies the default rule alone.
+  verdict decide_by_default(const visit& v) const;
 
   /// Decides a call by an event. The publisher has the rights of the best node among `hosts`, from which it publishes.
   verdict decide_event(const identity& publisher, std::span<const identity> hosts, byte_view arguments = {}) const;

@@ -212,9 +212,11 @@ bool has_call_header(const envelope& e, std::size_t count) {
 
 bool has_lineage(const envelope& e, std::size_t count) {
   bool found = false;
-  for_each_in_burst(e, count, [&found](message_id, byte_view body) {
+  byte_view last; // the messages of a burst mostly share their header
+  for_each_in_burst(e, count, [&](message_id, byte_view body) {
     const auto header = split_call(body).header;
-    if (header.empty() || msgpack_reader{header}.array(call_field_count_max) < call_field_count + 4) return;
+    if (header.empty() || equal(header, std::exchange(last, header))) return;
+    if (msgpack_reader{header}.array(call_field_count_max) < call_field_count + 4) return;
     const auto h = decode_call_header(header);
     found |= !h || h->named || !h->passed.empty() || h->question;
   });

@@ -35,8 +35,10 @@ hanse::expected<hanse::unit> call_a_group(node_fixture& f) {
   HANSE_TRY(const auto group, hanse::make_composite(1, {{east_sums.id, 1}, {west_sums.id, 1}}));
   const auto sums = hanse::identity_of(group);
   HANSE_TRY(auto client, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}, .groups = {{sums, group}}}));
-  HANSE_CHECK(client->add(east->ticket()));
-  HANSE_CHECK(client->add(west->ticket()));
+  for (auto* server : {east.get(), west.get()}) {
+    HANSE_CHECK(client->add(server->ticket()));
+    HANSE_CHECK(server->add(client->ticket()));
+  }
   const auto anyone = client->remote<calculator_actor>(sums);
   // [group]
   for (const auto& id : {east_sums.id, west_sums.id}) // once they have answered, the client knows both engines

@@ -44,6 +44,7 @@ struct node_fixture {
   hanse::node_options options_at(std::string address, hanse::node_options o = {}) const {
     if (!address.empty()) o.listen = {std::move(address)};
     o.memory = memory;
+    if (!o.default_callers && serves_strangers) o.default_callers = hanse::caller_set::anybody();
     if (!o.sink) o.log = std::getenv("HANSE_TEST_LOG") ? hanse::log_level::trace : hanse::log_level::quiet;
     return o;
   }
@@ -89,6 +90,8 @@ struct node_fixture {
     return i == all.end() ? 0 : i->second;
   }
 
+  /// Most tests here decide which node dials, or count a stranger's share, so their nodes must not add each other.
+  bool serves_strangers = true;
   config cfg;
   caf::actor_system system{cfg};
   std::shared_ptr<hanse::mem_network> memory = std::make_shared<hanse::mem_network>();

@@ -43,7 +43,7 @@ class Bank:
         for node in nodes:
             stack.callback(node.kill)
             node.start()
-        for one, other in itertools.combinations(nodes, 2):
+        for one, other in itertools.permutations(nodes, 2):
             one.ask("add", ticket=other.ticket)
         self.peers = {name: node.ask("spawn_engine", name=name, type="account")["identity"] for name, node in self.homes.items()}
         for name, node in self.homes.items():  # the second spawn gives each account the identities that the first has made

@@ -277,6 +277,7 @@ class EngineData(Case):
         a, b, c = map(self.node, "abc")
         for other in b, c:
             a.ask("add", ticket=other.ticket)
+            other.ask("add", ticket=a.ticket)
         sums = a.ask("spawn_engine", name="sums", type="calculator")["identity"]
 
         def add(key, *numbers):
@@ -304,7 +305,7 @@ class EngineData(Case):
 
     def test_raft_as_a_plug_in_keeps_a_value_when_all_its_nodes_are_killed(self):
         nodes = [self.node(name, plugins=[str(PLUGIN.with_name("raft.so"))]) for name in "abc"]
-        for one, other in itertools.combinations(nodes, 2):
+        for one, other in itertools.permutations(nodes, 2):
             one.ask("add", ticket=other.ticket)
         peers = {}
         for node in nodes:
@@ -408,6 +409,7 @@ class EngineData(Case):
     def test_a_copied_file_runs_only_if_it_takes_over(self):
         a, b = self.node("a"), self.node("b")
         b.ask("add", ticket=a.ticket)
+        a.ask("add", ticket=b.ticket)
         self.open_account(a)
         self.ok(a, "engine", "export", "ann", "--out", self.file)
         copy = shutil.copy(self.file, self.folder / "copy")

@@ -3,7 +3,7 @@
 # on SIGTERM and Ctrl-C. Usage: engines.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
 new_nodes '' a b
-meets a b
+add_each_other a b
 "$hanse" --socket a/data/control.sock engines --protocol calculator/1 --follow >news &
 follower=$!
 refused nonesuch on b engine spawn odd --type nonesuch

@@ -35,7 +35,7 @@ class Sums:
 
 async def main():
     async with hanse.start(relay=sys.argv[1]) as node, hanse.connect(sys.argv[2]) as stranger:
-        engine = await node.engine("sums/1.0")(Sums())
+        engine = await node.engine("sums/1.0", callers={"anybody": True})(Sums())
         print(await stranger.remote(engine.address, "sums/1.0").add(1, 2))
 
 asyncio.run(main())

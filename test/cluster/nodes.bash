@@ -46,6 +46,10 @@ meets() { # meets NODE OTHER…: keeps a link to each from now on
   local other
   for other in "${@:2}"; do on "$1" add "$(value "$(cat "$other/ready")" ticket)" >/dev/null; done
 }
+add_each_other() { # add_each_other NODE OTHER…: so that each of the two may call the other's engines
+  local peer
+  for peer in "${@:2}"; do meets "$1" "$peer"; meets "$peer" "$1"; done
+}
 new_nodes() { # new_nodes SETTINGS NODE…: SETTINGS are further members of the configuration's JSON, or empty
   local settings=$1 n; shift
   for n in "$@"; do

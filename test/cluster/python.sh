@@ -4,6 +4,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$here/python/python.bash"
 . "$here/nodes.bash"
 new_nodes '' a b
+add_each_other a b
 joined_lab a b
 "$hanse" id new --no-passphrase --out news.key >/dev/null
 on a topic create --key news.key --domain lab --name news >/dev/null

@@ -140,6 +140,9 @@ class Upgrade(Case):
         print(node.name, "runs", program, flush=True)
         node.program = program
         self.begin(node)
+        for other in self.nodes if program == HANSE else []:  # the upgrade step for the members of an open domain
+            if other is not node:
+                self.at(node, "add", other.ticket)
         self.check()
 
     def restore(self, node, backup, own):

@@ -6,8 +6,8 @@ new_nodes '' boss
 settings=', "operators": ["'$(value "$(cat boss/ready)" identity)'"]'
 new_nodes "$settings"', "engines": [{"name": "caller", "type": "caller"}]' a
 new_nodes "$settings"', "engines": [{"name": "sums", "type": "calculator"}]' b
-meets boss a b
-meets a b
+add_each_other boss a b
+add_each_other a b
 
 # Other nodes answer their operator as they answer their own socket, and nobody else.
 until_says '"name": "a"' on boss --node a --json node status

@@ -93,7 +93,7 @@ class Vectors(Case):
 class WithNode(Case):
     def setUp(self):
         super().setUp()
-        self.ready = self.node("a", log={"level": "debug", "file": "log"},
+        self.ready = self.node("a", log={"level": "debug", "file": "log"}, default_callers={"anybody": True},
                                engines=[{"name": "e", "type": "echo"}, {"name": "sum", "type": "counter"}]).ready
         self.peer = wire.Peer(self.ready["ticket"])
         self.addCleanup(self.peer.link.socket.close)
@@ -137,7 +137,7 @@ class WithNode(Case):
         notes = []
         self.peer.host("notes", NOTES, lambda text: notes.append(text) or [len(notes)])
         self.until(lambda: "notes" in self.while_serving("engines"))
-        send = ["send", "notes", "--protocol", "notes/1", "--body"]
+        send = ["send", "peer/notes", "--protocol", "notes/1", "--body"]
         self.assertIn("[1]", self.while_serving(*send, '["asked"]', "--expect-reply"))
         acks = []
         self.lose(lambda m: m.protocol == wire.UNICAST and (acks.append(m) or len(acks) == 1))
@@ -147,7 +147,7 @@ class WithNode(Case):
         self.assertIn("schema_mismatch", self.while_serving(*send, "[1, 2]", "--expect-reply"))
         self.assertIn("schema_mismatch", self.while_serving(*send, "[1, 2]", "--reliable"))
         self.assertEqual(notes, ["asked", "told reliably", "asked reliably"])
-        self.assertIn("rtt_us", self.while_serving("--json", "ping", "notes"))
+        self.assertIn("rtt_us", self.while_serving("--json", "ping", "peer/notes"))
 
     def test_reliable_messages_are_handled_once_and_in_order_although_some_are_lost(self):
         counter, lost = self.peer.find("sum"), set()

@@ -144,13 +144,34 @@ class Settings(Lab):
             engine = engine_of(server, name)
             results = {who: run(*call(node, engine, "calculator/1.0", "add", 3, 4)) for who, node in callers.items()}
             for result in results.values():
-                self.assertRegex(said(result), r"^\[7\]|does not take calls")
+                self.assertRegex(said(result), r"^\[7\]|does not take calls|does not know")
             return [who for who, result in results.items() if result.returncode == 0]
 
         self.assertEqual({name: admitted(name) for name in rules},
                          {"open": list(callers), "members": ["introducer", "member"], "elders": ["introducer"],
                           "board": ["member"], "partly": ["introducer"]})
         self.assertEqual(ok(*call(member, "lab", "calculator/1.0", "add", 3, 4)), "[7]")
+
+    @shows("default_callers.anybody", "default_callers.identities", "default_callers.members_of", "default_callers.level")
+    def test_a_node_chooses_who_may_call_its_engines_without_a_rule(self):
+        lab = answer("domain", "status", "lab")["domains"][0]["domain"]
+        guest = self.start("guest", peers=[self.ticket])
+        rules = {"public": {"anybody": True}, "listed": {"identities": [guest.ready["identity"]]},
+                 "elders": {"members_of": lab, "level": 1}}
+
+        def admitted(name, rule):
+            server = self.start(name, default_callers=rule, domains=[{"advert": self.shared("lab.json")}],
+                                engines=[{"name": "sums", "type": "calculator"}])
+            ok(*at(guest, "add", server.ready["ticket"]))
+            until(lambda: "lab" in ok(*at(server, "domain", "status")) and len(answer(*at(server, "domain", "members", "lab"))["members"]) > 1)
+            results = {who: run(*call(node, engine_of(server, "sums"), "calculator/1.0", "add", 3, 4))
+                       for who, node in {"introducer": self.node, "guest": guest}.items()}
+            for result in results.values():
+                self.assertRegex(said(result), r"^\[7\]|does not know")
+            return [who for who, result in results.items() if result.returncode == 0]
+
+        self.assertEqual({name: admitted(name, rule) for name, rule in rules.items()},
+                         {"public": ["introducer", "guest"], "listed": ["guest"], "elders": ["introducer"]})
 
     @shows("domains.psk_file", "domains.instance", "temporary", "blocks.quota_bytes", "blocks.quotas")
     def test_domains_and_their_content(self):

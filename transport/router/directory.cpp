@@ -486,17 +486,50 @@ const engine_advert* directory::shown_advert(const identity& engine) const {
   return known ? &known->value : nullptr;
 }
 
+/// Looks only at what may have changed, because a node can have thousands of hidden engines.
 void directory::show_hidden() {
-  for (auto& [engine, hidden] : hidden_) {
-    const internal::gate rules{scope_.self, hidden.access};
-    for (const auto& [node, load] : connected_) {
-      if (hidden.shown_to.contains(node) ||
-          !rules.admits_node(internal::purpose::see, node, [this](const identity& caller) { return host_of(caller); }))
-        continue;
-      hidden.shown_to.insert(node);
-      scope_.out.adverts.push_back({hidden.adverts, {}, node});
+  const auto show = [this](hidden_engine& hidden, const identity& node) {
+    if (hidden.shown_to.contains(node) ||
+        !hidden.rules.admits_node(internal::purpose::see, node, [this](const identity& id) { return host_of(id); }))
+      return;
+    hidden.shown_to.insert(node);
+    scope_.out.adverts.push_back({hidden.adverts, {}, node});
+  };
+  for (const auto& node : std::exchange(nodes_to_show_, {}))
+    if (connected(node))
+      for (auto& [engine, hidden] : hidden_) show(hidden, node);
+  const auto lists_parties = [](const auto& access) { return access && !access->individuals().empty(); };
+  for (auto next = engines_to_show_.begin(); next != engines_to_show_.end();) {
+    const auto found = hidden_.find(*next);
+    bool follows_adverts = false; // a listed engine may appear at any node
+    if (found != hidden_.end()) {
+      for (const auto& [node, load] : connected_) show(found->second, node);
+      const auto& rules = found->second.rules;
+      follows_adverts = lists_parties(rules.access) || !rules.supervisors.empty() ||
+                        (rules.default_rule && lists_parties(options_.default_callers));
     }
+    next = follows_adverts ? std::next(next) : engines_to_show_.erase(next);
   }
+}
+
+void directory::show_hidden_to(const identity& node) {
+  if (!connected(node)) return;
+  nodes_to_show_.insert(node);
+  change();
+}
+
+void directory::also_know(std::function<bool(const identity&)> test) {
+  options_.also_knows = [earlier = std::move(options_.also_knows), test = std::move(test)](const identity& node) {
+    return test(node) || (earlier && earlier(node));
+  };
+}
+
+void directory::unpin(const identity& node) {
+  const auto is_introducer = [&node](const auto& d) { return std::ranges::count(d.second.introducers, node) > 0; };
+  if (std::ranges::any_of(domains_, is_introducer) || pinned_.erase(node) == 0) return;
+  run([&](auto& fx) { store_.unpin(node, fx); });
+  publish_standing(node);
+  change();
 }
 
 bool directory::take_change() {
@@ -580,12 +613,12 @@ void directory::complete(const advert_summary& theirs, const identity& peer) {
   scope_.out.adverts.push_back({std::move(wires), {}, peer});
 }
 
-void directory::add_hidden(signed_engine_advert public_part, signed_engine_advert whole,
-                           std::shared_ptr<const engine_access> access) {
+void directory::add_hidden(signed_engine_advert public_part, signed_engine_advert whole, internal::gate rules) {
   const auto engine = whole.value.engine;
-  hidden_engine hidden{{public_part.wire, std::move(whole.wire)}, std::move(access)};
+  hidden_engine hidden{{public_part.wire, std::move(whole.wire)}, std::move(rules)};
   add_own(std::move(public_part));
   hidden_.emplace(engine, std::move(hidden));
+  engines_to_show_.insert(engine);
   shown_.insert_or_assign(engine, std::move(whole.value));
 }
 
@@ -606,6 +639,7 @@ void directory::remove_own(const identity& engine) {
   hidden_.erase(engine);
   // An engine that has moved away is known here until its next advert comes.
   if (has_ended(store_, engine)) run([&](auto& fx) { store_.disown(engine, fx); });
+  if (!store_.engine(engine)) shown_.erase(engine);
   change();
 }
 
@@ -654,8 +688,18 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     if (options_.incarnation.is_new && !known && origin == advert_origin::learned && may_be_from_here)
       scope_.forgotten.push_back(engine.value);
     was_known = known != nullptr;
+    // The end of a hidden engine has no name. A node that was shown the name keeps it, to report it as down.
+    const auto shown = shown_.find(subject);
+    const bool keeps_name = shown != shown_.end() && engine.value.protocols.empty() && engine.value.name.empty();
     done = store_.put(std::move(engine), origin, effects, from);
-    if (done) shown_.erase(subject);
+    const auto* stored = done && keeps_name ? store_.engine(subject) : nullptr;
+    if (stored) {
+      auto name = std::move(shown->second.name);
+      shown->second = stored->value;
+      shown->second.name = std::move(name);
+    } else if (done) {
+      shown_.erase(subject);
+    }
   }
   if (done && !was_known && flood_->is_crowded()) recall_former_host(subject, effects);
   if (done) flood_->stored(subject, origin, was_known, effects);
@@ -728,6 +772,7 @@ void directory::set_connected(const identity& node, bool up) {
   if (up) {
     if (!connected(node)) former_.erase(node); // it lives on
     connected_[node];
+    nodes_to_show_.insert(node);
     undialable_.erase(node);
     store_.note_use(node);
   } else {
@@ -886,6 +931,7 @@ expected<unit> directory::set_domain(domain_members d) {
     std::ranges::set_union(known.members, d.members, std::back_inserter(affected));
   known = std::move(d);
   for (const auto& node : affected) publish_standing(node);
+  for (const auto& [node, load] : connected_) nodes_to_show_.insert(node);
   for (const auto& news : flood_->members_changed(known))
     for (const auto& wire : news.wires) pass_on(wire, news.except);
   for (const auto& node : removed) forget_if_gone(node);

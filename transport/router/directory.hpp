@@ -44,6 +44,12 @@ struct directory_options {
   /// Returns the operator's advert of a node or an engine, or null. Simulated nodes share one table in this way, so
   /// that each stores only the adverts that it uses.
   std::function<const any_signed_advert*(const identity&)> find_advert = {};
+
+  // These are for internal/known_nodes.hpp.
+  bool has_default_rule = false;                             ///< false: anybody may call an engine without a rule
+  std::shared_ptr<const engine_access> default_callers = {}; ///< that rule; null: the nodes that this node knows
+  std::vector<identity> listed_peers = {};                   ///< by the node's configuration
+  std::function<bool(const identity& node)> also_knows = {}; ///< whether it knows a node that nobody has added
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -107,6 +113,8 @@ struct peer_info {
   error trouble;                           ///< why the last attempt to connect failed
   std::vector<protocol_id> protocols = {}; ///< of its advert
   std::uint64_t backlog_bytes = 0;         ///< of its messages that wait for engines of this node
+  bool is_added = false;                   ///< by the operator; an introducer is only `pinned`
+  bool is_known = false;                   ///< it is added, or a member of a private domain of this node
 };
 
 class directory final : private routing_view, private way_view {
@@ -157,6 +165,7 @@ public:
   /// the operator knows `node` by a ticket or by trust, or if both nodes are members of a common domain.
   account account_of(const identity& node) const;
   const domain_members* domain(const identity& id) const override;
+  const std::map<identity, domain_members>& domains() const noexcept { return domains_; }
   const composite_descriptor* group(const identity& id) const override;
 
   /// Whether the overlays of all common domains reach `node` through others, so that none of them needs a link to it.
@@ -202,8 +211,16 @@ public:
 
   /// Advertises an engine by its public part. Connected nodes that may call it get `whole`, which has the same version.
   /// They do not pass that on, because it is not newer than what they have.
-  void add_hidden(signed_engine_advert public_part, signed_engine_advert whole,
-                  std::shared_ptr<const engine_access> access);
+  void add_hidden(signed_engine_advert public_part, signed_engine_advert whole, internal::gate rules);
+
+  /// Looks again at which hidden engines `node` may see, because it may call more of them now.
+  void show_hidden_to(const identity& node);
+
+  /// Adds a test to directory_options::also_knows.
+  void also_know(std::function<bool(const identity&)> test);
+
+  /// Takes back the operator's addresses of a node, unless a domain has it as an introducer.
+  void unpin(const identity& node);
 
   std::vector<bytes> greeting() const; ///< for a new peer: this node's own adverts, and a summary of all
 
@@ -283,7 +300,7 @@ private:
 
   struct hidden_engine {
     std::vector<bytes> adverts; ///< its public part, and the whole one
-    std::shared_ptr<const engine_access> access;
+    internal::gate rules;
     std::set<identity> shown_to = {}; ///< connected nodes
   };
 
@@ -341,6 +358,8 @@ private:
   std::map<identity, domain_members> domains_;
   std::set<identity> local_;                 ///< engines
   std::map<identity, hidden_engine> hidden_; ///< of this node
+  std::set<identity> engines_to_show_;       ///< hidden engines that are new, or whose rules list parties
+  std::set<identity> nodes_to_show_;         ///< connected nodes that may see more hidden engines than they have
   std::map<identity, engine_advert> shown_;  ///< whole adverts of hidden engines that are in the store
   std::set<identity> pinned_;                ///< nodes whose addresses the operator gave
   std::set<identity> with_given_address_;

@@ -6,14 +6,19 @@ namespace hanse::internal::placing {
 
 // --- adverts ---
 
+static bool must_be_hidden(const router_parts& r, const engine_entry& e) {
+  return r.callers.guards(e) || (e.access && e.access->is_hidden());
+}
+
 /// Advertises an engine with a version above `above` and all that are known here. Returns that version.
 static std::uint64_t advertise(router_parts& r, const engine_entry& e, std::uint64_t above) {
   if (const auto* known = r.known.adverts().engine(e.id)) above = std::max(above, known->value.version);
   r.advert_version = next_advert_version(std::max(above, r.advert_version), r.now());
   engine_advert advert{e.id, r.self(), r.advert_version, e.protocols, e.name};
   if (e.is_durable) advert.protocols.push_back(durable_protocol(e.copy.generation));
-  if (e.access && e.access->is_hidden())
-    r.known.add_hidden(sign(public_part_of(advert), *e.key), sign(advert, *e.key), e.access);
+  const bool has_secret = !advert.name.empty() || !advert.protocols.empty(); // one that only calls others has none
+  if (has_secret && must_be_hidden(r, e))
+    r.known.add_hidden(sign(public_part_of(advert), *e.key), sign(advert, *e.key), lasting_gate_of(r, e));
   else
     r.known.add_own(sign(advert, *e.key));
   return advert.version;
@@ -22,7 +27,7 @@ static std::uint64_t advertise(router_parts& r, const engine_entry& e, std::uint
 /// An advert without protocols tells all nodes that an engine has ended.
 static bytes advertise_end(router_parts& r, const engine_entry& e, const error& reason = {}) {
   r.advert_version = rising_number::after(r.advert_version, r.now());
-  auto name = e.access && e.access->is_hidden() ? std::string{} : e.name;
+  auto name = must_be_hidden(r, e) ? std::string{} : e.name;
   if (reason.detail == deletion().detail) name = deleted_engine_name;
   const auto advert = sign(engine_advert{e.id, r.self(), r.advert_version, {}, name}, *e.key);
   r.known.add_own(advert);
@@ -93,7 +98,7 @@ static void note_end(router_parts& r, const engine_entry& entry, const error& re
   if (!exit_reason.empty()) r.departed.add(*entry.key, std::move(last_advert), r.now());
   monitor_message down{.engine = entry.id, .down = reason.code, .why = reason.detail};
   if (exit_reason.size() <= exit_reason_size_max) down.exit_reason = std::move(exit_reason);
-  r.watchers.ended(std::move(down), gate_of(r, entry));
+  r.watchers.ended(std::move(down), lasting_gate_of(r, entry));
 }
 
 expected<engine_entry> remove_engine(router_parts& r, const identity& engine, const error& reason, bytes exit_reason) {

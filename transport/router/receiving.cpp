@@ -8,6 +8,7 @@
 //   to_service
 //   to_node
 //   reject         counts a message that has failed at any step, and tells its sender if that waits
+#include "hanse/protocols/unicast/internal/ordered_session.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
@@ -41,6 +42,7 @@ static bool is_window_barrier(const envelope& e, const reading& call);
 static void take_barrier(router_parts& r, const std::vector<actor_address>& to, const inbound& in, const reading& call);
 static bool strip_header(router_parts& r, inbound& in, const reading& call);
 static void turn_away(router_parts& r, const inbound& in, const error& why, errc result);
+static void turn_stranger_away(router_parts& r, const inbound& in, const reading& call, const verdict& decided);
 
 // --- the host ---
 
@@ -116,7 +118,8 @@ static bool deliver_burst(router_parts& r, inbound& in) {
     return false;
   const auto decided = gate_of(r, *engine).decide_at_node([&] { return visit{.signer = {m.source, in.peer}}; });
   if (!decided || !decided.closed.empty()) return false;
-  if (engine->access && (r.are_domains_loading || has_lineage(m, in.count))) return false;
+  if (engine->access && r.are_domains_loading) return false;
+  if ((engine->access || r.callers.guards(*engine)) && has_lineage(m, in.count)) return false;
   if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   // This comes last, because it remembers the ids.
   if (!r.ids.replays().accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
@@ -284,6 +287,7 @@ static void to_engine(router_parts& r, inbound&& in) {
   if (!engine) return turn_away(r, in, {errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
   // The gate comes first, so that only an admitted caller learns that the engine is busy, or what it speaks.
   const auto decided = check_access(r, *engine, in, call);
+  if (decided.stranger.id) return turn_stranger_away(r, in, call, decided);
   if (!decided) return turn_away(r, in, decided.why, decided.why.code);
   if (is_window_barrier(m, call)) return take_barrier(r, {{target}}, in, call);
   const bool is_for_actors = m.protocol.name == actors_protocol().name;
@@ -312,7 +316,13 @@ static void to_engine(router_parts& r, inbound&& in) {
 /// Returns the engine whose turn it is, among those that serve the domain and admit the caller.
 static expected<identity> choose_member(router_parts& r, const inbound& in, const reading& call) {
   const auto& m = in.message;
-  auto serving = serving_engine(r, m, [&](const engine_entry& e) { return check_access(r, e, in, call); });
+  party stranger;
+  auto serving = serving_engine(r, m, [&](const engine_entry& e) {
+    auto decided = check_access(r, e, in, call);
+    if (decided.stranger.id) stranger = decided.stranger;
+    return decided;
+  });
+  if (!serving && stranger.id) r.scope.observer.refused_stranger(m.destination, stranger);
   if (!serving) return serving;
   if (m.idempotency_key()) // the sender's group table has not seen it if this node serves the domain itself
     return error{errc::constraint, "an idempotency key is for one engine: a domain may choose another one"};
@@ -325,7 +335,13 @@ static expected<identity> choose_member(router_parts& r, const inbound& in, cons
 /// Refuses what an engine's rules forbid, before the node stores anything for it.
 static verdict check_access(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call) {
   const auto& m = in.message;
-  return gate_of(r, engine).decide_at_node([&] {
+  auto rules = gate_of(r, engine);
+  // A peer of the own system proves its secret in a session. So anybody may ask whether this node has sessions.
+  if (r.replaces_middleman() && call && call->header.kind == call_kind::probe &&
+      call->header.handler == asks_for_session && m.protocol.name == actors_protocol().name &&
+      engine.reads_call_headers && !engine.is_durable)
+    rules.default_rule = {};
+  return rules.decide_at_node([&] {
     auto v = visit_of(m, in.peer, call);
     v.are_domains_loading = r.are_domains_loading;
     v.is_awaited = v.what == purpose::send_piece && m.protocol.name == actors_protocol().name &&
@@ -468,6 +484,18 @@ static bool strip_header(router_parts& r, inbound& in, const reading& call) {
 static void turn_away(router_parts& r, const inbound& in, const error& why, errc result) {
   if (in.delivery) streaming::handled(r, *in.delivery, result);
   reject(r, in, why);
+}
+
+/// A durable engine makes a dead letter of a message that is refused with `permission_denied`. It repeats the message,
+/// and holds back the later ones, after `table_full`. Releases up to 0.9 do that too, and log the detail of that code.
+static void turn_stranger_away(router_parts& r, const inbound& in, const reading& call, const verdict& decided) {
+  const auto& m = in.message;
+  r.scope.observer.refused_stranger(m.destination, decided.stranger);
+  const bool is_numbered = call && call->header.position.number != 0 && m.stream;
+  const bool prepares_call = call && (call->header.kind == call_kind::piece || call->header.kind == call_kind::probe);
+  const bool can_wait = is_numbered || ((m.stream || prepares_call) && is_durable(r.known.adverts(), m.source));
+  const auto why = can_wait ? error{errc::table_full, "the message waits, because " + decided.why.detail} : decided.why;
+  turn_away(r, in, why, why.code);
 }
 
 void reject(router_parts& r, const inbound& in, const error& why) {

@@ -90,6 +90,7 @@ std::vector<error> router::restore(const std::vector<record>& records) {
     if (stored.table == advert_table) return r.known.restore(stored);
     if (stored.table == unicast_table) return r.streams.restore(stored.key, stored.value);
     if (stored.table == idempotency_records) return r.idempotent.restore(stored);
+    if (stored.table == known_nodes_table) return r.callers.restore(stored);
     return r.ids.restore(stored, r.scope.now_us);
   };
   std::vector<error> failures;
@@ -272,6 +273,38 @@ route_explanation router::explain(const route_request& request) {
   auto& r = *parts_;
   r.known.consult(request.destination);
   return r.known.explain(request);
+}
+
+// --- who may call an engine without a rule ---
+
+void router::add_peer(const identity& node, bool is_listed) {
+  parts_->callers.add(node, is_listed);
+  parts_->known.show_hidden_to(node);
+}
+
+expected<unit> router::remove_peer(const identity& node, bool is_listed) {
+  auto& r = *parts_;
+  HANSE_CHECK(r.callers.remove(node, is_listed));
+  if (r.callers.is_added(node)) return ok(); // it was both listed and added
+  r.known.unpin(node);
+  release_link(node);
+  return ok();
+}
+
+void router::invite(const identity& engine, const identity& guest) {
+  auto& r = *parts_;
+  const auto host = r.known.host_of(guest);
+  if (const auto* entry = r.engines.find(engine)) r.callers.invite(*entry, host ? host : guest);
+}
+
+expected<unit> router::check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body) {
+  auto& r = *parts_;
+  if (!r.callers.guards(engine)) return ok();
+  internal::visit v{.signer = signer, .are_domains_loading = r.are_domains_loading};
+  if (const auto call = internal::read_call(body)) v.named = call->header.named;
+  const auto decided = internal::gate_of(r, engine).decide_by_default(v);
+  if (decided.stranger.id) r.scope.observer.refused_stranger(engine.id, decided.stranger);
+  return decided ? ok() : expected<unit>{decided.why};
 }
 
 // --- causal order ---
@@ -459,6 +492,7 @@ void router::close_links() {
 
 expected<unit> router::set_domain(domain_members d) {
   parts_->engines.set_heir(d.domain, d.heir);
+  parts_->callers.note_view(d);
   return parts_->known.set_domain(std::move(d));
 }
 
@@ -470,7 +504,11 @@ std::vector<engine_entry> router::engines_with_backlogs() const {
 
 std::vector<peer_info> router::peers_with_backlogs() const {
   auto all = parts_->known.peers();
-  for (auto& p : all) p.backlog_bytes = parts_->backlogs.bytes_of(p.id);
+  for (auto& p : all) {
+    p.backlog_bytes = parts_->backlogs.bytes_of(p.id);
+    p.is_added = parts_->callers.is_added(p.id);
+    p.is_known = parts_->callers.knows(p.id);
+  }
   return all;
 }
 

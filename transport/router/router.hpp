@@ -25,7 +25,9 @@ inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
 inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for busy engines and stalled messages
 inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
-inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
+inline constexpr std::string_view known_nodes_table = "known_nodes"; ///< see internal/known_nodes.hpp
+inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records,
+                                                     known_nodes_table};
 
 /// The last messages of an engine may still wait for an id, a route or a link when it ends. So its key outlives it.
 inline constexpr std::uint32_t last_words_ms = 30'000;
@@ -117,6 +119,14 @@ public:
   monitor_message report_of_end(const identity& engine, const identity& watcher) const;
   /// A handle to an engine of this node was sent. An engine with a lease stays until the handle has arrived.
   void handle_sent(const identity& engine);
+
+  // --- who may call an engine without a rule; see internal/known_nodes.hpp ---
+  void add_peer(const identity& node, bool is_listed);              ///< `is_listed`: in the node's configuration
+  expected<unit> remove_peer(const identity& node, bool is_listed); ///< errors: those of known_nodes::remove
+  /// Lets the node of `guest` call an engine of this node, because `guest` has got a handle to it.
+  void invite(const identity& engine, const identity& guest);
+  /// Applies the default rule to a message that has come in a session, and so passes no other step of the router.
+  expected<unit> check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body);
 
   // --- causal order; see reliable_unicast ---
   void share_pasts(); ///< engines here have direct handles to each other

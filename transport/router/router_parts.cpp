@@ -18,11 +18,11 @@ bool has_come(const engine_table& engines, const lasting_cause& cause) {
 router_parts::router_parts(const key_pair& node_key, directory_options options, pool_config dialling,
                            random_source& source, router_observer& observer, time_us now_us, const capacity& limits)
     : random(source), scope{node_key.identity(), observer, now_us, limits}, key(node_key), started_ms(now_us / 1000),
-      known(scope, std::move(options)), lookup(scope, known, source), copies(scope.self, known.adverts(), source),
-      services(known), watchers(limits.watches), watched(scope.self, known, links, limits.watches),
-      connections(std::move(dialling), source), ids(scope.limits), waiting(scope.limits),
-      flow(known, links, scope.own_receiver(), limits), backlogs(limits), requests(limits.requests),
-      groups(scope, known, requests),
+      known(scope, std::move(options)), callers(scope, known), lookup(scope, known, source),
+      copies(scope.self, known.adverts(), source), services(known), watchers(limits.watches),
+      watched(scope.self, known, links, limits.watches), connections(std::move(dialling), source), ids(scope.limits),
+      waiting(scope.limits), flow(known, links, scope.own_receiver(), limits), backlogs(limits),
+      requests(limits.requests), groups(scope, known, requests),
       streams(source, {.streams_max = limits.streams.size(),
                        .queue_max = limits.stream_messages.size(),
                        .queue_bytes_max = std::min(reliable_queue_bytes_max, limits.sent_stream_bytes.size() / 4),
@@ -91,7 +91,20 @@ bool extends_stop(const router_parts& r, const pending_request& request) {
 }
 
 gate gate_of(const router_parts& r, const engine_entry& engine) {
-  return {r.self(), engine.access, engine.supervisors, engine.is_durable};
+  gate rules{r.self(), engine.access, engine.supervisors, engine.is_durable};
+  if (r.callers.guards(engine))
+    rules.default_rule = [&r, &engine](const party& who) { return r.callers.admits(engine, who); };
+  return rules;
+}
+
+gate lasting_gate_of(const router_parts& r, const engine_entry& engine) {
+  auto rules = gate_of(r, engine);
+  if (!rules.default_rule) return rules;
+  const auto copy = std::make_shared<engine_entry>(); // without the key and the handles
+  copy->id = engine.id;
+  copy->serves = engine.serves;
+  rules.default_rule = [&r, copy](const party& who) { return r.callers.admits(*copy, who); };
+  return rules;
 }
 
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node) {

@@ -124,6 +124,9 @@ public:
   /// A peer has linked that is too old (release.hpp).
   virtual void refused_peer(const identity& /*peer*/, const error& /*why*/) {}
 
+  /// The default rule has refused a message to an engine or a domain, because this node does not know that party.
+  virtual void refused_stranger(const identity& /*destination*/, const internal::party& /*stranger*/) {}
+
   /// A message may overtake one of its causes. `other` is the node or engine that this is about.
   virtual void gave_up_order(internal::order_loss /*why*/, const identity& /*other*/) {}
 };

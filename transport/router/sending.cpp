@@ -292,7 +292,7 @@ static bool expect_outcome(router_parts& r, post& p, const account& charged) {
   request.group = p.group;
   request.member = p.member;
   request.any_at_node = static_cast<bool>(p.next_hop);
-  if (const auto* engine = r.engines.find(e.source); engine && engine->access && is_ask)
+  if (const auto* engine = r.engines.find(e.source); engine && is_ask && (engine->access || r.callers.guards(*engine)))
     request.answered_by = p.next_hop ? p.next_hop : e.destination;
   if (!p.group && !p.reliable && is_ask) request.retry = e; // groups and streams repeat their messages themselves
   r.requests.add(e.id, std::move(request));
@@ -561,6 +561,18 @@ static link_batch& batch_for(router_parts& r, const identity& node, const envelo
   return batch;
 }
 
+/// An engine that calls a node lets that node call back. An answer or an acknowledgement invites nobody.
+static void invite_callee(router_parts& r, const identity& node, const envelope& e) {
+  if (!r.known.options().has_default_rule || (e.kind != message_kind::ask && e.kind != message_kind::tell)) return;
+  const auto* engine = r.engines.find(e.source);
+  if (!engine || !r.callers.guards(*engine) || r.callers.admits(*engine, {node, node})) return;
+  if (e.protocol.name == unicast_protocol().name) return;
+  // The body of a burst has several calls, and no header of its own.
+  const auto call = read_call(e.body.view());
+  if (!call || (call->header.kind == call_kind::call && !is_stored_answer(e, call->header)))
+    r.callers.invite(*engine, node);
+}
+
 /// Puts a message into the form that `node` reads, and counts the copy. Returns the key that signs it, or null if the
 /// message was refused. Without a carrier or a link, the copy will wait in the pool.
 static const key_pair* prepare_to_leave(router_parts& r, const identity& node, envelope& e, bool by_carrier) {
@@ -569,6 +581,7 @@ static const key_pair* prepare_to_leave(router_parts& r, const identity& node, e
     outcomes::refuse(r, e, {errc::engine_down, "the sending engine is not on this node"});
     return nullptr;
   }
+  invite_callee(r, node, e);
   if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(r.known.adverts(), node)) {
     if (const auto removed = remove_call_header(e); !removed) {
       outcomes::refuse(r, e, removed.error());

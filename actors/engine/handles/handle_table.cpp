@@ -435,6 +435,12 @@ expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& 
   return actor_address{id};
 }
 
+void handle_table::invite(const identity& engine, const identity& guest) const {
+  if (!guest || guest == services_->self || engine == services_->self) return;
+  if (const auto core = core_.lock(); core && core->has_default_rule)
+    compat::anon_send(router_, handle_sent_atom_v, engine, guest);
+}
+
 std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_actor_ptr& sender,
                                                             const identity& source) const {
   auto rules = engine_info_of(sender).rules;

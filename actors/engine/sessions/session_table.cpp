@@ -181,6 +181,7 @@ std::vector<post> session_table::take_posts(compat::host_type* host) {
 void session_table::attach(router& of_node) {
   router_ = &of_node;
   routes.attach(of_node);
+  if (has_own_system()) of_node.known().also_know([this](const identity& node) { return is_own(node); });
 }
 
 void session_table::link_changed(const identity& peer) {
@@ -271,7 +272,7 @@ expected<unit> session_table::take_frames(const session_ptr& s, const session_ch
 expected<unit> session_table::take_message(const session_ptr& s, session_frame&& frame, message_row& row,
                                            compat::host_type* host) {
   if (frame.from && !s->has_signed(frame.from)) return error{errc::wrong_signer, "an engine has not signed"};
-  const auto gateway = gateway_for(frame);
+  const auto gateway = gateway_for(*s, frame);
   const auto size = frame.body.size() + mailbox_overhead(frame);
   inbound in{.message = {}, .peer = s->peer};
   auto& m = in.message;
@@ -301,11 +302,14 @@ expected<unit> session_table::take_message(const session_ptr& s, session_frame&&
   return ok();
 }
 
-expected<caf::strong_actor_ptr> session_table::gateway_for(const session_frame& frame) const {
+expected<caf::strong_actor_ptr> session_table::gateway_for(const session& s, const session_frame& frame) const {
   if (!frame.to) return gateway_of_references_.lock();
   const auto* engine = router_->engines().find(frame.to);
   if (!engine || engine->is_durable || !engine->reads_call_headers)
     return error{errc::engine_down, "the engine is not running"};
+  // The peers of an own system may call whatever has no rule, as with CAF's middleman.
+  if (!s.is_own)
+    HANSE_CHECK(router_->check_default_rule(*engine, {frame.from ? frame.from : s.peer, s.peer}, frame.body.view()));
   if (frame.protocol) HANSE_CHECK(negotiate(engine->protocols, *frame.protocol));
   return engine->gateway.as<caf::strong_actor_ptr>();
 }
@@ -373,6 +377,7 @@ expected<unit> session_table::take_hello(session& s, const session_frame& frame)
                  "the node " + to_short_string(s.peer) + " is too old: it runs Hanse 0.8; upgrade it to 0.9 or later"};
   s.route.can_change = true;
   if (own_.accepts(hello.proof, s.peer, self_)) s.is_own = true;
+  if (s.is_own) router_->known().show_hidden_to(s.peer);
   if (caf::node_id process; !caf::parse(hello.process, process) && process != context_.system.node())
     s.take_hello(std::move(process));
   std::unique_lock guard{mutex_};

@@ -81,7 +81,7 @@ private:
   void take_chunk(const identity& peer, const session_ptr& via, const shared_bytes& wire, compat::host_type* host);
   expected<unit> take_frames(const session_ptr& s, const session_chunk& chunk, compat::host_type* host);
   expected<unit> take_message(const session_ptr& s, session_frame&& frame, message_row& row, compat::host_type* host);
-  expected<caf::strong_actor_ptr> gateway_for(const session_frame& frame) const;
+  expected<caf::strong_actor_ptr> gateway_for(const session& s, const session_frame& frame) const;
   expected<unit> take_control(const session_ptr& s, const session_frame& frame, compat::host_type* host);
   expected<unit> take_hello(session& s, const session_frame& frame);
   bool leads_to(session& asker, const identity& destination);

@@ -5,28 +5,6 @@
 namespace hanse::app {
 namespace {
 
-caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) {
-  caller_set set;
-  set.is_anybody = in.flag("anybody");
-  for (const auto& text : in.texts("identities"))
-    if (const auto id = identity::parse(text))
-      set.identities.push_back(*id);
-    else
-      in.problem("identities", "expected the identity of an engine, node or group, found \"" + text + '"');
-  const auto domain = in.text("members_of");
-  set.level_max = static_cast<std::uint8_t>(in.count("level", 0, set.level_max, set.level_max));
-  if (domain.empty()) {
-    if (set.level_max != caller_set{}.level_max) in.problem("level", "a level needs a domain in \"members_of\"");
-  } else if (const auto id = find_domain(domain)) {
-    set.domain = *id;
-  } else {
-    in.problem("members_of", "expected a domain, found \"" + domain + "\": " + id.error().detail);
-  }
-  if (set.is_anybody && (set.domain || !set.identities.empty()))
-    in.problem("anybody", "anybody may call, or only some; not both");
-  return set;
-}
-
 nlohmann::json json_of_callers(const caller_set& set) {
   auto j = nlohmann::json::object();
   if (set.is_anybody) j["anybody"] = true;
@@ -49,6 +27,28 @@ expected<caller_set> stored_caller_set(const nlohmann::json& j) {
 }
 
 } // namespace
+
+caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) {
+  caller_set set;
+  set.is_anybody = in.flag("anybody");
+  for (const auto& text : in.texts("identities"))
+    if (const auto id = identity::parse(text))
+      set.identities.push_back(*id);
+    else
+      in.problem("identities", "expected the identity of an engine, node or group, found \"" + text + '"');
+  const auto domain = in.text("members_of");
+  set.level_max = static_cast<std::uint8_t>(in.count("level", 0, set.level_max, set.level_max));
+  if (domain.empty()) {
+    if (set.level_max != caller_set{}.level_max) in.problem("level", "a level needs a domain in \"members_of\"");
+  } else if (const auto id = find_domain(domain)) {
+    set.domain = *id;
+  } else {
+    in.problem("members_of", "expected a domain, found \"" + domain + "\": " + id.error().detail);
+  }
+  if (set.is_anybody && (set.domain || !set.identities.empty()))
+    in.problem("anybody", "anybody may call, or only some; not both");
+  return set;
+}
 
 access_rules read_access_rules(object_reader& in, const domain_finder& find_domain) {
   access_rules rules;

@@ -11,6 +11,9 @@ using domain_finder = std::function<expected<identity>(const std::string&)>;
 
 access_rules read_access_rules(object_reader& in, const domain_finder& find_domain);
 
+/// Reads the fields of one rule.
+caller_set read_caller_set(object_reader& in, const domain_finder& find_domain);
+
 /// Returns the rules of an engine that had `earlier` and is now started with `given`. A rule stays until another one
 /// takes its place, so only {"anybody": true} opens an engine or a handler.
 access_rules with_earlier_rules(access_rules given, const access_rules& earlier);

@@ -167,6 +167,12 @@ std::vector<std::string> read_tickets(object_reader& in, const std::string& key)
 void read_peers(object_reader& in, node_config& config) {
   config.peers = read_tickets(in, "peers");
   config.permanent_links = read_nodes(in, "permanent_links");
+  in.object("default_callers", [&](object_reader& rule) {
+    config.default_callers = read_caller_set(rule, [](const std::string& domain) -> expected<identity> {
+      if (auto id = identity::parse(domain)) return id;
+      return error{errc::bad_value, "this setting needs its identity, which `hanse domain status` prints"};
+    });
+  });
 }
 
 void read_relay(object_reader& in, relay_settings& relay) {

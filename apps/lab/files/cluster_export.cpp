@@ -106,7 +106,15 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
   if (image.empty() || !std::ranges::all_of(image, [](char c) { return c > ' ' && c < 0x7f && c != '$'; }))
     return error{errc::bad_value, "\"" + image + "\" is not the name of an image, such as example.org/hanse:1"};
   system_random random;
-  auto tickets = json::array();
+  const auto address_of = [for_kubernetes](const std::string& name) {
+    return "tls://" + name + (for_kubernetes ? "-0.hanse" : "") + ":7480";
+  };
+  std::map<std::string, key_pair> keys;
+  std::map<std::string, std::string> tickets;
+  for (const auto& [name, base] : plan.nodes) {
+    const auto& key = keys.emplace(name, key_pair::generate(random)).first->second;
+    tickets[name] = to_ticket(sign(node_advert{key.identity(), 1, {{address_of(name), 1}}, {}, name}, key));
+  }
   auto items = json::array({{{"apiVersion", "v1"},
                              {"kind", "Service"},
                              {"metadata", {{"name", "hanse"}}},
@@ -125,19 +133,20 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
     auto config = base;
     HANSE_CHECK(fill_for_export(config, name));
     HANSE_TRY(const auto settings, parse_node_config(to_line(config), "config.json"));
-    const auto key = key_pair::generate(random);
+    const auto& key = keys.at(name);
     HANSE_CHECK(write_key_file(key_file, key, std::nullopt, random));
     const auto key_text = read_text_file(key_file, key_file_size_max);
     std::error_code ignored;
     std::filesystem::remove(key_file, ignored);
     if (!key_text) return key_text.error();
-    const auto address = "tls://" + name + (for_kubernetes ? "-0.hanse" : "") + ":7480";
+    auto peers = json::array(); // all others, because an engine admits only the nodes that its node knows
+    for (const auto& [other, ticket] : tickets)
+      if (other != name) peers.push_back(ticket);
     config.update({{"key_file", "node.key"},
                    {"control_socket", "data/control.sock"},
                    {"listen", {"tls://0.0.0.0:7480"}},
-                   {"advertise", {address}},
-                   {"peers", tickets}});
-    tickets.push_back(to_ticket(sign(node_advert{key.identity(), 1, {{address, 1}}, {}, name}, key)));
+                   {"advertise", {address_of(name)}},
+                   {"peers", peers}});
     const auto ascii = config.dump(-1, ' ', true); // YAML forbids some characters that JSON allows
     const json variables{{"KEY", *key_text}, {"CONFIG", ascii}, {"HANSE_SOCKET", "/var/lib/hanse/data/control.sock"}};
     items.push_back(stateful_set_of(name, image, variables, storage_for(settings)));

@@ -274,6 +274,10 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     o.memory = nullptr;
     tuning->schemes.clear();
   }
+  if (!has_strangers_) { // a world has no outsiders, so the default rule would admit every caller, and hide nothing
+    tuning->also_knows = [](const identity&) { return true; };
+    if (!o.default_callers) o.default_callers = caller_set::anybody();
+  }
   auto& environment = tuning->environment;
   h.clock_steps_ms = 0;
   environment.boot_time_ms = [&h] { return static_cast<std::int64_t>(h.clock_steps_ms); };

@@ -156,6 +156,10 @@ public:
   /// their own work with hanse::charge.
   void set_costs(const sim::computing_costs& costs) { costs_ = costs; }
 
+  /// Lets the nodes that start from now on know only their peers and the members of their private domains, as real
+  /// nodes do. A node that starts adds the others, and they add it, so call node::forget to make it a stranger.
+  void allow_strangers() { has_strangers_ = true; }
+
   /// Gives the nodes that start from now on limits of a handful of entries, drawn from the seed. Each has room for a
   /// network of `nodes`. If `only` has names, the other nodes keep the usual limits.
   void use_tiny_limits(std::size_t nodes, std::set<std::string> only = {});
@@ -350,6 +354,7 @@ private:
   kept_faults kept_faults_;
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
+  bool has_strangers_ = false;
   std::size_t tiny_network_ = 0; ///< 0: the limits are the usual ones
   std::set<std::string> tiny_nodes_;
   std::vector<hanse::internal::capacity> tiny_limits_; ///< of each life, with their books

@@ -217,8 +217,9 @@ void add_engine_commands(CLI::App& program, command_context& context) {
       ->allow_extra_args(false);
   spawn.add_json("--peers", "peers", json::value_t::object, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
                  "A JSON object with the identities of the engine's peers, by name");
-  spawn.add_json("--callers", "callers", json::value_t::object, "a JSON object with members_of, level or identities",
-                 "Access control: who may call the engine, as a JSON object; by default as before, or else anybody");
+  spawn.add_json(
+      "--callers", "callers", json::value_t::object, "a JSON object with members_of, level or identities",
+      "Access control: who may call the engine, as a JSON object; by default as before, or else known nodes");
   spawn.add_json("--handler-callers", "handler_callers", json::value_t::object, "a JSON object with callers by handler",
                  "The same for single handlers, by their names");
   spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");

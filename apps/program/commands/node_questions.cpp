@@ -47,13 +47,18 @@ const char* link_of(const json& peer) {
   return peer.value("relayed", false) ? "relayed" : "up";
 }
 
+const char* known_of(const json& peer) {
+  if (peer.value("added", false)) return "added";
+  return peer.value("known", false) ? "member" : "-";
+}
+
 void print_peers(command_context& c, const json& answer) {
-  text_table table{
-      {"node", "name", "link", "address", ">RTT", ">clock", ">trust", ">sent", ">received", ">queued", "trouble"}};
+  text_table table{{"node", "name", "link", "known", "address", ">RTT", ">clock", ">trust", ">sent", ">received",
+                    ">queued", "trouble"}};
   for (const auto& p : answer.at("peers"))
-    table.add({short_id(p, "identity"), field(p, "name"), link_of(p), field(p, "address"), micros(p, "rtt_us"),
-               clock_of(p), field(p, "trust"), field(p, "sent"), field(p, "received"), field(p, "queued"),
-               field(p, "trouble")});
+    table.add({short_id(p, "identity"), field(p, "name"), link_of(p), known_of(p), field(p, "address"),
+               micros(p, "rtt_us"), clock_of(p), field(p, "trust"), field(p, "sent"), field(p, "received"),
+               field(p, "queued"), field(p, "trouble")});
   table.print_or(c.out, "no peers; add one with: hanse add TICKET");
 }
 
@@ -340,12 +345,22 @@ void add_question_commands(CLI::App& program, command_context& context) {
       ->type_name("DIR");
   t.add_flag("--otlp", traced.as_otlp, "Print the trace as OpenTelemetry's JSON, for viewers such as Jaeger");
 
-  request_command add(program, context, "add", "Introduce another node by its ticket", "hanse add hticket1…",
-                      "add the node", {{"command", "add"}}, [](command_context& c, const json& answer) {
-                        c.out << (answer.value("fresh", true) ? "added " : "known already: ");
-                        c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
-                      });
+  request_command add(
+      program, context, "add", "Connect to another node by its ticket, and let it call this node's engines",
+      "hanse add hticket1…", "add the node", {{"command", "add"}}, [](command_context& c, const json& answer) {
+        c.out << (answer.value("fresh", true) ? "added " : "known already: ");
+        c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
+      });
   add.add("TICKET", "ticket", "As `hanse node status` prints it: hticket1…")->required();
+
+  request_command forget(program, context, "forget", "Undo `hanse add`, so that a node is a stranger again",
+                         "hanse forget bob", "forget the node", {{"command", "forget"}},
+                         [](command_context& c, const json& answer) {
+                           c.out << "forgot " << field(answer, "identity") << "  " << field(answer, "name") << '\n';
+                           if (answer.value("known", false))
+                             c.out << "It can still call engines here, because it is a member of a private domain.\n";
+                         });
+  forget.add("NODE", "who", "Its name or identity")->required();
 
   add_send(program, context);
 

@@ -57,7 +57,7 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
 void group_by_subject(CLI::App& program) {
   const std::pair<const char*, std::vector<std::string>> subjects[] = {
       {"Everyday commands", {"node", "add", "engines", "send", "new", "engine", "domain", "sim", "top"}},
-      {"Peers and keys", {"id", "verify", "peers", "trust"}},
+      {"Peers and keys", {"id", "verify", "peers", "forget", "trust"}},
       {"Topics and content", {"topic", "pub", "sub", "put", "get", "remove", "block"}},
       {"Watching a network", {"ping", "dashboard", "counters", "why", "trace", "spool"}},
       {"Tests with processes", {"cluster", "inject"}},

@@ -106,6 +106,15 @@ class Node:
         """Name, identity, addresses, ticket and counts."""
         return await self._link.look("status")
 
+    async def add(self, ticket: str) -> str:
+        """Connects to the node with this ticket, lets it call the engines here that have no rule, and returns its identity.
+        Only the node's owner may do that: a program that has started the node, or is connected to its control.sock."""
+        return str((await self._link.look("add", ticket=ticket))["identity"])
+
+    async def forget(self, peer: str) -> None:
+        """Undoes `add` for the node with this name or identity."""
+        await self._link.ask("forget", who=peer)
+
     async def engines(self) -> list[dict[str, Any]]:
         """The node's own engines, then those of other nodes that take calls."""
         return [e for e in await self._link.list_all("engines", "engines") if e["local"] or e["protocols"]]

@@ -21,6 +21,7 @@ from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Id
 
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
+STRANGER = 3  # the standing of an engine on a node that this node does not know
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # a message's longest time to live
 IDEMPOTENCY_KEY_MAX = 2**63 - 1
@@ -286,7 +287,8 @@ class Routes:
         began = self._link.loop.time()
         deadline, may_look_up = began + ADVERT_SECONDS, is_identity(wanted)
         while True:
-            listed = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
+            called = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
+            listed = [e for e in called if wanted == e["identity"] or e.get("standing") != STRANGER]  # anybody can take a name
             best = _best_of(listed, before) if listed else None
             is_late = self._link.loop.time() > deadline
             if best and (best["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
@@ -298,6 +300,9 @@ class Routes:
                 continue
             if is_late and protocol and is_identity(wanted):  # an engine is not listed for those who may not call it
                 return {"identity": wanted}
+            if is_late and called and not listed:
+                raise Error("not_found", f"only a stranger has an engine called {wanted}: {called[0]['identity']}; "
+                                         "add that node with `hanse add`, or name the engine by its identity")
             if is_late:
                 advice = ", or name a protocol" if is_identity(wanted) else ""
                 raise Error("not_found", f"no engine {wanted} is known here; see `hanse engines`{advice}")

@@ -63,6 +63,7 @@ hanse::expected<hanse::unit> send_numbers(hanse::node& node, const std::string& 
 
 hanse::expected<hanse::unit> run(caf::actor_system& system, const config& given) {
   HANSE_TRY(auto options, hanse::caf_module::options(system));
+  if (given.server.empty()) options.default_callers = hanse::caller_set::anybody();
   HANSE_TRY(const auto node, hanse::node::start(system, std::move(options)));
   return given.server.empty() ? serve(*node, given.key_file) : send_numbers(*node, given.server);
 }

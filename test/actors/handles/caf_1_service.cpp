@@ -88,7 +88,8 @@ int caf_main(caf::actor_system& system) {
   const board_actor near = system.spawn(caf::actor_from_state<board_state>);
   const auto expected = visit(system, near);
 
-  const auto server = hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}});
+  const auto server =
+      hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}, .default_callers = hanse::caller_set::anybody()});
   const auto client = hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}});
   if (!server || !client) return 1;
   const auto engine = (*server)->spawn_engine<board_actor, board_state>({});

@@ -83,7 +83,7 @@ int caf_main(caf::actor_system& system, const config& given) {
   if (!options) return 1;
   auto server = hanse::node::start(system, *options);
   auto client = hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}});
-  if (!server || !client) return 1;
+  if (!server || !client || !(*server)->add((*client)->ticket())) return 1;
 #ifdef HANSE_HAS_ANON_MAIL
   if (given.is_caf_1) return read_streams(system, **server, **client);
 #endif

@@ -48,6 +48,7 @@ struct process {
     auto tuning = std::make_shared<node_tuning>();
     if (is_own) tuning->own_peers = {"secret:known to the whole crew"};
     node_options options;
+    if (!is_own) options.default_callers = caller_set::anybody();
     options.key = std::move(key);
     options.listen = {"tls://127.0.0.1:0"};
     options.tuning = std::move(tuning);

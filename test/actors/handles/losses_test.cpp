@@ -258,6 +258,7 @@ TEST_CASE("with hanse::remoting, each life of a node has a node id of its own, w
     server = *node::start(system, {.key = node_key, .listen = {"tls://127.0.0.1:0"}});
     const auto engine = server->spawn_engine<list_actor, list_state>({.key = engine_key}, &got);
     REQUIRE(client->add(server->ticket()));
+    REQUIRE(server->add(client->ticket()));
     auto handle = *client->connect<list_actor>(*server->address_of(engine->id));
     compat::request(self.ptr(), handle, caf::infinite, caf::put_atom_v, x).receive([] {}, [](const caf::error&) {});
     return handle;

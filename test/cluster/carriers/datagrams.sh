@@ -5,7 +5,7 @@
 new_node() { # new_node NODE LISTEN TYPE
   "$hanse" node init "$1" --no-passphrase --name "$1" >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "schemes": ["dtls"], "listen": [%s], "allow_private": true,
-    "engines": [{"name": "%s-%s", "type": "%s"}]}' "$1" "$2" "$1" "$3" "$3" >"$1/config.json"
+    "engines": [{"name": "%s-%s", "type": "%s", "callers": {"anybody": true}}]}' "$1" "$2" "$1" "$3" "$3" >"$1/config.json"
   started "$1"
 }
 new_node a '' echo
@@ -48,7 +48,7 @@ new_linked() { # new_linked NODE TYPE
 }
 new_linked c echo
 new_linked d calculator
-meets c d
+add_each_other c d
 until_says d-calculator on c --json engines
 loose='--unordered --unreliable'
 sum() { on c --json send d-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply "$@"; }

@@ -6,7 +6,7 @@
 new_node() { # new_node NODE TYPE: an engine of that type, a spool, and no other way
   "$hanse" node init "$1" --no-passphrase --name "$1" >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "schemes": ["spool"], "listen": ["spool://%s/spool-%s"],
-    "spool": {"scan_ms": 100}, "engines": [{"name": "%s-%s", "type": "%s"}]}' "$1" "$PWD" "$1" "$1" "$2" "$2" >"$1/config.json"
+    "spool": {"scan_ms": 100}, "engines": [{"name": "%s-%s", "type": "%s", "callers": {"anybody": true}}]}' "$1" "$PWD" "$1" "$1" "$2" "$2" >"$1/config.json"
   started "$1"
 }
 carry() { # carry FROM TO: all bundles, as a courier would who copies slowly and cannot rename

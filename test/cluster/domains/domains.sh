@@ -22,7 +22,7 @@ says 'yes' on b domain members lab
 
 # Members are named by a name that one of them alone has; an engine or a node that is no member can't take it.
 c=$(value "$(cat c/ready)" identity)
-on x engine spawn b --type calculator >/dev/null
+on x engine spawn b --type calculator --callers '{"anybody": true}' >/dev/null
 until_says '"name": "b"' on a --json engines
 on a domain promote lab b --level 5 >/dev/null
 refused not_found on a domain promote lab x --level 5
@@ -38,7 +38,7 @@ on b engine stop sums >/dev/null
 for _ in 1 2 3; do [ "$(sum a lab)" = '[42]' ] || fail "no other member answers"; done
 domain=$(value "$(on a --json domain status lab)" domain)
 until_says lab on x domain find "$domain" # from its identity alone
-on a engine spawn gate --type calculator --serves lab >/dev/null
+on a engine spawn gate --type calculator --serves lab --callers '{"anybody": true}' >/dev/null
 until_says '[42]' sum x "$domain"
 says 'domain' on x why "$domain"
 

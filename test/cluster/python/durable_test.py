@@ -203,7 +203,7 @@ class Durable(NodeTest):
 
     async def test_each_call_counts_once_although_the_node_is_killed(self):
         a, b = await self.start(), await self.start("b")
-        await self.shell("add", (await a.status())["ticket"], at="b")
+        await self.meet(a, b)
         program = await self.connect()
         identity, _ = await self.counter(program, "counter")
         counter = b.remote(identity, "counter/1.0", reliable=True, timeout=120)

@@ -121,6 +121,7 @@ class Engines(NodeTest):
         kept = self.node.remote("worker", "v/1.0", timeout=1)
         for number in range(3):
             async with hanse.start(peers=[ticket]) as there:
+                await self.node.add((await there.status())["ticket"])
                 engine = await there.engine("v/1.0", name="worker")(version(number))
                 while engine.identity not in [e["identity"] for e in await self.node.engines()]:
                     await asyncio.sleep(0.05)

@@ -1,6 +1,7 @@
 """What the tests of the package hanse share: real nodes, the shell, and waiting."""
 
 import asyncio
+import itertools
 import os
 import pathlib
 import subprocess
@@ -10,6 +11,7 @@ import unittest
 import hanse
 
 PROGRAM = os.environ["HANSE_PROGRAM"]
+PUBLIC = {"default_callers": {"anybody": True}}  # the settings of a node that serves strangers
 
 
 def is_sanitized():
@@ -42,6 +44,11 @@ class NodeTest(unittest.IsolatedAsyncioTestCase):
 
     async def start(self, name="a", **settings):
         return await self.enterAsyncContext(hanse.start(name, directory=self.folder / name, **settings))
+
+    async def meet(self, *nodes):
+        """Lets each of these nodes add the others."""
+        for one, other in itertools.permutations(nodes, 2):
+            await one.add((await other.status())["ticket"])
 
     async def connect(self, name="a", **options):
         return await self.enterAsyncContext(hanse.connect(self.folder / name / "data/client.sock", **options))

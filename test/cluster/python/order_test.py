@@ -8,7 +8,7 @@ import socket
 import subprocess
 import unittest
 
-from kit import NodeTest, wait_for
+from kit import PUBLIC, NodeTest, wait_for
 
 
 class Way:
@@ -44,9 +44,9 @@ class OrderTest(NodeTest):
         server = await self.enterAsyncContext(await asyncio.start_server(self.way.serve, "127.0.0.1", 0))
         self.addCleanup(self.way.cut)
         # Nobody can dial Alice, and she reaches the bank only by the way. The bank dials Bob.
-        self.nodes = {"bank": await self.start("bank", listen=[f"tls://127.0.0.1:{self.way.port}"],
+        self.nodes = {"bank": await self.start("bank", listen=[f"tls://127.0.0.1:{self.way.port}"], **PUBLIC,
                                                advertise=[f"tls://127.0.0.1:{server.sockets[0].getsockname()[1]}"]),
-                      "alice": await self.start("alice", listen=[]), "bob": await self.start("bob")}
+                      "alice": await self.start("alice", listen=[], **PUBLIC), "bob": await self.start("bob", **PUBLIC)}
         self.ids, self.engines, self.seen, self.calls = {}, {}, [], []
         self.addCleanup(lambda: [call.cancel() for call in self.calls])
         for name, other in ("bank", "bob"), ("alice", "bob"), ("alice", "bank"):
@@ -176,7 +176,7 @@ class OrderTest(NodeTest):
         await self.begin_durably()
         await self.nodes["bob"].stop()
         await self.shell("engine", "delete", "alice", at="alice")
-        self.nodes["bob"] = await self.start("bob")
+        self.nodes["bob"] = await self.start("bob", **PUBLIC)
         for other in "alice", "bank":  # Bob has another port now, and cannot dial either of them
             await self.shell("add", (await self.nodes["bob"].status())["ticket"], at=other)
         await self.open_durable("bob")
@@ -232,7 +232,7 @@ class OrderTest(NodeTest):
         await self.begin_durably()
         await self.finding("bank", self.ids["alice"])
         await self.nodes["bob"].stop()
-        self.nodes["bob"] = await self.start("bob")
+        self.nodes["bob"] = await self.start("bob", **PUBLIC)
         await self.open_durable("bob")
         await asyncio.sleep(6)  # Bob has repeated his message by then
 

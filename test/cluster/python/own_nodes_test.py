@@ -11,7 +11,7 @@ import sys
 import unittest
 
 import hanse
-from kit import NodeTest, has_ended, wait_for
+from kit import PUBLIC, NodeTest, has_ended, wait_for
 
 
 # [three]
@@ -107,7 +107,7 @@ class OwnNodes(NodeTest):
 
     async def test_an_identity_is_enough_in_a_network_without_a_flood(self):
         ticket = (await (await self.start("hub", limits={"flooded_nodes": 8})).status())["ticket"]
-        leaves = [await self.start(f"leaf{i}", peers=[ticket]) for i in range(12)]
+        leaves = [await self.start(f"leaf{i}", peers=[ticket], **PUBLIC) for i in range(12)]
         host, caller = leaves[-2:]
         while "the network is large" not in str(await caller._link.ask("why", destination=str(hanse.Key().identity))):
             await asyncio.sleep(0.05)

@@ -5,7 +5,7 @@ import json
 import secrets
 import unittest
 
-from kit import NodeTest, wait_for
+from kit import PUBLIC, NodeTest, wait_for
 
 NOBODY = {"identities": []}
 
@@ -85,7 +85,7 @@ class Programs(Ownership):
         self.assertNotEqual((await node.engine("payroll/1.0", name="payroll")(Payroll)).identity, first.identity)
 
     async def test_a_program_has_a_private_address_dialled_only_if_the_node_allows_those(self):
-        host, *_ = await asyncio.gather(self.start("host"), self.start("a"), self.start("strict", allow_private=False))
+        host, *_ = await asyncio.gather(self.start("host", **PUBLIC), self.start("a"), self.start("strict", allow_private=False))
         engine = await host.engine("payroll/1.0")(Payroll)
         strict = await self.connect("strict")
         self.assertEqual(await self.outcome(strict.remote(engine.address).total()), "permission_denied")

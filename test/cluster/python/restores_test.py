@@ -373,7 +373,7 @@ class RestoreTest(NodeTest):
             await self.at(self.bank).book(key, "monday")
         await self.back_up()
         c = await self.start("c")
-        await self.shell("add", (await c.status())["ticket"])
+        await self.meet(self.a, c)
         self.other = await self.open(c, "other")
         for node in "ac":
             await self.spread(node)

@@ -8,7 +8,7 @@ import resource
 import unittest
 
 import hanse
-from kit import NodeTest, has_ended, wait_for
+from kit import PUBLIC, NodeTest, has_ended, wait_for
 
 MIB = 1 << 20
 
@@ -70,7 +70,7 @@ class RoomTest(NodeTest):
             return b, await b.durable_engine("album/1.0", name="album")(Album)
 
         self.start_album = start_album
-        a = await self.start(**settings)
+        a = await self.start(**settings, **PUBLIC)
         ticket = (await a.status())["ticket"]
         b, album = await start_album()
         cameras = [a.remote(await a.durable_engine("camera/1.0", name=name, peers={"album": album.identity})(Camera))
@@ -109,7 +109,7 @@ class RoomTest(NodeTest):
         self.assertIn("an operator has dropped it", await self.shell("engine", "failed", "left"))
 
     async def test_the_postponed_requests_of_a_dropped_node_are_refused_and_those_of_others_stay(self):
-        a = await self.start()
+        a = await self.start(**PUBLIC)
         door = (await a.durable_engine("door/1.0", name="door")(Door)).identity
         await a.remote(door).lock("front", True)
         ticket = (await a.status())["ticket"]
@@ -125,7 +125,7 @@ class RoomTest(NodeTest):
         self.assertIn("holds nothing", await self.shell("node", "holders", "--drop", "nobody", fails=True))
 
     async def test_a_postponed_message_that_fails_stays_in_the_share_of_its_sender(self):
-        a = await self.start()
+        a = await self.start(**PUBLIC)
         door = (await a.durable_engine("door/1.0", name="door")(Door)).identity
         await a.remote(door).lock("front", True)
         b = await self.start("b", peers=[(await a.status())["ticket"]])

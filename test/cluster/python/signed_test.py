@@ -199,7 +199,7 @@ class WithCpp(NodeTest):
         self.assertEqual(agreed.value, [msgpack.packb(["ada"]), "ADA"])
 
     async def test_a_closed_handler_signs_nothing(self):
-        engine = await self.node.engine("directory/1.0", handler_callers={"secret": {}})(Directory)
+        engine = await self.node.engine("directory/1.0", callers={"anybody": True}, handler_callers={"secret": {}})(Directory)
         stranger = await self.start("b")
         directory = stranger.remote(engine.address, "directory/1.0")
         self.assertEqual(Signed(await directory(b"hanse-sign-answer-v1", ["ada"])).signer, engine.identity)

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 from typing import Any
 
-from kit import PROGRAM, NodeTest, has_ended, is_sanitized
+from kit import PUBLIC, PROGRAM, NodeTest, has_ended, is_sanitized
 
 MIB = 1 << 20
 
@@ -16,7 +16,7 @@ MIB = 1 << 20
 class StalledPeersTest(NodeTest):
     @unittest.skipIf(is_sanitized(), "a sanitizer needs more memory than the bound")
     async def test_partners_that_take_no_answers_leave_room_for_another(self) -> None:
-        node = await self.start(limits={"memory_bytes": 64 * MIB, "heartbeat_ms": 30_000})
+        node = await self.start(limits={"memory_bytes": 64 * MIB, "heartbeat_ms": 30_000}, **PUBLIC)
         asked, answered = asyncio.Semaphore(0), asyncio.Event()
 
         class Archive:
@@ -51,7 +51,7 @@ class StalledPeersTest(NodeTest):
     async def test_uploads_through_a_relay_leave_memory_for_the_link_that_carries_them(self) -> None:
         relay = await self.start("relay", relay={"forwards": True, "bytes_per_second": 500_000})  # so that the uploads overlap
         hidden: dict[str, Any] = {"listen": [], "schemes": ["tls", "circuit"], "relay": {"tickets": [(await relay.status())["ticket"]]}}
-        node = await self.start(limits={"memory_bytes": 64 * MIB}, **hidden)
+        node = await self.start(limits={"memory_bytes": 64 * MIB}, **hidden, **PUBLIC)
 
         class Scale:
             async def weigh(self, caller: str, data: bytes) -> int:

@@ -10,7 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import hanse
-from kit import NodeTest, has_ended, is_sanitized
+from kit import PUBLIC, NodeTest, has_ended, is_sanitized
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "apps/examples"))
 try:
@@ -28,7 +28,7 @@ class StrangersTest(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
         node = await self.start(limits={"memory_bytes": "64MiB", "heartbeat_ms": 60_000}, relay={"forwards": True},
-                                engines=[{"name": "echo", "type": "echo"}])
+                                engines=[{"name": "echo", "type": "echo"}], **PUBLIC)
         self.status = await node.status()
         self.friend = self.peer()
         await self.shell("trust", hanse.Identity(self.friend.key.identity), 255)

@@ -22,8 +22,7 @@ class TraceTest(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
         self.nodes = {name: await self.start(name) for name in "abc"}
-        for name, other in "ab", "ac", "bc":
-            await self.shell("add", (await self.nodes[other].status())["ticket"], at=name)
+        await self.meet(*self.nodes.values())
         self.sums = await self.spawn("sums", "calculator", "c")
 
     async def spawn(self, name, kind, at, *options):

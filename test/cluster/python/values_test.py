@@ -144,7 +144,8 @@ class ValuesSurvive(NodeTest):
         self.python, self.cpp = self.node.remote("python", timeout=60), self.node.remote("cpp", timeout=60)
 
     async def second_node(self):
-        there = await self.start("b", peers=[(await self.node.status())["ticket"]])
+        there = await self.start("b")
+        await self.meet(self.node, there)
         async with asyncio.timeout(60):
             while "cpp" not in [e["name"] for e in await there.engines()]:
                 await asyncio.sleep(0.05)

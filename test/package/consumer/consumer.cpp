@@ -55,7 +55,7 @@ int main() {
   auto there = hanse::node::start(system, {.name = "there", .listen = {"mem://there"}, .memory = memory});
   if (!here || !there) return 1;
   auto hosted = (*there)->host<doubler_actor>(running, {.name = "doubler"});
-  if (!hosted || !(*here)->add((*there)->ticket())) return 2;
+  if (!hosted || !(*here)->add((*there)->ticket()) || !(*there)->add((*here)->ticket())) return 2;
   std::int32_t result = 0;
   caf::scoped_actor self{system};
   self->request((*here)->remote<doubler_actor>(hosted->id), std::chrono::seconds{10}, host::double_atom_v, 21)

@@ -87,6 +87,7 @@ hanse::expected<hanse::unit> run(caf::actor_system& system) {
   HANSE_TRY(const auto there, hanse::node::start(system, {.listen = {"mem://there"}, .memory = memory}));
   HANSE_TRY(const auto engine, (there->spawn_engine<mirror_actor, mirror>({})));
   HANSE_CHECK(here->add(there->ticket()));
+  HANSE_CHECK(there->add(here->ticket()));
   // clang-format off
   const basic::fields sent{true, '\xc3', -1, 200, L'w', u8'8', u'6', U'2', -2, 2, -3, 3, -4, 4, -5, 5, 0.5F, 0.25,
                            std::byte{6}, basic::colour::red, "text", {'a', '\xc3'}, {std::byte{7}}, 'm', engine.id, {}};

@@ -6,6 +6,7 @@
 #include "hanse/transport/router/internal/departed_engines.hpp"
 #include "hanse/transport/router/internal/fencing.hpp"
 #include "hanse/transport/router/internal/flow_control.hpp"
+#include "hanse/transport/router/internal/known_nodes.hpp"
 #include "hanse/transport/router/internal/monitors.hpp"
 #include "hanse/transport/router/internal/stop_timer.hpp"
 #include "hanse/transport/router/internal/stored_ids.hpp"
@@ -25,6 +26,7 @@ struct router_parts {
 
   // --- what this node knows ---
   directory known;        ///< adverts, hosts, ways and domains; decides routes
+  known_nodes callers;    ///< who may call an engine without a rule
   identity_lookup lookup; ///< searches for adverts that the directory lacks, and keeps those of others
   fencing copies;         ///< which copy of a node or of a durable engine may run
 
@@ -85,7 +87,9 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
 /// Whether a stop waits for as long as this request moves. A durable engine sends its messages again in its next life.
 bool extends_stop(const router_parts& r, const pending_request& request);
 
+/// The first gate refers to `engine`, and the second one may outlive it.
 gate gate_of(const router_parts& r, const engine_entry& engine);
+gate lasting_gate_of(const router_parts& r, const engine_entry& engine);
 bool admits_node(const router_parts& r, const gate& rules, purpose what, const identity& node);
 path_state path_to(const router_parts& r, const identity& destination); ///< a node, or the node of an engine
 bool needs_session(const router_parts& r, const way& by);               ///< as datagrams do

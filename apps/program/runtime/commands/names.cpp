@@ -117,10 +117,17 @@ expected<identity> resolve_any(const node_parts& n, const std::string& text, std
     if (!node && node.code() != errc::not_found) return node.error();
     if (node) host = *node;
   }
+  std::string of_strangers;
   for (const auto& e : engines) {
     if (slash == text.npos ? e.name != text : e.node != host || e.name != text.substr(slash + 1)) continue;
-    found.push_back({"engine", e.id, standing_of(e, ranks), e.node, e.version, e.protocols.empty()});
+    if (const auto rank = standing_of(e, ranks); rank != standing::stranger || slash != text.npos)
+      found.push_back({"engine", e.id, rank, e.node, e.version, e.protocols.empty()});
+    else if (!e.protocols.empty())
+      of_strangers = to_string(e.id) + " on the node " + to_short_string(e.node);
   }
+  if (found.empty() && !of_strangers.empty())
+    return error{errc::not_found, "only a stranger has an engine called " + text + ": " + of_strangers +
+                                      "; add that node with `hanse add`, or name the engine by its identity"};
   return choose_namesake(found, text, "engine, node, domain or topic", "`hanse engines` and `hanse peers`", preferred);
 }
 
@@ -133,7 +140,7 @@ expected<std::map<identity, standing>> standings_of(const node_parts& n, const s
     const auto has_peer = [&](const domain_report& r) {
       return r.role == domain_role::member && n.node->core()->level_of(r.domain, p.id) != level_none;
     };
-    const auto rank = p.pinned ? standing::added : standing::stranger;
+    const auto rank = p.is_known ? standing::added : standing::stranger;
     ranks.emplace(p.id, std::ranges::any_of(domains, has_peer) ? standing::member : rank);
   }
   return ranks;

@@ -120,6 +120,8 @@ json json_of(const peer_info& p) {
             {"loss", p.measured.loss_ppm ? json(*p.measured.loss_ppm / 1e6) : json(nullptr)},
             {"throughput", or_null(p.measured.bytes_per_second)},
             {"permanent", p.pinned},
+            {"added", p.is_added},
+            {"known", p.is_known},
             {"relayed", p.load.is_relayed},
             {"sent", p.load.bytes_out},
             {"received", p.load.bytes_in},
@@ -190,8 +192,18 @@ control_result add(const node_parts& n, control_request& r) {
   HANSE_CHECK(await_disk(n));
   auto answer = HANSE_MEMBERS(known.value, name, addresses);
   answer["identity"] = known.value.node;
-  answer["fresh"] = std::ranges::find(before, known.value.node, &peer_info::id) == before.end();
+  answer["fresh"] = std::ranges::none_of(before, [&](const auto& p) { return p.id == known.value.node && p.is_added; });
   return answer;
+}
+
+control_result forget(const node_parts& n, control_request& r) {
+  const auto who = r.in.required_text("who");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto id, resolve_node(n, who));
+  HANSE_CHECK(n.node->forget(id));
+  HANSE_TRY(const auto peers, n.node->peers());
+  const bool is_known = std::ranges::any_of(peers, [&id](const peer_info& p) { return p.id == id && p.is_known; });
+  return json{{"identity", id}, {"name", name_of(n, id)}, {"known", is_known}};
 }
 
 control_result trust(const node_parts& n, control_request& r) {
@@ -429,6 +441,7 @@ control_result spool_list(const node_parts& n, const node_config& config, contro
 command_table node_commands(const node_parts& n, const node_config& config, const node_life& life) {
   return {{"status", command_of(status, n, config, life)},
           {"peers", command_of(peers, n)},
+          {"forget", command_of(forget, n)},
           {"engines", command_of(engines, n)},
           {"counters", command_of(counters, n)},
           {"add", command_of(add, n)},

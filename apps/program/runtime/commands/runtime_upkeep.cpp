@@ -468,20 +468,23 @@ void examine_stopped_engines(engine_host& h, json& findings) {
   }
 }
 
-/// Names the engines that anybody may call without having said so, if the node is in a private domain.
+/// Names the engines that anybody may call without having said so, if the node is in a private domain. That takes a
+/// default rule which admits anybody.
 expected<unit> examine_callers(const node_parts& n, json& findings) {
+  if (n.node->core()->has_default_rule) return ok();
   HANSE_TRY(const auto domains, n.domains->summaries());
   const auto is_private = [](const auto& d) { return d.role == domain_role::member && d.auth == auth_mechanism::psk; };
   if (std::ranges::none_of(domains, is_private)) return ok();
   HANSE_TRY(const auto engines, n.node->local_engines());
   std::string open;
   for (const auto& e : engines)
-    if (!e.access && !e.protocols.empty() && !e.is_leased) open += (open.empty() ? "" : ", ") + shown_name(e);
-  findings.push_back(
-      as_hint(finding("callers", open.empty(),
-                      open.empty() ? "each engine says who may call it"
-                                   : "the node is in a private domain, but anybody may call " + open,
-                      "Give each engine \"callers\", such as {\"members_of\": DOMAIN} or {\"anybody\": true}.")));
+    if (!(e.access && e.access->has_callers()) && !e.protocols.empty() && !e.is_leased && e.type != "echo")
+      open += (open.empty() ? "" : ", ") + shown_name(e);
+  findings.push_back(as_hint(
+      finding("callers", open.empty(),
+              open.empty() ? "each engine says who may call it"
+                           : "the node is in a private domain, but anybody may call " + open,
+              "Remove \"default_callers\", and give only the public engines \"callers\": {\"anybody\": true}.")));
   return ok();
 }
 

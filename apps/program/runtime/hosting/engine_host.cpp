@@ -36,6 +36,8 @@ expected<unit> engine_host::run(const engine_record& e, key_pair key) {
   options.serves = e.serves;
   options.peers = e.peers;
   options.callers = e.access.callers;
+  // An echo knows nothing, and lets newcomers test their link.
+  if (!options.callers && e.type == "echo" && node_->core()->has_default_rule) options.callers = caller_set::anybody();
   options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   node_->core()->catalog->keep_rules(e.id, {}); // the record has all rules that still hold

@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/node/config_reloader.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/common/base/text_file.hpp"
 
@@ -21,11 +22,25 @@ std::set<std::string> changed_keys(const std::string& before, const std::string&
   return keys;
 }
 
+expected<unit> change_listed_peers(const node_core& core, const std::vector<std::string>& before,
+                                   const std::vector<std::string>& now) {
+  std::set<identity> gone;
+  for (const auto& ticket : before)
+    if (const auto advert = parse_ticket(ticket)) gone.insert(advert->value.node);
+  for (const auto& ticket : now) {
+    HANSE_TRY(const auto peer, hanse::internal::add_peer(core, ticket, true));
+    gone.erase(peer);
+  }
+  for (const auto& peer : gone) HANSE_CHECK(hanse::internal::ask<unit>(core, core.router, remove_atom_v, peer, true));
+  return ok();
+}
+
 } // namespace
 
 expected<unit> config_reloader::start(const node_config& config) {
   file_ = config.file;
   trust_ = config.trust;
+  peers_ = config.peers;
   HANSE_TRY(text_, read_text_file(file_, json_file_size_max));
   started_text_ = text_;
   return ok();
@@ -42,7 +57,8 @@ control_result config_reloader::reload(node& n) {
   for (const auto& [who, trust] : trust_)
     if (!next.trust.contains(who)) HANSE_CHECK(n.set_trust(who, trust_default));
   for (const auto& [who, trust] : next.trust) HANSE_CHECK(n.set_trust(who, trust));
-  for (const auto& ticket : next.peers) HANSE_CHECK(n.add(ticket));
+  HANSE_CHECK(change_listed_peers(*n.core(), peers_, next.peers));
+  peers_ = next.peers;
   trust_ = next.trust;
   text_ = std::move(text);
   return json{{"applied", applied}, {"needs_restart", restart}};

@@ -25,6 +25,7 @@ private:
   std::mutex mutex_;         ///< for what follows
   std::string text_;         ///< in effect for the others
   decltype(node_options::trust) trust_;
+  std::vector<std::string> peers_; ///< tickets
 };
 
 } // namespace hanse::app

@@ -1,0 +1,129 @@
+// An engine without a rule admits only the nodes that its node knows. test/cluster/python/known_nodes_test.py has the
+// tests with processes.
+#include "actors/calculator.hpp"
+#include "kit/seeds.hpp"
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/hanse.hpp"
+#include "hanse/test/world.hpp"
+
+#include <doctest/doctest.h>
+
+using asker_actor = caf::typed_actor<caf::result<std::int32_t>(caf::actor)>;
+HANSE_PROTOCOL(asker_actor, "asker/1.0")
+
+namespace known_nodes_test {
+
+using namespace hanse;
+
+namespace {
+
+/// Lets the calculator that it is given add two numbers.
+struct asker {
+  explicit asker(asker_actor::pointer self) : self(self) {}
+
+  asker_actor::behavior_type make_behavior() {
+    return {[this](const caf::actor& calculator) {
+      auto promise = self->make_response_promise<std::int32_t>();
+      compat::request(self, calculator, caf::infinite, calc::add_atom_v, 1, 2)
+          .then([promise](std::int32_t sum) mutable { promise.deliver(sum); },
+                [promise](const caf::error& why) mutable { promise.deliver(why); });
+      return promise;
+    }};
+  }
+
+  asker_actor::pointer self;
+};
+
+/// A server with a calculator, and a stranger that has added the server. The server has never added the stranger.
+struct server_and_stranger {
+  explicit server_and_stranger(bool has_sessions = false) {
+    w.allow_strangers();
+    auto tuning = std::make_shared<node_tuning>();
+    tuning->replaces_middleman = has_sessions;
+    for (const auto* name : {"server", "stranger"}) w.start(name, {}, {.tuning = tuning, .lan = name});
+    REQUIRE(w["stranger"].add(w["server"].ticket()));
+    sums = w["server"].spawn_engine<calculator_actor, calculator_engine>({.name = "sums"}).value();
+    w.run_for(2000);
+  }
+
+  static errc code_of(const caf::expected<std::int32_t>& sum) { return sum ? errc::none : to_hanse(sum.error()).code; }
+
+  errc call(const identity& engine, const remote_options& how = {}) {
+    return code_of(w.ask<std::int32_t>(w["stranger"].remote<calculator_actor>(engine, how), calc::add_atom_v, 1, 2));
+  }
+
+  bool is_listed() {
+    w.run_for(2000);
+    return std::ranges::count(w["stranger"].engines().value(), "sums", &engine_info::name) > 0;
+  }
+
+  identity open_asker_at(const std::string& node) {
+    const auto id = w[node].spawn_engine<asker_actor, asker>({.callers = caller_set::anybody()}).value().id;
+    w.run_for(2000);
+    return id;
+  }
+
+  test::world w{test::seed()};
+  hosted<calculator_actor> sums;
+};
+
+} // namespace
+
+TEST_CASE("known nodes: a node may call and see an engine without a rule only while it is added") {
+  for (const bool has_sessions : {false, true}) {
+    CAPTURE(has_sessions);
+    server_and_stranger s{has_sessions};
+    CHECK(s.call(s.sums.id) == errc::permission_denied);
+    CHECK(s.call(s.sums.id, {.reliable = true}) == errc::permission_denied);
+    CHECK_FALSE(s.is_listed());
+    CHECK(s.w["server"].forget(s.w["stranger"].id()).code() == errc::not_found);
+
+    REQUIRE(s.w["server"].add(s.w["stranger"].ticket()));
+    CHECK(s.is_listed());
+    CHECK(s.call(s.sums.id) == errc::none);
+
+    REQUIRE(s.w["server"].forget(s.w["stranger"].id()));
+    CHECK(s.call(s.sums.id) == errc::permission_denied);
+  }
+}
+
+TEST_CASE("known nodes: the one-way messages of a stranger reach no handler, also in a burst") {
+  server_and_stranger s;
+  const auto far = s.w["stranger"].remote<calculator_actor>(s.sums.id);
+  s.w.actors().spawn([far](caf::event_based_actor* self) {
+    for (int i = 0; i < 100; ++i) compat::send(self, far, calc::note_atom_v, std::string{"from a stranger"});
+  });
+  s.w.run_for(5000);
+  CHECK(s.w.ask<calculator_stats>(s.sums.handle, calc::stats_atom_v).value().last.empty());
+}
+
+TEST_CASE("known nodes: a handle that is passed in a call lets the receiver call that engine back, and no other") {
+  for (const bool has_sessions : {false, true}) {
+    CAPTURE(has_sessions);
+    server_and_stranger s{has_sessions};
+    const auto other = s.w["server"].spawn_engine<calculator_actor, calculator_engine>({}).value().id;
+    const auto far = s.w["server"].remote<asker_actor>(s.open_asker_at("stranger"));
+    CHECK(s.code_of(s.w.ask<std::int32_t>(far, caf::actor_cast<caf::actor>(s.sums.handle))) == errc::none);
+    CHECK(s.call(other) == errc::permission_denied);
+  }
+}
+
+TEST_CASE("known nodes: a stranger cannot make an open engine call one that has no rule") {
+  server_and_stranger s;
+  const auto desk = s.w["stranger"].remote<asker_actor>(s.open_asker_at("server"));
+  const auto target = s.w["stranger"].remote<calculator_actor>(s.sums.id);
+  CHECK(s.code_of(s.w.ask<std::int32_t>(desk, caf::actor_cast<caf::actor>(target))) == errc::permission_denied);
+  CHECK(s.w.ask<calculator_stats>(s.sums.handle, calc::stats_atom_v).value().additions == 0);
+}
+
+TEST_CASE("known nodes: the nodes of a world know each other, even if they were never introduced") {
+  test::world w{test::seed()};
+  for (const auto* name : {"one", "other"}) w.start(name, {}, {.lan = name});
+  REQUIRE(w["other"].add(w["one"].ticket()));
+  const auto sums = w["one"].spawn_engine<calculator_actor, calculator_engine>({}).value().id;
+  w.run_for(2000);
+  CHECK(w.ask<std::int32_t>(w["other"].remote<calculator_actor>(sums), calc::add_atom_v, 1, 2) == 3);
+}
+
+} // namespace known_nodes_test

@@ -1,0 +1,181 @@
+"""An engine without a rule admits only the nodes that its node knows. Usage: run.sh HANSE known_nodes_test.py PREVIOUS_HANSE"""
+
+import asyncio
+import json
+import os
+import secrets
+import sys
+import unittest
+
+import hanse
+from kit import PUBLIC, NodeTest, wait_for
+
+PREVIOUS = sys.argv.pop(1)
+
+
+class Ledger:
+    def __init__(self, context):
+        self.context = context
+
+    def book(self, caller, entry):
+        self.context.store["entries"] = [*self.entries(caller), entry]
+
+    def entries(self, caller):
+        return self.context.store.get("entries", [])
+
+    def pay(self, caller, payee, entry):
+        self.context.send(payee, "ledger/1.0", "book", entry)
+
+
+class KnownNodes(NodeTest):
+    async def ticket(self, node):
+        return (await node.status())["ticket"]
+
+    async def ledger(self, node, name="ledger", **options):
+        return (await node.durable_engine("ledger/1.0", name=name, **options)(Ledger)).identity
+
+    async def outcome(self, node, engine):
+        try:
+            return await node.remote(engine, "ledger/1.0", timeout=60).entries()
+        except hanse.Error as e:
+            return e.code
+
+    async def settles(self, read, wanted):
+        async with asyncio.timeout(90):
+            while await read() != wanted:
+                await asyncio.sleep(0.1)
+
+    async def names_at(self, node):
+        return {e["name"] for e in await node.engines() if not e["local"]}
+
+    def log(self, name):
+        return (self.folder / name / "log").read_text()
+
+    def fixed(self, name):
+        """The settings of a node that keeps its address when it restarts."""
+        return {"listen": [f"unix://{self.folder}/{name}.sock"]}
+
+    async def test_a_stranger_is_refused_and_both_ends_learn_what_to_do(self):
+        a, b = await self.start("a"), await self.start("b")
+        ledger = await self.ledger(a)
+        await b.add(await self.ticket(a))
+        refusal = await self.error_of(b.remote(ledger, "ledger/1.0", timeout=60).entries())
+        self.assertEqual(refusal.code, "permission_denied")
+        self.assertIn("hanse add", refusal.detail)
+        await wait_for(lambda: "stranger_refused" in self.log("a"))
+        self.assertRegex(self.log("a"), f"stranger_refused.*{(await b.status())['identity']}.*hanse add")
+        self.assertEqual(await self.names_at(b), {"echo"})
+        self.assertIn("hi", await self.shell("send", "a/echo", "--protocol", "echo/1.0", "--body", '["hi"]', "--expect-reply", at="b"))
+
+    async def test_adding_and_forgetting_outlast_a_restart(self):
+        async def restart():
+            await a.stop()
+            await a
+            await self.ledger(a)
+
+        a, b = await self.start("a", **self.fixed("a")), await self.start("b")
+        ledger = await self.ledger(a)
+        await self.meet(a, b)
+        await restart()
+        self.assertEqual(await self.outcome(b, ledger), [])
+        self.assertRegex(await self.shell("peers"), r" b +\S+ +added ")
+        self.assertIn("forgot", await self.shell("forget", "b"))
+        self.assertEqual(await self.outcome(b, ledger), "permission_denied")
+        await restart()
+        self.assertEqual(await self.outcome(b, ledger), "permission_denied")
+        self.assertEqual((await self.error_of(a.forget("b"))).code, "not_found")
+
+    async def test_a_program_at_the_client_socket_adds_nobody(self):
+        _, b = await self.start("a"), await self.start("b")
+        self.assertEqual((await self.error_of((await self.connect()).add(await self.ticket(b)))).code, "permission_denied")
+
+    async def test_a_configured_peer_is_known_for_as_long_as_it_is_listed(self):
+        b = await self.start("b")
+        a = await self.start("a", peers=[await self.ticket(b)])
+        ledger = await self.ledger(a)
+        await b.add(await self.ticket(a))
+        self.assertEqual(await self.outcome(b, ledger), [])
+        self.assertIn("delete its ticket", await self.shell("forget", "b", fails=True))
+        config = self.folder / "a/python.json"
+        config.write_text(json.dumps(json.loads(config.read_text()) | {"peers": []}))
+        await self.shell("node", "reload")
+        self.assertEqual(await self.outcome(b, ledger), "permission_denied")
+
+    async def test_a_member_of_a_private_domain_is_known_until_it_is_expelled(self):
+        a, b, key = await self.start("a"), await self.start("b"), secrets.token_hex(32)
+        await b.join((await a.create_domain("lab", psk=key)).ticket, key)
+        ledger, payee = await self.ledger(a), await self.ledger(b, "payee", callers={"anybody": True})
+        await self.settles(lambda: self.outcome(b, ledger), [])
+        await self.settles(lambda: self.names_at(b), {"echo", "ledger"})
+        await self.shell("domain", "expel", "lab", "b")
+        await self.settles(lambda: self.outcome(b, ledger), "permission_denied")
+        await b.add(await self.ticket(a))
+        await a.remote(ledger).pay(payee, "farewell")  # a message to a former member does not invite it
+        await self.settles(lambda: self.outcome(b, payee), ["farewell"])
+        self.assertEqual(await self.outcome(b, ledger), "permission_denied")
+
+    async def test_an_open_domain_admits_its_members_only_to_the_engines_that_serve_it(self):
+        a, b = await self.start("a"), await self.start("b")
+        await self.shell("id", "new", "--no-passphrase", "--out", self.folder / "lab.key")
+        await self.shell("domain", "create", "--owner", self.folder / "lab.key", "--name", "lab", "--auth", "none",
+                         "--introducer", await self.ticket(a), "--out", self.folder / "lab.json")
+        await self.shell("domain", "publish", self.folder / "lab.json")
+        await self.shell("domain", "join", self.folder / "lab.json", at="b")
+        serving, private = await self.ledger(b, "serving", serves=["lab"]), await self.ledger(b)
+        await self.settles(lambda: self.outcome(a, serving), [])
+        self.assertEqual(await self.outcome(a, private), "permission_denied")  # although a is the introducer of b
+
+    async def test_a_node_that_an_engine_has_called_may_call_that_engine_back_also_after_a_restart(self):
+        a, b = await self.start("a", **self.fixed("a")), await self.start("b", **PUBLIC, **self.fixed("b"))
+        await b.add(await self.ticket(a))
+        caller, other, service = await self.ledger(a, "caller"), await self.ledger(a), await self.ledger(b)
+        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+        await a.remote(caller).pay(service, "hello")
+        await self.settles(lambda: self.outcome(b, service), ["hello"])
+        self.assertEqual([await self.outcome(b, engine) for engine in (caller, other)], [[], "permission_denied"])
+        await a.stop()
+        await self.ledger(await a, "caller")
+        self.assertEqual(await self.outcome(b, caller), [])
+
+    async def check_that_durable_messages_wait(self, **sender):
+        a, b = await self.start("a"), await self.start("b", **sender)
+        await self.shell("add", await self.ticket(a), at="b")
+        ledger, payer = await self.ledger(a), await self.ledger(b, "payer")
+        entries = [*range(20), "x" * 900_000, *range(20, 30)]
+        for entry in entries:
+            await b.remote(payer).pay(ledger, entry)
+        await wait_for(lambda: "hanse add" in self.log("b") and self.log("a").count("stranger_refused") > 1)
+        self.assertEqual(await self.outcome(a, ledger), [])
+        await a.add(await self.ticket(b))
+        await self.settles(lambda: self.outcome(a, ledger), entries)
+
+    async def test_durable_messages_wait_in_order_until_their_sender_is_added(self):
+        await self.check_that_durable_messages_wait()
+
+    @unittest.skipUnless(os.path.exists(PREVIOUS), "test/released/build_release.sh builds the program that this needs")
+    async def test_durable_messages_of_the_previous_release_wait_too(self):
+        await self.check_that_durable_messages_wait(program=PREVIOUS)
+
+    async def test_a_name_alone_never_means_the_engine_of_a_stranger(self):
+        a, b = await self.start("a"), await self.start("b", **PUBLIC)
+        bank = await self.ledger(b, "bank")
+        await b.add(await self.ticket(a))
+        await self.settles(lambda: self.names_at(a), {"echo", "bank"})
+        call = "--protocol", "ledger/1.0", "--body", '["entries"]', "--expect-reply"
+        self.assertIn("only a stranger has", await self.shell("send", "bank", *call, fails=True))
+        self.assertIn("only a stranger has", (await self.error_of(a.remote("bank").entries())).detail)
+        for name in "b/bank", bank:
+            await self.shell("send", name, *call)
+        await a.add(await self.ticket(b))
+        await self.shell("send", "bank", *call)
+
+    async def test_doctor_names_the_engines_that_a_default_rule_opens_to_anybody(self):
+        for name, settings, is_open in ("a", {}, False), ("b", PUBLIC, True):
+            node = await self.start(name, **settings)
+            await node.create_domain("lab", psk=secrets.token_hex(32))
+            await self.ledger(node)
+            self.assertEqual("anybody may call ledger" in await self.shell("node", "doctor", at=name), is_open)
+
+
+if __name__ == "__main__":
+    unittest.main()
