@@ -49,7 +49,7 @@ const char* link_of(const json& peer) {
 
 const char* known_of(const json& peer) {
   if (peer.value("added", false)) return "added";
-  return peer.value("known", false) ? "member" : "-";
+  return peer.value("known", false) ? "yes" : "-";
 }
 
 void print_peers(command_context& c, const json& answer) {
