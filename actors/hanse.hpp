@@ -5,9 +5,9 @@
 //  HANSE_TRY(auto alice, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
 //  HANSE_TRY(auto bob, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
 //  HANSE_TRY(auto carol, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
-//  HANSE_TRY(auto lab, alice->create_domain("lab", {.psk = key}));
-//  HANSE_TRY(auto bobs_lab, bob->join(lab.ticket(), {.psk = key}));
-//  HANSE_TRY(auto carols_lab, carol->join(lab.ticket(), {.psk = key}));
+//  HANSE_TRY(auto lab, alice->create_domain("lab"));
+//  HANSE_TRY(auto bobs_lab, bob->join(lab.ticket()));
+//  HANSE_TRY(auto carols_lab, carol->join(lab.ticket()));
 //  HANSE_CHECK(bobs_lab.topic<news_actor>("news").subscribe([&](const std::string& line) { heard.set_value(line); }));
 //  HANSE_CHECK(carols_lab.topic<news_actor>("news").publish("hello"));
 //  std::cout << "bob hears: " << heard.get_future().get() << '\n';

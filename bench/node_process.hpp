@@ -54,6 +54,7 @@ struct bench_node {
 inline signed_domain_advert domain_of(const std::string& ticket) {
   const auto owner = key_of(1000);
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = owner.identity();
   c.version = 1;
   c.name = "bench";

@@ -155,7 +155,7 @@ entrance creating(std::string name, create_options options) {
       if (!known) config.introducers = {make_introducer(self)};
       if (has_moved(config, self))
         *std::ranges::find(config.introducers, self.value.node, &introducer::node) = make_introducer(self);
-      if (!known || !options.psk.empty()) config.auth = auth_mechanism::psk;
+      if (!options.psk.empty()) config.auth = auth_mechanism::psk;
       if (options.is_open) config.auth = auth_mechanism::none;
       if (options.remove_silent_s != 0)
         config.stack.membership.parameters[remove_silent_parameter] = std::to_string(options.remove_silent_s);

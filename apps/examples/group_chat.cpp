@@ -1,7 +1,7 @@
 // Group chat over a topic. Each person runs this program, which is a node. Nobody sees an answer before its question.
 // The first person creates a domain, and the others join with its ticket:
 //   group_chat --name alice
-//   group_chat --name bob --ticket hdomain1…
+//   group_chat --name bob --ticket hinvite1…
 // Each line of standard input is a message. At the end of the input (Ctrl-D) the node leaves. Everybody with the ticket
 // may join. For domains with a pre-shared key, see docs/guide/domains.md; for topics with a list of publishers,
 // docs/guide/topics.md.

@@ -1,4 +1,4 @@
-// Three nodes, a domain with a key, a topic and a file. The nodes live in this process and talk over TLS on loopback,
+// Three nodes, a private domain, a topic and a file. The nodes live in this process and talk over TLS on loopback,
 // as three processes would.
 #include <hanse/hanse.hpp>
 
@@ -9,15 +9,15 @@
 using news_actor = caf::typed_actor<caf::result<void>(std::string)>;
 
 /// Ends at the first step that fails, and returns its error.
-hanse::expected<hanse::unit> run(caf::actor_system& system, const std::string& key, const std::filesystem::path& folder,
+hanse::expected<hanse::unit> run(caf::actor_system& system, const std::filesystem::path& folder,
                                  std::promise<std::string>& heard) {
   // [all]
   HANSE_TRY(auto alice, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   HANSE_TRY(auto bob, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   HANSE_TRY(auto carol, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
-  HANSE_TRY(auto lab, alice->create_domain("lab", {.psk = key}));
-  HANSE_TRY(auto bobs_lab, bob->join(lab.ticket(), {.psk = key}));
-  HANSE_TRY(auto carols_lab, carol->join(lab.ticket(), {.psk = key}));
+  HANSE_TRY(auto lab, alice->create_domain("lab"));
+  HANSE_TRY(auto bobs_lab, bob->join(lab.ticket()));
+  HANSE_TRY(auto carols_lab, carol->join(lab.ticket()));
   HANSE_CHECK(bobs_lab.topic<news_actor>("news").subscribe([&](const std::string& line) { heard.set_value(line); }));
   HANSE_CHECK(carols_lab.topic<news_actor>("news").publish("hello"));
   std::cout << "bob hears: " << heard.get_future().get() << '\n';
@@ -36,7 +36,7 @@ int main() {
   std::promise<std::string> heard;
   hanse::system_config<> config;
   caf::actor_system system{config};
-  const auto done = run(system, "a-key-that-only-the-lab-knows", folder, heard);
+  const auto done = run(system, folder, heard);
   if (done)
     std::cout << "carol reads: " << std::ifstream{folder / "copy.txt"}.rdbuf();
   else

@@ -70,7 +70,7 @@ struct domain_config {
   std::string name;          ///< shown to people, never trusted
   protocol_stack stack;
   std::vector<introducer> introducers; ///< of the domain as a whole, each node once; may be empty
-  auth_mechanism auth = auth_mechanism::none;
+  auth_mechanism auth = auth_mechanism::psk;
   hanse::permissions permissions;
   member_level join_level = level_default; ///< of newcomers; they rank below introducers
   bool own_stacks = false;                 ///< whether an instance, named or not, may run other protocols

@@ -153,6 +153,47 @@ TEST_CASE_FIXTURE(small_lab, "one node: joining needs the right key, and creatin
   CHECK(c.get("colour").code() == errc::not_found);
 }
 
+TEST_CASE_FIXTURE(small_lab, "one node: a domain without a chosen key admits only the nodes that have an invitation") {
+  const auto club = must(w["a"].create_domain("club"));
+  const auto advert = must(parse_domain_ticket(club.ticket()));
+  CHECK(w["b"].join(to_ticket(advert)).code() == errc::bad_proof);
+  CHECK(w["b"].join(to_ticket(advert), {.psk = secret}).code() == errc::bad_proof);
+  CHECK(must(w["b"].join(club.ticket())).ticket() == club.ticket());
+  w.crash("a");
+  w.restart("a");
+  CHECK(must(w["a"].domain("club")).ticket() == club.ticket());
+  CHECK(w["c"].join(club.ticket()));
+}
+
+TEST_CASE_FIXTURE(small_lab,
+                  "one node: a key for an open domain is refused at a newcomer, and closes it at its owner") {
+  CHECK(w["a"].create_domain("fair", {.psk = secret, .is_open = true}).code() == errc::bad_value);
+  const auto fair = must(w["a"].create_domain("fair", {.is_open = true}));
+  CHECK(w["b"].join(fair.ticket(), {.psk = secret}).code() == errc::bad_config);
+  CHECK(must(w["a"].create_domain("fair")).ticket() == fair.ticket()); // it stays open
+  CHECK(w["b"].join(fair.ticket()));
+  must(w["a"].create_domain("fair", {.psk = secret}));
+  CHECK(w["c"].join(fair.ticket()).code() == errc::bad_proof);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: an introducer without the key of a domain that was closed admits nobody") {
+  const auto fair = must(w["a"].create_domain("fair", {.is_open = true}));
+  auto closed = must(parse_domain_ticket(fair.ticket())).value;
+  closed.auth = auth_mechanism::psk;
+  ++closed.version;
+  must(must(w["a"].parts()).domains->publish(sign(closed, w["a"].owner_key("fair"))));
+  CHECK_FALSE(w["c"].join(fair.ticket()));
+  CHECK(must(fair.members()).size() == 1);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: a new key ends all invitations, and an old one does not bring its key back") {
+  const auto invitation = must(w["a"].create_domain("club")).ticket();
+  const auto ticket = must(w["a"].create_domain("club", {.psk = secret})).ticket();
+  must(w["a"].join(invitation));
+  CHECK(w["b"].join(invitation).code() == errc::bad_proof);
+  CHECK(w["b"].join(ticket, {.psk = secret}));
+}
+
 TEST_CASE_FIXTURE(small_lab, "one node: engines and handles go on in the successor when the old domain is empty") {
   must(w["b"].spawn_engine<calculator_actor, calculator_engine>({.serves = {a->id()}}));
   const auto next = change_owner();

@@ -70,6 +70,7 @@ struct node_fixture {
   /// The domain "lab" of the owner `key_of(owner)`.
   static hanse::domain_config config_of(std::uint64_t owner, const node_with_parts& introducer) {
     hanse::domain_config c;
+    c.auth = hanse::auth_mechanism::none;
     c.domain = key_of(owner).identity();
     c.version = 1;
     c.name = "lab";

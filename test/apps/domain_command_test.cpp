@@ -181,6 +181,25 @@ TEST_CASE("the next version of a domain keeps its settings, and its number must 
   CHECK(!std::filesystem::exists(dir / "three.json"));
 }
 
+TEST_CASE("a new domain gets a key and an invitation, unless its owner chooses how newcomers prove themselves") {
+  const temporary_directory dir;
+  new_identity(dir, "a.key");
+  const auto made = parsed(create(dir, "a.key", "lab.json"));
+  CHECK(made.at("auth") == "psk");
+  const auto invited = parse_invitation(made.at("ticket").get<std::string>()).value();
+  REQUIRE(invited.keys.size() == 1);
+  CHECK(equal(to_psk_text(load_psk_file(dir / "lab.psk").value()), to_psk_text(invited.keys)));
+  CHECK_FALSE(has(content_of(dir / "lab.json"), std::string{as_text(invited.keys[0].text)}));
+  for (const std::string& what : {std::string{dir / "lab.json"}, to_string(invited)})
+    CHECK(parsed(captured_run{{"domain", "show", what, "--json"}}).at("ticket") == to_ticket(invited.advert));
+
+  dir.write("settings.json", R"({"auth": "none"})");
+  CHECK(parsed(create(dir, "a.key", "open.json", {"--config", dir / "settings.json"})).at("auth") == "none");
+  CHECK(parsed(create(dir, "a.key", "next.json", {"--replaces", dir / "open.json"})).at("auth") == "none");
+  CHECK(parsed(create(dir, "a.key", "own.json", {"--auth", "psk"})).at("auth") == "psk");
+  for (const auto* file : {"open.psk", "next.psk", "own.psk"}) CHECK_FALSE(std::filesystem::exists(dir / file));
+}
+
 TEST_CASE("a new domain cannot take the old form") {
   const temporary_directory dir;
   new_identity(dir, "a.key");

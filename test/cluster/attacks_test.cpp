@@ -89,6 +89,7 @@ struct node_pair : test::node_process {
 
     const auto owner = key_pair::generate(random), topic_key = key_pair::generate(random);
     domain_config c;
+    c.auth = auth_mechanism::none;
     c.domain = domain = owner.identity();
     c.version = 1;
     c.name = "lab";

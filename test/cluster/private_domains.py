@@ -2,7 +2,9 @@
 """A private domain with nodes of the previous release and of this one. Usage: private_domains.py HANSE PREVIOUS_HANSE"""
 import json
 import os
+import shutil
 import sys
+from pathlib import Path
 
 from scenario_kit import HANSE, Case, main, skip
 
@@ -52,6 +54,78 @@ class PrivateDomains(Case):
 
     def test_nodes_of_the_previous_release_join_a_domain_of_today(self):
         self.newcomers_join(introducer=HANSE, newcomer=PREVIOUS)
+
+    def found_by_default(self, *introducers, options=()):
+        """Starts a domain with `domain create` and `publish` as the guide shows them, and returns what the first printed."""
+        tickets = [self.node(name, log={"level": "debug", "file": "log"}).ready["ticket"] for name in introducers]
+        self.call(HANSE, "id", "new", "--no-passphrase", "--out", "lab.key")
+        made = self.call(HANSE, "--json", "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",
+                         *(word for ticket in tickets for word in ("--introducer", ticket)), *options)
+        self.on(introducers[0], "domain", "publish", "lab.json")
+        return json.loads(made)["ticket"]
+
+    def test_a_new_domain_admits_only_the_invited_and_shows_its_key_nowhere(self):
+        invitation = self.found_by_default("gate")
+        self.node("ann")
+        self.assertIn("bad_proof", self.on("ann", "domain", "join", self.status("gate")["ticket"], status=1))
+        self.on("ann", "domain", "join", invitation)
+        self.node("bob", domains=[{"advert": self.on("ann", "domain", "invite", "lab").strip()}])
+        self.until(lambda: self.status("gate")["members"] == 3)
+        shown = [Path(file).read_text() for file in ("lab.json", "gate/log")]
+        for words in (("node", "status"), ("node", "doctor"), ("domain", "status", "lab"), ("domain", "members", "lab")):
+            shown += [self.on(name, "--json", *words, status=None) for name in ("gate", "bob")]
+        self.assertNotRegex("".join(shown), "hinvite1|" + Path("lab.psk").read_text().split()[-1])
+
+    def test_a_key_for_an_open_domain_is_refused(self):
+        self.found_by_default("gate", options=("--auth", "none"))
+        self.call(HANSE, "domain", "psk", "--out", "lab.psk")
+        self.assertIn("open to everybody", self.on("gate", "domain", "publish", "lab.json", "--psk-file", "lab.psk", status=1))
+
+    def test_a_rotated_key_takes_effect_at_each_introducer_that_gets_it(self):
+        old_invitation = self.found_by_default("gate", "door")
+        shutil.copy("lab.psk", "door.psk")
+        self.on("door", "domain", "publish", "lab.json", "--psk-file", "door.psk")
+        rotated = json.loads(self.on("gate", "--json", "domain", "psk", "--rotate", "lab.psk"))
+        door = json.loads(self.on("door", "--json", "node", "status"))["identity"]
+        self.assertEqual([i["identity"] for i in rotated["domains"][0]["needed_by"]], [door])
+        shutil.copy("lab.psk", "door.psk")
+        self.on("gate", "domain", "publish", old_invitation)
+        self.node("ann")
+        self.assertIn("bad_proof", self.on("ann", "domain", "join", old_invitation, status=1))
+        self.on("ann", "domain", "join", self.on("door", "domain", "invite", "lab").strip())
+
+    def test_an_introducer_that_cannot_read_its_key_file_admits_nobody_until_it_can(self):
+        invitation = self.found_by_default("gate")
+        os.chmod("lab.psk", 0o644)
+        self.node("ann")
+        self.assertIn("timed_out", self.on("ann", "domain", "join", invitation, "--timeout", "2000", status=1))
+        self.until(lambda: "psk_file_unreadable" in Path("gate/log").read_text())
+        os.chmod("lab.psk", 0o600)
+        self.until(lambda: self.status("ann")["role"] == "member")
+
+    def keeper_reads_large_event(self, program, publisher):
+        """The topic's only log replica has the old key alone, and the newcomer the new key alone."""
+        self.found_domain(HANSE)
+        shutil.copy("lab.psk", "old.psk")
+        self.node_of(program, "keeper")
+        self.on("keeper", "domain", "join", "lab.json", "--psk-file", "old.psk")
+        self.on("keeper", "topic", "create", "--domain", "lab", "--name", "news")
+        self.on("keeper", "topic", "keep", "news")
+        self.on("gate", "domain", "psk", "--rotate", "lab.psk")
+        shutil.copy("lab.psk", "new.psk")
+        Path("new.psk").write_text(Path("lab.psk").read_text().splitlines()[1])
+        self.node("newcomer")
+        self.on("newcomer", "domain", "join", "lab.json", "--psk-file", "new.psk")
+        self.until(lambda: "news" in self.on(publisher, "topic", "list"))
+        self.on(publisher, "pub", "news", "--stdin", input=json.dumps(["x" * 300_000]) + "\n")
+        said = self.call("timeout", "30", HANSE, "--socket", "keeper/data/control.sock", "sub", "news", "--history", "9", "--count", "1", status=None)
+        self.assertTrue("x" * 300_000 in said, said[:500])
+
+    def test_a_member_without_the_new_key_reads_the_large_events_of_one_without_the_old(self):
+        self.keeper_reads_large_event(HANSE, publisher="newcomer")
+
+    def test_a_member_of_the_previous_release_without_the_new_key_reads_large_events(self):
+        self.keeper_reads_large_event(PREVIOUS, publisher="gate")
 
     def test_large_events_from_before_and_after_a_new_key_survive_an_upgrade(self):
         def restart(gate, program):

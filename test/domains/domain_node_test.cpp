@@ -303,6 +303,7 @@ TEST_CASE("a newer advert reaches every member, and an older one is refused") {
 TEST_CASE("a new advert can replace the introducers while some members are away") {
   domain_world w;
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = id(1);
   c.version = 1;
   c.introducers = {introducer_of(11), introducer_of(12)};

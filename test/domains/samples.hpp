@@ -20,6 +20,7 @@ inline introducer introducer_of(std::uint64_t number) {
 /// A domain of key 1 with the nodes 11, 12 and 13 as introducers.
 inline domain_config sample_config(std::uint64_t version = 1) {
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = id(1);
   c.version = version;
   c.name = "Labör";

@@ -272,7 +272,9 @@ expected<domain_file> parse_domain_file(std::string_view text, const std::filesy
   else
     in.problem("domain", "expected the identity of its owner, hk1… or hg1…: " + to_string(owner.error()));
   in.require("version", "a whole number");
-  set_value_entries(domain.config, false); // what a signed file without "protocols" has always meant
+  // What a signed file without "protocols" and "auth" has always meant:
+  set_value_entries(domain.config, false);
+  domain.config.auth = auth_mechanism::none;
   read_settings(in, domain.config);
   read_groups(in, domain.groups);
   const auto parts = read_signatures(in);

@@ -455,6 +455,7 @@ node& world::operator[](const std::string& name) {
 identity world::domain(const std::string& name, const std::vector<std::string>& members) {
   const auto owner = key("domain " + name);
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = owner.identity();
   c.version = 1;
   c.name = name;

@@ -30,6 +30,7 @@ struct crowd {
   test::world w;
   std::vector<std::string> names;
   domain_config config;
+  config.auth = auth_mechanism::none;
   std::map<std::string, std::shared_ptr<block_table>> contents;
   std::map<std::string, std::unique_ptr<node>> nodes;
   std::string address_of_n3; ///< that it advertises; empty: its real one

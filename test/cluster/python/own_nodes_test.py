@@ -16,10 +16,9 @@ from kit import PUBLIC, NodeTest, has_ended, wait_for
 
 # [three]
 async def main() -> None:
-    key = secrets.token_hex(32)
     async with hanse.start("a") as a, hanse.start("b") as b, hanse.start("c") as c:
-        lab = await a.create_domain("lab", psk=key)
-        at_b, at_c = await b.join(lab.ticket, key), await c.join(lab.ticket, key)
+        lab = await a.create_domain("lab")
+        at_b, at_c = await b.join(lab.ticket), await c.join(lab.ticket)
         news = await (await at_c.topic("news")).subscribe(history=1)
         await (await at_b.topic("news")).publish("file", await at_b.put_file("data.bin"))
         _, capability = (await anext(news)).body
@@ -42,6 +41,15 @@ class Adder:
 
 
 class OwnNodes(NodeTest):
+    async def test_a_domain_is_private_unless_its_owner_asks_for_an_open_one(self):
+        a, b = await self.start("a"), await self.start("b")
+        lab, fair = await a.create_domain("lab"), await a.create_domain("fair", open=True)
+        self.assertEqual((lab.ticket[:8], fair.ticket[:8]), ("hinvite1", "hdomain1"))
+        self.assertEqual((await a.domain("lab")).ticket, lab.ticket)
+        self.assertEqual((await self.error_of(b.join(fair.ticket, secrets.token_hex(32)))).code, "bad_config")
+        self.assertEqual((await b.join(lab.ticket)).ticket, lab.ticket)
+        await b.join(fair.ticket)
+
     async def test_three_nodes_share_a_domain_with_a_key_a_topic_and_a_file(self):
         data = os.urandom(100_000)
         with contextlib.chdir(self.folder):

@@ -13,6 +13,7 @@ namespace {
 
 signed_domain_advert advert_of(std::uint64_t owner, std::uint64_t version = 1, std::string name = "") {
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = id(owner);
   c.version = version;
   c.name = std::move(name);

@@ -161,6 +161,7 @@ expected<std::unique_ptr<membership_protocol>> make_roll(const membership_setup&
 
 domain_config with_roll() {
   domain_config c;
+  c.auth = auth_mechanism::none;
   c.domain = id(1);
   c.version = 1;
   c.name = "roll";

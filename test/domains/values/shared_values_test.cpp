@@ -20,6 +20,7 @@ struct club : domain_world {
     config.silence_ms = UINT32_MAX;
     settings.domain = id(1);
     settings.version = 1;
+    settings.auth = auth_mechanism::none;
     settings.introducers = {introducer_of(11)};
     settings.permissions.level_max.at(static_cast<std::size_t>(domain_action::record)) = 100;
     for (std::uint64_t n = 11; n <= last; ++n) admit(n);

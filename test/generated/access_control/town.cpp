@@ -156,6 +156,7 @@ void town::start_host() {
 void town::found_domain() {
   lab_.domain = id("lab");
   lab_.version = 1;
+  lab_.auth = hanse::auth_mechanism::none;
   lab_.name = "lab";
   lab_.introducers = {make_introducer(host_->own_node().core()->advert)};
   if (!p.may_publish)

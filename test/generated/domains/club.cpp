@@ -29,6 +29,7 @@ club::club(hanse::test::world& world, std::size_t members, bool asks_for_old_for
   introducer->is = standing::member;
   config.domain = owner().identity();
   config.name = "club";
+  config.auth = hanse::auth_mechanism::none; // until make_private
   config.introducers = {hanse::make_introducer(w[introducer->name].core()->advert)};
   config.permissions.level_max.at(static_cast<std::size_t>(hanse::domain_action::record)) = 100;
   if (has_old_form) config.stack.membership.id.major = 1;

@@ -148,7 +148,6 @@ expected<made_domain> make_domain(const create_options& options) {
     HANSE_TRY(const auto settings, json_document::parse(text, options.config));
     has_chosen_auth = has_chosen_auth || settings.root().contains("auth");
   }
-  if (!has_chosen_auth) domain.config.auth = auth_mechanism::psk;
   HANSE_CHECK(apply_flags(options, domain.config));
   if (had_entries && !has_value_entries(domain.config))
     return error{errc::bad_config, "a domain of the form blocklace/2 cannot return to an earlier one"};
