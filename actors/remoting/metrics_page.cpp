@@ -36,7 +36,7 @@ std::string http_response(std::string_view status, std::string_view body) {
 expected<std::unique_ptr<metrics_page>> metrics_page::open(caf::actor_system& system) {
   given_settings given{system};
   std::uint16_t port = 0;
-  std::string host;
+  std::string host = "127.0.0.1"; // CAF listens at all addresses, and so shows its metrics to anybody
   const bool is_wanted = given.take("caf.middleman.prometheus-http.port", port);
   given.take("caf.middleman.prometheus-http.address", host);
   HANSE_CHECK(given.check());

@@ -86,8 +86,9 @@ struct remoting::state {
     auto all = running();
     if (all.empty()) return error{errc::cancelled, "the node has stopped"};
     if (!all.front().spawn_server)
-      return error{errc::bad_config, "only the peers of an own system are reached by host and port. Give all of its "
-                                     "processes the same --hanse.own-peers=secret:TEXT"};
+      return error{errc::bad_config, "only the peers of an own system are reached by host and port. Write a secret "
+                                     "with `(umask 077; openssl rand -hex 32 > FILE)`, and give all of the system's "
+                                     "processes --hanse.own-peers=secret-file:FILE"};
     return std::move(all.front());
   }
 

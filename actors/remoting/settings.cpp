@@ -3,6 +3,9 @@
 
 #include <caf/config_option_adder.hpp>
 
+#include <map>
+#include <mutex>
+
 namespace hanse::internal {
 namespace {
 
@@ -18,13 +21,52 @@ void set_timeout(link_config& link, time_ms silence_ms) {
   link.frame_ms = std::max(link.frame_ms, link.dead_ms);
 }
 
+/// Keeps secrets out of CAF's configuration, which --dump-config prints. The configuration gets a placeholder for each.
+/// CAF gives an option's conversion no state of its own, so there is one table for the process. Thread-safe.
+class hidden_entries {
+public:
+  static hidden_entries& of_process() {
+    static hidden_entries table;
+    return table;
+  }
+
+  /// Hides all but identities and the names of files, because a secret may lack its prefix.
+  std::string hide(std::string entry) {
+    const std::lock_guard guard{mutex_};
+    if (entry.starts_with("secret-file:") || identity::parse(entry) || by_placeholder_.contains(entry)) return entry;
+    const auto placeholder = "<hidden " + std::to_string(by_placeholder_.size() + 1) + '>';
+    by_placeholder_.emplace(placeholder, std::move(entry));
+    return placeholder;
+  }
+
+  std::string reveal(const std::string& entry) {
+    const std::lock_guard guard{mutex_};
+    const auto found = by_placeholder_.find(entry);
+    return found == by_placeholder_.end() ? entry : found->second;
+  }
+
+private:
+  std::mutex mutex_;
+  std::map<std::string, std::string> by_placeholder_;
+};
+
+/// Takes a value of any type, because CAF would print one that it refuses. own_system::parse checks the entries.
+caf::error hide_own_secrets(void*, caf::config_value& given) {
+  auto list = caf::get_as<std::vector<std::string>>(given);
+  const auto* one = caf::get_if<std::string>(&given);
+  auto entries = list ? std::move(*list) : std::vector{one ? *one : to_string(given)};
+  for (auto& entry : entries) entry = hidden_entries::of_process().hide(std::move(entry));
+  return given.assign(entries);
+}
+
 } // namespace
 
 void add_remoting_options(caf::actor_system_config& config) {
   if (config.custom_options().qualified_name_lookup("hanse", "own-peers")) return; // it was loaded before
-  add_unchecked_option<std::vector<std::string>>(
-      config, "own-peers",
-      "the peers of this program's own system: identities of nodes, secret:TEXT or secret-file:PATH");
+  static const caf::config_option::meta_state meta{hide_own_secrets, [](const void*) { return caf::config_value{}; },
+                                                   caf::config_value::mapped_type_name<std::vector<std::string>>()};
+  config.custom_options().add(caf::config_option{
+      "hanse", "own-peers", "the peers of this program's own system: secret-file:PATH, or identities of nodes", &meta});
   const compat::string_view_type ignored{"ignored by hanse::remoting"};
   caf::config_option_adder{config.custom_options(), "caf.middleman"}
       .add<caf::timespan>("connection-timeout", "a connection breaks after so long a silence; 0: after a day")
@@ -38,13 +80,14 @@ void add_remoting_options(caf::actor_system_config& config) {
       .add<std::size_t>("workers", ignored);
   caf::config_option_adder{config.custom_options(), "caf.middleman.prometheus-http"}
       .add<std::uint16_t>("port", "the port at which Prometheus reads /metrics")
-      .add<std::string>("address", "the address of that port; empty: all")
+      .add<std::string>("address", "the address of that port; 127.0.0.1 by default, empty: all")
       .add<bool>("reuse-address", "has no effect, because the port is always reusable");
 }
 
 expected<unit> apply_remoting_settings(const caf::actor_system& system, node_tuning& tuning) {
   given_settings given{system};
-  if (tuning.own_peers.empty()) given.take("hanse.own-peers", tuning.own_peers);
+  if (tuning.own_peers.empty()) given.take_secret("hanse.own-peers", tuning.own_peers);
+  for (auto& entry : tuning.own_peers) entry = hidden_entries::of_process().reveal(entry);
   auto& link = tuning.link;
   if (caf::timespan timeout; given.take("caf.middleman.connection-timeout", timeout)) {
     using namespace std::chrono_literals;

@@ -68,6 +68,13 @@ void set_source(msghdr& message, byte_view local) {
   std::memcpy(CMSG_DATA(c) + offset, local.data(), local.size());
 }
 
+/// Chooses whether the socket tells to which address each datagram was sent.
+bool report_destinations(const socket_fd& socket, int family, bool is_on) {
+  const int value = is_on ? 1 : 0;
+  return family == AF_INET6 ? ::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &value, sizeof value) == 0
+                            : ::setsockopt(socket.get(), IPPROTO_IP, IP_PKTINFO, &value, sizeof value) == 0;
+}
+
 error failure(const std::string& what) {
   const int number = errno;
   const auto code = number == EADDRINUSE ? errc::already_exists
@@ -82,7 +89,8 @@ expected<unit> datagram_sockets::open_others() {
   for (const auto* any : {"0.0.0.0", "::"}) { // a machine without IPv6 has one socket
     const int family = std::strchr(any, ':') ? AF_INET6 : AF_INET;
     const auto same = [family](const socket_entry& s) { return s.family == family; };
-    if (std::none_of(sockets_.begin(), sockets_.end(), same)) (void)listen(any, 0);
+    if (std::any_of(sockets_.begin(), sockets_.end(), same) || !listen(any, 0)) continue;
+    if (!report_destinations(sockets_.back().fd, family, false)) return failure("setsockopt");
   }
   if (sockets_.empty()) return error{errc::io_error, "no UDP socket"};
   return ok();
@@ -96,13 +104,10 @@ expected<std::uint16_t> datagram_sockets::listen(const std::string& host, std::u
     if (s.family == first->ai_family) return error{errc::bad_config, "one dtls:// address of each family"};
   socket_fd fd{::socket(first->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (fd.get() < 0) return failure("socket");
-  const auto turn_on = [&fd, yes = 1](int level, int name) {
-    return ::setsockopt(fd.get(), level, name, &yes, sizeof yes) == 0;
-  };
-  const bool is_set_up = first->ai_family == AF_INET6
-                             ? turn_on(IPPROTO_IPV6, IPV6_V6ONLY) && turn_on(IPPROTO_IPV6, IPV6_RECVPKTINFO)
-                             : turn_on(IPPROTO_IP, IP_PKTINFO);
-  if (!is_set_up) return failure("setsockopt");
+  const int yes = 1;
+  if (first->ai_family == AF_INET6 && ::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &yes, sizeof yes) != 0)
+    return failure("setsockopt");
+  if (!report_destinations(fd, first->ai_family, true)) return failure("setsockopt");
   if (::bind(fd.get(), first->ai_addr, first->ai_addrlen) != 0)
     return failure("dtls://" + host + ":" + std::to_string(port));
   sockets_.push_back({first->ai_family, std::move(fd)});

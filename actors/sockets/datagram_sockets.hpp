@@ -12,7 +12,7 @@ inline constexpr std::size_t datagram_backlog_max = 1'024; ///< datagrams read b
 class datagram_sockets {
 public:
   /// Takes a datagram with the address of its sender and the IP address that it was sent to, in the formats of the
-  /// operating system. Called in the reading thread.
+  /// operating system. `local` is empty at a socket that is only for dialling. Called in the reading thread.
   using taker = std::function<void(bytes from, bytes datagram, bytes local)>;
 
   /// Binds to an address, at most one for each of IPv4 and IPv6. Returns the actual port.

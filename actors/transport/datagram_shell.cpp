@@ -147,6 +147,7 @@ expected<unit> datagram_shell::renew_context() {
 }
 
 void datagram_shell::accept(const bytes& from, const bytes& datagram, const bytes& local) {
+  if (local.empty()) return; // the operator has not asked this node to listen at that socket
   dtls_effects fx;
   (void)renew_context();
   auto session = listener_->receive(from, datagram, now(), fx);

@@ -3,6 +3,7 @@
 
 #include "hanse/domains/config/text_decoder.hpp"
 
+#include <filesystem>
 #include <fstream>
 
 namespace hanse::internal {
@@ -14,6 +15,11 @@ error bad_own_peers(const std::string& what) {
 
 /// Takes the first line, without the mark and the line end that an editor may have added.
 expected<std::string> read_own_secret(const std::string& path) {
+  using std::filesystem::perms;
+  std::error_code ignored; // the read reports a file that is missing
+  const auto status = std::filesystem::status(path, ignored);
+  if (is_regular_file(status) && (status.permissions() & (perms::group_all | perms::others_all)) != perms::none)
+    return bad_own_peers("other users can access the secret in " + path + "; run chmod 600 on that file");
   std::ifstream file{path};
   std::string line;
   if (!std::getline(file, line)) return bad_own_peers("cannot read a secret from the file " + path);
@@ -30,7 +36,7 @@ expected<own_system> own_system::parse(const std::vector<std::string>& entries) 
     const bool is_file = entry.starts_with("secret-file:");
     if (!is_file && !entry.starts_with("secret:")) {
       const auto node = identity::parse(entry); // the error leaves the entry out, because it may be meant as a secret
-      if (!node) return bad_own_peers("expected the identity of a node, secret:TEXT or secret-file:PATH");
+      if (!node) return bad_own_peers("expected secret-file:PATH or the identity of a node");
       parsed.nodes_.insert(*node);
       continue;
     }

@@ -7,6 +7,9 @@
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/link/datagram_link.hpp"
 
+#include <cstring>
+#include <netinet/in.h>
+
 namespace datagrams_test {
 
 using namespace hanse;
@@ -140,6 +143,32 @@ TEST_CASE("a limited number of messages waits for a session, and they fail if th
   const std::string body(datagram_payload_max / 2, 'x'); // the limit counts payloads, and each has room for one
   for (int i = 0; i < 300; ++i) all.push_back(a.n->send(ping_to(silent.n->id(), body)));
   CHECK(f.eventually([&] { return f.drops(*a.n, errc::queue_full) == 300 - 256; }));
+}
+
+TEST_CASE("a node accepts no session at the port from which it dials") {
+  node_fixture f;
+  udp_node dialler{f, {}}, visitor{f, {}};
+  std::atomic<std::uint16_t> port{0};
+  datagram_sockets dialled;
+  udp_node silent{f, {}, {"dtls://127.0.0.1:" + std::to_string(dialled.listen("127.0.0.1", 0).value())}};
+  dialled.read([&port](const bytes& from, const bytes&, const bytes&) {
+    sockaddr_in sender{};
+    std::memcpy(&sender, from.data(), sizeof sender);
+    port = ntohs(sender.sin_port);
+  });
+  REQUIRE(dialler.n->add(silent.n->ticket()));
+  (void)dialler.n->send(ping_to(silent.n->id()));
+  REQUIRE(f.eventually([&] { return port != 0; }));
+
+  auto advert = dialler.n->advert();
+  advert.addresses = {{"dtls://127.0.0.1:" + std::to_string(port), 1}};
+  REQUIRE(visitor.n->add(to_ticket(sign(advert, *dialler.n->core()->key))));
+  const auto received = [&] { return dialler.n->services().counters.bytes_received.value.load(); };
+  auto ping = ping_to(dialler.n->id());
+  ping.message.ttl_ms = 1500;
+  CHECK_FALSE(asked(*visitor.n, std::move(ping)));
+  CHECK(received() > 0);
+  CHECK(visitor.n->services().counters.bytes_received.value == 0);
 }
 
 TEST_CASE("a banned node cannot connect by datagrams") {

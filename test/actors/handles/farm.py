@@ -73,10 +73,28 @@ class Farm(Case):
         boss = self.boss(SECRET)
         for options in [], ["--hanse.own-peers=secret:that of another farm"]:
             self.assertIn("hanse.own-peers", self.ended(self.process("visitor", *options, boss.port))[0])
-        self.assertIn("hanse.own-peers", self.ended(self.process("boss"))[0])
+        self.assertIn("hanse.own-peers=secret-file:", self.ended(self.process("boss"))[0])
+
+    def test_no_output_repeats_the_secret(self):
+        Path("farm.conf").write_text('hanse { own-peers = ["secret:known to the whole farm"] }')
+        Path("mistyped.conf").write_text('hanse { own-peers { secret = "known to the whole farm" } }')
+        for given in SECRET, "--hanse.own-peers=known to the whole farm", "--config-file=farm.conf", "--config-file=mistyped.conf":
+            for options in [given, "--dump-config"], [given, "--port=1"]:
+                process = self.process("visitor", *options)
+                process.stdin.close()
+                process.wait(60)
+                process.reader.join()
+                self.assertTrue(process.lines, options)
+                self.assertNotIn("whole farm", "".join(process.lines), options)
+
+    def test_a_secret_in_a_file_that_others_can_read_is_refused(self):
+        Path("secret.txt").write_text("known to the whole farm")
+        Path("secret.txt").chmod(0o644)
+        self.assertIn("chmod 600", self.ended(self.process("boss", "--hanse.own-peers=secret-file:secret.txt"))[0])
 
     def test_the_secret_may_be_in_a_file_from_windows(self):
         Path("secret.txt").write_bytes(b"\xef\xbb\xbfknown to the whole farm\r\n")
+        Path("secret.txt").chmod(0o600)
         boss = self.boss("--hanse.own-peers=secret-file:secret.txt")
         self.assertIn("same actor", self.ended(self.process("visitor", SECRET, boss.port)))
 
@@ -112,14 +130,15 @@ class Farm(Case):
 
     def test_settings_of_the_middleman_are_followed_or_named(self):
         port = free_port()
-        boss = self.boss(SECRET, "--caf.middleman.workers=2", f"--caf.middleman.prometheus-http.port={port}",
-                         "--caf.middleman.prometheus-http.address=127.0.0.1")
+        boss = self.boss(SECRET, "--caf.middleman.workers=2", f"--caf.middleman.prometheus-http.port={port}")
         self.assertIn("caf.middleman.workers", self.hear(boss, "setting_ignored"))
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with direct.open(f"http://127.0.0.1:{port}/metrics") as page:
             self.assertIn(b"caf_system_running_actors", page.read())
         with self.assertRaises(urllib.error.HTTPError):
             direct.open(f"http://127.0.0.1:{port}/other")
+        with self.assertRaises(ConnectionRefusedError):  # the page is not served at the machine's other addresses
+            socket.create_connection(("127.0.0.2", port)).close()
         self.ended(boss)
 
 

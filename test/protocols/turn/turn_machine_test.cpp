@@ -569,17 +569,90 @@ TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and e
   CHECK(a.count(row_kind::index) == 1);
 }
 
+namespace {
+
+post request_with_key(const rig& from, const rig& to) {
+  auto request = reliable_request(from, to);
+  request.message.set_idempotency_key(7);
+  return request;
+}
+
+/// Restarts an engine with one idempotency key, in the row of 0.6. That names the engine, and has no index.
+void boot_with_key_of_0_6(rig& a, const envelope& request, idempotency_table::outcome end = {message_kind::ask, {}}) {
+  for (const auto kind : {row_kind::idempotency, row_kind::index})
+    std::erase_if(a.disk, [kind](const auto& row) { return row.first.starts_with(row_key(kind)); });
+  a.disk[row_key(row_kind::idempotency, as_text(request.source.wire()), as_text(a.id.wire()), sortable(7))] =
+      encode_idempotency_record({digest_of_request(request), a.now_ms + 60'000, std::move(end)});
+  a.boot();
+}
+
+} // namespace
+
 TEST_CASE("turns: an idempotency key of 0.6 reaches the next engine, where its unanswered request does not run again") {
   rig a{1}, b{2}, caller{3};
-  auto request = reliable_request(caller, b);
-  request.message.set_idempotency_key(7);
-  a.disk[row_key(row_kind::idempotency, as_text(caller.id.wire()), as_text(a.id.wire()), sortable(7))] =
-      encode_idempotency_record({digest_of_request(request.message), a.now_ms + 60'000, {message_kind::ask, {}}});
-  a.boot();
+  const auto request = request_with_key(caller, b);
+  boot_with_key_of_0_6(a, request.message);
   spread(a, b);
   b.receive(request, caller.id);
   CHECK_FALSE(b.next());
   CHECK(decode_fault(b.sent.back().message.body.view())->code == errc::in_doubt);
+}
+
+TEST_CASE("turns: the answer that 0.6 has stored under an idempotency key is repeated by the next engine") {
+  rig a{1}, b{2}, caller{3};
+  const auto request = request_with_key(caller, b);
+  boot_with_key_of_0_6(a, request.message, {message_kind::reply, shared_bytes{to_bytes("paid")}});
+  spread(a, b);
+  b.receive(request, caller.id);
+  CHECK_FALSE(b.next());
+  REQUIRE(b.sent.back().message.kind == message_kind::reply);
+  CHECK(as_text(b.sent.back().message.body.view()) == "paid");
+}
+
+TEST_CASE("turns: a request that 0.6 has postponed runs once, and its repetition does not") {
+  rig a{1}, caller{3};
+  auto request = request_with_key(caller, a);
+  a.receive(request, caller.id);
+  REQUIRE(a.next());
+  a.use_object([](turn_objects& objects) { REQUIRE(objects.postpone()); });
+  REQUIRE(a.end_turn());
+  boot_with_key_of_0_6(a, request.message);
+  REQUIRE(a.machine->begin());
+  a.use_object([](turn_objects&) {}, bytes(1));
+  REQUIRE(a.end_turn());
+  REQUIRE(a.next());
+  a.use_object([](turn_objects&) {});
+  a.machine->send(reply_to(a.id, request.message, shared_bytes{to_bytes("paid")}));
+  REQUIRE(a.end_turn());
+  ++request.message.id;
+  a.receive(request, caller.id);
+  CHECK_FALSE(a.next());
+  CHECK(a.sent.back().message.in_reply_to == request.message.id);
+  CHECK(as_text(a.sent.back().message.body.view()) == "paid");
+}
+
+TEST_CASE("turns: a request that 0.6 has promised does not run again after its object has moved") {
+  rig a{1}, b{2}, caller{3};
+  auto request = request_with_key(caller, a);
+  a.receive(request, caller.id);
+  REQUIRE(a.next());
+  a.use_object([](turn_objects& objects) { REQUIRE(objects.promise()); }, bytes(1));
+  REQUIRE(a.end_turn());
+  boot_with_key_of_0_6(a, request.message);
+  spread(a, b);
+  CHECK(b.count(row_kind::idempotency) == 1);
+  request.message.destination = b.id;
+  ++request.message.id;
+  b.receive(request, caller.id);
+  CHECK_FALSE(b.next());
+}
+
+TEST_CASE("turns: the words of siblings before 0.8 are refused as too old") {
+  const rig a{1}, b{2};
+  for (const int word : {0, 11}) {
+    const auto posts = sibling_posts(a.id, b.id, {static_cast<sibling_message_kind>(word)}, 1, {});
+    CHECK(read_sibling_part(posts.front().message).code() == errc::unsupported_version);
+  }
 }
 
 TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
