@@ -16,8 +16,13 @@ bool has_link(const transport_host& host, const identity& node) {
 
 } // namespace
 
-circuit_forwarder::circuit_forwarder(const node_options& options)
-    : forwards_(options.relay.forwards), relay_(rates_of(options.relay), options.limits.memory_bytes) {}
+circuit_forwarder::circuit_forwarder(const node_options& options, const node_tuning& tuning)
+    : forwards_(options.relay.forwards), serves_strangers_(options.relay.serves_strangers),
+      also_knows_(tuning.also_knows), relay_(rates_of(options.relay), options.limits.memory_bytes) {}
+
+bool circuit_forwarder::serves(const node_services& services, const identity& node) const {
+  return serves_strangers_ || services.account_of(node).established || (also_knows_ && also_knows_(node));
+}
 
 expected<unit> circuit_forwarder::take(transport_host& host, const inbound& in, const circuit_message& m) {
   const bool opens = m.what == circuit_message::kind::open;
@@ -37,6 +42,14 @@ expected<unit> circuit_forwarder::open(transport_host& host, const circuit_direc
   if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
   if (id.to == id.from || id.to == host.core().services->self || id.to.kind() != identity_kind::individual)
     return error{errc::bad_value, "a circuit leads to a third node"};
+  if (const auto& services = *host.core().services; !serves(services, id.from) && !serves(services, id.to)) {
+    const error why{errc::permission_denied,
+                    "the relay knows neither end; run `hanse add` there with the ticket of the "
+                    "node behind it, or set relay.serves_strangers"};
+    services.log(log_level::info, "circuit_refused",
+                 {{"from", to_string(id.from)}, {"to", to_string(id.to)}, {"reason", to_string(why)}});
+    return why;
+  }
   HANSE_CHECK(relay_.open(id, host.core().services->account_of(id.from).established, host.now(), out_));
   if (has_link(host, id.to)) {
     pass_on_open(host, id, ttl_default_ms);

@@ -125,7 +125,7 @@ public:
   }
 
   expected<unit> configure_node(node_options& options, node_tuning& tuning) override {
-    forwarder_.emplace(options);
+    forwarder_.emplace(options, tuning);
     const auto memory = options.limits.memory_bytes;
     places_ = quota<>{fit_into_part(circuits_max, memory, 4 * circuit_window_min), circuits_per_relay_max};
     grants_ = quota<>{fit_into_part(circuit_grants_max, memory, 8)};

@@ -173,7 +173,7 @@ TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: any other exception of a transpo
 
 // The log sink pauses the transport's actor while the node fails. If that frees the circuit, a sanitizer reports it.
 TEST_CASE_FIXTURE(shaky_nodes, "throwing parts: a node may fail while a transport works on a circuit") {
-  const auto relay = nodes.start("tls://127.0.0.1:0", {.relay = {.forwards = true}});
+  const auto relay = nodes.start("tls://127.0.0.1:0", {.relay = {.forwards = true, .serves_strangers = true}});
   node_options behind_nat{.allow_private = true, .schemes = {"tls", "circuit"}};
   behind_nat.relay.tickets = {relay->ticket()};
   const auto b = nodes.start("", behind_nat);

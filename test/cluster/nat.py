@@ -181,7 +181,10 @@ class Nat(Case):
         self.assertIn("because a NAT", self.at("alice", "hanse node doctor"))
 
     def test_strangers_need_only_a_ticket_or_an_address(self):
-        self.run_new_node("server", "--relay-at relay.example.org")
+        self.enter("server", "hanse node init --name server --no-passphrase --relay-at relay.example.org")
+        file = Path("server/.config/hanse/config.json")
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"relay": {"forwards": True, "serves_strangers": True}}))
+        self.enter("server", "hanse node run &")
         self.home("bob", 2, "random")
         self.public("shop", 3)
         self.run_new_node("shop", "--public 192.88.99.3")

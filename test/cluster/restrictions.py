@@ -139,7 +139,7 @@ class Service(Restricted):
     def test_every_feature_that_needs_the_system_works_under_the_unit(self) -> None:
         settings = settings_of_unit()
         listen = ["tls://127.0.0.1:0", "dtls://127.0.0.1:0", f"unix://{HOME}/peers.sock", f"spool://{HOME}/spool"]
-        service = self.start_service(settings, lan="auto", listen=listen, metrics={"port": 9464}, relay={"forwards": True},
+        service = self.start_service(settings, lan="auto", listen=listen, metrics={"port": 9464}, relay={"forwards": True, "serves_strangers": True},
                                      log={"level": "info", "file": f"{HOME}/log"}, limits={"memory_bytes": "1000MiB"},
                                      schemes=["tls", "unix", "dtls", "spool", "circuit", "punch"], spool={"scan_ms": 100})
         self.node("neighbour", lan="auto")

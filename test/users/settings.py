@@ -93,6 +93,7 @@ class Settings(Lab):
             ok(*at(logging, "domain", "join", self.shared("lab.json")))
         self.assertEqual(Path("quiet.log").read_text(), "")
         self.assertIn("domain_role", Path("loud.log").read_text())
+        self.assertEqual(Path("loud.log").stat().st_mode & 0o777, 0o600)
 
     @shows("metrics.port", "metrics.address", "testing", "operators", "trust", "peers", "clock_ahead_s", "$schema")
     def test_what_others_see_and_may_do(self):
@@ -265,13 +266,16 @@ class Settings(Lab):
         relay = self.start("relay", relay={"forwards": True})
         behind_it = {"listen": [], "peers": [relay.ready["ticket"]], "relay": {"through": [relay.ready["identity"]]},
                      "schemes": ["tls", "circuit"]}
-        caller, echo = self.start("caller", **behind_it), engine_of(self.start("hidden", **behind_it), "echo")
+        caller, hidden = self.start("caller", **behind_it), self.start("hidden", **behind_it)
+        echo = engine_of(hidden, "echo")
+        until(lambda: b"the relay knows neither end" in run(*call(caller, echo, "echo/1.0", "hi"), "--timeout", "500").stderr)
+        ok(*at(relay, "add", hidden.ready["ticket"]))
         until(lambda: run(*call(caller, echo, "echo/1.0", "hi")).returncode == 0)
 
-    @shows("relay.tickets", "relay.bytes_per_second", "relay.bytes_per_second_in_all")
+    @shows("relay.serves_strangers", "relay.tickets", "relay.bytes_per_second", "relay.bytes_per_second_in_all")
     def test_circuits(self):
         for limit in ("bytes_per_second", "bytes_per_second_in_all"):
-            relay = self.start(limit, relay={"forwards": True, limit: "64KiB"})
+            relay = self.start(limit, relay={"forwards": True, "serves_strangers": True, limit: "64KiB"})
             behind_it = {"listen": [], "relay": {"tickets": [relay.ready["ticket"]]}, "schemes": ["tls", "circuit"]}
             caller, echo = self.start(limit + "1", **behind_it), engine_of(self.start(limit + "2", **behind_it), "echo")
             until(lambda caller=caller, echo=echo: run(*call(caller, echo, "echo/1.0", "hi")).returncode == 0)

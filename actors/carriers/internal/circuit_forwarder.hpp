@@ -16,7 +16,7 @@ inline bool is_refusal_of_open(const error& why) {
 
 class circuit_forwarder {
 public:
-  explicit circuit_forwarder(const node_options& options);
+  circuit_forwarder(const node_options& options, const node_tuning& tuning);
 
   /// Takes a message that an end has sent to this node as its relay. Errors: `permission_denied`, `bad_value`, and
   /// those of circuit_relay.
@@ -24,13 +24,15 @@ public:
   void link_lost(transport_host& host, const identity& node);
 
 private:
+  bool serves(const node_services& services, const identity& node) const;
   expected<unit> open(transport_host& host, const circuit_direction& id);
   void dial(transport_host& host, const circuit_direction& id, const std::vector<weighted_address>& addresses);
   void pass_on_open(transport_host& host, const circuit_direction& id, std::uint32_t ttl_ms);
   void end(transport_host& host, const circuit_direction& id, const error& why);
   void flush(transport_host& host);
 
-  const bool forwards_;
+  const bool forwards_, serves_strangers_;
+  const std::function<bool(const identity&)> also_knows_; ///< see node_tuning
   circuit_relay relay_;
   circuit_relay::messages out_;
   rate_limiter dials_{{32, 512, 60'000}}; ///< of nodes without a link, by the opener of the circuit

@@ -178,6 +178,7 @@ void read_peers(object_reader& in, node_config& config) {
 void read_relay(object_reader& in, relay_settings& relay) {
   in.object("relay", [&](object_reader& r) {
     relay.forwards = r.flag("forwards");
+    relay.serves_strangers = r.flag("serves_strangers");
     relay.bytes_per_second = r.number("bytes_per_second", relay_rate_min, relay_rate_max, relay.bytes_per_second);
     relay.bytes_per_second_in_all =
         r.number("bytes_per_second_in_all", relay_rate_min, relay_rate_max, relay.bytes_per_second_in_all);

@@ -102,6 +102,29 @@ TEST_CASE_FIXTURE(internet, "two nodes behind NATs call each other with nothing 
   CHECK(at("alice").why(w.key("bob").identity())->candidates.at(0).reason.find("NAT") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(internet, "a relay forwards only if it knows one end, unless it serves strangers") {
+  w.allow_strangers();
+  const auto is_linked = [this](const std::string& from, const std::string& to) {
+    REQUIRE(at(from).add(nodes[to]->ticket()));
+    w.run_for(10'000);
+    return peer(from, to).connected;
+  };
+  SUBCASE("by default") {
+    start_team();
+    start_laptop("carol", {"relay"});
+    CHECK_FALSE(is_linked("alice", "bob"));
+    CHECK(last_failure["alice"].find("the relay knows neither end") != std::string::npos);
+    REQUIRE(at("relay").add(nodes["carol"]->ticket()));
+    CHECK(is_linked("alice", "carol"));
+    CHECK(is_linked("carol", "bob"));
+    CHECK_FALSE(is_linked("alice", "bob"));
+  }
+  SUBCASE("a public relay") {
+    start_team({.forwards = true, .serves_strangers = true});
+    CHECK(is_linked("alice", "bob"));
+  }
+}
+
 TEST_CASE_FIXTURE(internet, "a stranger reaches a node behind a NAT by its ticket, or by an engine's address") {
   start_team();
   start("shop");

@@ -49,7 +49,7 @@ class StalledPeersTest(NodeTest):
 
     @unittest.skipIf(is_sanitized(), "a sanitizer needs more memory than the bound")
     async def test_uploads_through_a_relay_leave_memory_for_the_link_that_carries_them(self) -> None:
-        relay = await self.start("relay", relay={"forwards": True, "bytes_per_second": 500_000})  # so that the uploads overlap
+        relay = await self.start("relay", relay={"forwards": True, "serves_strangers": True, "bytes_per_second": 500_000})  # so that the uploads overlap
         hidden: dict[str, Any] = {"listen": [], "schemes": ["tls", "circuit"], "relay": {"tickets": [(await relay.status())["ticket"]]}}
         node = await self.start(limits={"memory_bytes": 64 * MIB}, **hidden, **PUBLIC)
 

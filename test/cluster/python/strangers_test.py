@@ -27,7 +27,7 @@ UPLOAD = "x" * 900_000
 class StrangersTest(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
-        node = await self.start(limits={"memory_bytes": "64MiB", "heartbeat_ms": 60_000}, relay={"forwards": True},
+        node = await self.start(limits={"memory_bytes": "64MiB", "heartbeat_ms": 60_000}, relay={"forwards": True, "serves_strangers": True},
                                 engines=[{"name": "echo", "type": "echo"}], **PUBLIC)
         self.status = await node.status()
         self.friend = self.peer()
