@@ -14,7 +14,9 @@ set_tests_properties(generated_access_control generated_access_control_harmless 
 # With real processes, python3-msgpack and python3-cryptography; skipped elsewhere.
 add_test(NAME generated_access_control_processes COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
   ../../generated/access_control/programs_test.py)
-set_tests_properties(generated_access_control_processes PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
+add_test(NAME generated_access_control_defaults COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../generated/access_control/defaults_test.py)
+set_tests_properties(generated_access_control_processes generated_access_control_defaults PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
 
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")

@@ -74,7 +74,8 @@ verdict check_plan(const plan& p) {
 
 std::vector<std::string> missing_evidence(const std::map<std::string, std::uint64_t>& evidence, bool is_harmless) {
   std::vector<std::string> needed{"the outsider gets an answer", "a closed handler runs for an honest caller",
-                                  "an honest subscriber gets an event", "reliable calls cross a restart"};
+                                  "an honest subscriber gets an event", "reliable calls cross a restart",
+                                  "an engine without callers is closed to the outsider"};
   if (!is_harmless) {
     needed.insert(needed.end(), {"the outsider gets an error", "the outsider gets a reference",
                                  "the outsider publishes", "the outsider hears of an engine's end",

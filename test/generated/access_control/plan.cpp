@@ -24,6 +24,17 @@ plan::plan(std::uint64_t from_seed) : seed(from_seed) {
   for (auto& e : engines) e.subscribes = one_in(random, 4);
   engines.at(random.below(engines.size())).serves_domain = true;
   for (std::size_t i = 0; i < action_count; ++i) actions.insert(i);
+  has_defaults = one_in(random, 2);
+  is_private = has_defaults && one_in(random, 2);
+  for (auto& e : engines)
+    if (has_defaults && e.has_rules && e.callers == rule::anybody && !one_in(random, 4)) e.callers = rule::none;
+}
+
+/// An engine without a rule is open to the members of a private domain and of a domain that it serves. It also gets the
+/// events of all publishers.
+bool plan::is_closed(const engine_plan& e) const {
+  if (e.callers != rule::none) return !admits(e.callers);
+  return !(is_member && (is_private || e.serves_domain)) && !(may_publish && e.subscribes);
 }
 
 bool plan::is_closed(const engine_plan& e, const std::string& handler) const {
@@ -32,11 +43,13 @@ bool plan::is_closed(const engine_plan& e, const std::string& handler) const {
 
 std::string plan::in_words() const {
   std::string text = !is_member ? "a stranger" : may_publish ? "a member that may publish" : "a member without rights";
-  text = "  the outsider is " + text + (restarts ? "; the host restarts" : "") +
+  text = "  the outsider is " + text + (has_defaults ? ", whom no node has added" : "") +
+         (is_private ? "; the domain is private" : "") + (restarts ? "; the host restarts" : "") +
          (respawns ? "; the operator spawns \"managed\" twice\n" : "\n");
   for (const auto& e : engines) {
     text += "  " + e.name + " at the " + e.node + (e.is_durable ? ", durable" : "") +
-            (e.subscribes ? ", subscribed" : "") + (e.has_supervisors ? ", supervised" : "") + "; closed:";
+            (e.callers == rule::none ? ", without callers" : "") + (e.subscribes ? ", subscribed" : "") +
+            (e.has_supervisors ? ", supervised" : "") + "; closed:";
     for (const auto* handler : handler_names)
       if (!is_closed(e) && is_closed(e, handler)) text += std::string{" "} + handler;
     text += is_closed(e) ? " all\n" : e.has_rules ? " quit\n" : " nothing\n";

@@ -19,8 +19,9 @@ inline constexpr std::array handler_names{"uint64_t", "note", "reply", "bounce",
 inline constexpr std::uint64_t first_action = 1000;
 inline constexpr std::size_t action_count = 100;
 
-/// The callers of an engine or handler. Each rule admits the host and its friend.
-enum class rule { anybody, members, high_members, listed };
+/// The callers of an engine or handler. Each rule admits the host and its friend. An engine with `none` sets no
+/// `callers`, so its node's default rule holds.
+enum class rule { anybody, members, high_members, listed, none };
 
 struct engine_plan {
   std::string name, node;
@@ -34,7 +35,7 @@ struct plan {
   explicit plan(std::uint64_t from_seed);
 
   bool admits(rule r) const { return r == rule::anybody || (r == rule::members && is_member); } ///< the outsider
-  bool is_closed(const engine_plan& e) const { return !admits(e.callers); }
+  bool is_closed(const engine_plan& e) const;
   bool is_closed(const engine_plan& e, const std::string& handler) const;
   std::string in_words() const;
 
@@ -44,9 +45,12 @@ struct plan {
   /// The outsider passes handles of its own actors. An engine that has called it may converse for it without a limit.
   bool lures;
   bool restarts, respawns; ///< the host restarts; the operator spawns a closed engine again, without its rules
+  /// The host and its friend have the default rule of real nodes, and have not added the outsider.
+  bool has_defaults;
+  bool is_private;                      ///< the domain has a pre-shared key
   bool has_tiny_limits = seed % 2 == 1; ///< at the host and its friend
   bool is_harmless = false;             ///< the outsider only makes plain calls of handlers that are open to it
-  std::vector<engine_plan> engines;     ///< the first two are the hubs of the host and its friend, which have no rules
+  std::vector<engine_plan> engines;     ///< the first two are the hubs of the host and its friend, which admit anybody
   std::set<std::size_t> actions;        ///< the outsider performs these; each is drawn from the seed and its number
 };
 

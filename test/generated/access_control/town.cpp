@@ -116,8 +116,9 @@ bool town::note_run(const engine_plan& e, const std::string& handler, mark m) {
 
 // --- nodes and engines ---
 
-/// The world adds all nodes by their tickets, which would make a stranger an established node.
+/// The world adds all nodes by their tickets, which would make a stranger a known and established node.
 void town::mark_stranger(node& n) {
+  if (p.has_defaults && n.id() == id("node friend")) must(n.forget(id("node outsider")), "a node forgets the outsider");
   if (!p.is_member) must(n.set_trust(id("node outsider"), trust_default - 1), "a node trusts the stranger less");
 }
 
@@ -138,7 +139,7 @@ void town::start_host() {
     o.parts = std::move(parts);
     o.on_start = [this, next = o.on_start](node& n) {
       for (const auto& other : w.node_names()) {
-        must(n.add(w[other].ticket()), "the host adds a node");
+        if (!p.has_defaults || other != "outsider") must(n.add(w[other].ticket()), "the host adds a node");
         must(w[other].add(n.ticket()), "a node adds the host");
       }
       mark_stranger(n);
@@ -164,8 +165,13 @@ void town::found_domain() {
   const auto host = must(host_->own_node().parts(), "the host has its parts");
   std::vector<node_domains*> members{host.domains, w["friend"].parts()->domains};
   if (p.is_member) members.push_back(w["outsider"].parts()->domains);
+  psk_list keys;
+  if (p.is_private) {
+    lab_.auth = auth_mechanism::psk;
+    keys = must(parse_psk_text(as_byte_view("correct-horse-battery-staple")), "the domain has a key");
+  }
   const auto advert = sign(lab_, w.key("lab"));
-  for (auto* member : members) must(member->enter({advert, {}, "", ""}), "a node enters the domain");
+  for (auto* member : members) must(member->enter({advert, keys, "", ""}), "a node enters the domain");
   for (auto* member : members) must(member->await_members(lab_.domain, members.size()), "the members meet");
   must(host.domains->promote(lab_.domain, id("node friend"), high_level), "the friend is promoted");
   names[must(named_topic(lab_.domain, "news"), "a topic has a name").value.topic] = "news";
@@ -188,7 +194,9 @@ void town::spawn_engines(node& n, const std::string& node) {
     engine_options options{.name = e.name + suffix, .key = w.key(e.name)};
     if (p.is_closed(e)) options.protocols.push_back({secret, 1, 0});
     if (p.is_closed(e)) closed_.insert({id(e.name), id(e.name + "-child")});
-    if (e.callers != rule::anybody) options.callers = callers(e.callers);
+    const bool is_open_by_default = e.callers == rule::anybody && !p.has_defaults;
+    if (e.callers != rule::none && !is_open_by_default) options.callers = callers(e.callers);
+    seen.evidence["an engine without callers is closed to the outsider"] += e.callers == rule::none && p.is_closed(e);
     if (e.has_rules) options.handler_callers["quit"] = callers(rule::listed);
     for (const auto& handler : e.ruled_handlers) options.handler_callers[handler] = callers(e.of_handlers);
     if (e.has_supervisors) options.supervisors = {id("node host"), id("node friend")};
@@ -311,6 +319,7 @@ record town::run() {
   for (const auto& e : p.engines)
     for (const auto& name : {e.name, e.name + "-child"}) names[id(name)] = name;
   w.observe([this](const test::sighting& s) { observe(s); });
+  if (p.has_defaults) w.allow_strangers();
   if (p.has_tiny_limits) w.use_tiny_limits(3, {"host", "friend"});
   auto observed = quiet();
   auto tuning = std::make_shared<node_tuning>();
@@ -327,7 +336,8 @@ record town::run() {
   const auto gives = [](const std::string& handler, mark) { return handler == "give"; };
   const engine_setting own{{}, id(any_of(random_, p.engines).name), "own-child", w.key("own-child"), gives};
   w.work_for("outsider");
-  must(spawn(w["outsider"], {.name = "own", .key = w.key("own")}, own), "the outsider's engine starts");
+  must(spawn(w["outsider"], {.name = "own", .key = w.key("own"), .callers = caller_set::anybody()}, own),
+       "the outsider's engine starts");
   if (p.respawns) spawn_managed({{"callers", {{"members_of", "lab"}, {"level", high_level}}}});
   const std::array subscriptions{
       honest_command({{"command", "topic_subscribe"}, {"topic", "news"}}),
