@@ -20,7 +20,7 @@ set(lab_nodes "lab/(world|workload|replicas)/")
 set(lab_program "lab/(files|reader|cluster|runner|steps|platforms|record|figures|search)/")
 # The folders of actors, from the ground floor up. Each may include from lower floors.
 set(floor 0)
-foreach(folders "sockets;caf_private" base store turns engine "router;transport;durable;domains;lan" "carriers;blocks;topics" migrations parts "released;remoting")
+foreach(folders "sockets;caf_private" base store turns engine "router;transport;durable;domains;lan" "carriers;blocks;topics" migrations parts remoting)
   math(EXPR floor "${floor} + 1")
   foreach(folder IN LISTS folders)
     set(floor_of_${folder} ${floor})

@@ -27,7 +27,7 @@ const member_history::load* member_history::find(const service& s, const identit
 }
 
 member_history::load& member_history::load_of(const service& s, const identity& member) {
-  if (members_ >= member_loads_max) {
+  if (members_ >= member_records_max) {
     services_.clear();
     members_ = 0;
   }

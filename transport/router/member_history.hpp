@@ -8,7 +8,7 @@
 
 namespace hanse {
 
-inline constexpr std::size_t member_loads_max = 16'384; ///< members, for each service; a full table is cleared
+inline constexpr std::size_t member_records_max = 16'384; ///< members, for each service; a full table is cleared
 
 inline constexpr time_ms refusal_memory_ms = 1000; ///< how long a member that has refused a message is asked last
 
