@@ -44,5 +44,6 @@ def on_page_markdown(markdown: str, config: Any, **_: Any) -> str:
 
 
 def on_page_content(html: str, **_: Any) -> str:
-    """Drops the backslash that a table cell needs before a `|` in code."""
+    """Lets pictures scroll and open, and drops the backslash that a table cell needs before a `|` in code."""
+    html = re.sub(r'<p>(<img [^>]*?src="([^"]+)"[^>]*>)</p>', r'<p><a class="picture" href="\2">\1</a></p>', html)
     return re.sub(r"<td\b.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)

@@ -11,13 +11,21 @@ theme:
   custom_dir: theme
   font: false # the default fonts come from another host
   icon: {logo: material/graph-outline}
-  palette: {primary: indigo, accent: indigo}
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: indigo
+      accent: indigo
+      toggle: {icon: material/weather-night, name: Switch to the dark theme}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: indigo
+      accent: indigo
+      toggle: {icon: material/weather-sunny, name: Switch to the light theme}
   features: [navigation.tabs, navigation.sections, navigation.top]
 extra: {generator: false, homepage: index.html}
 
-plugins:
-  - search:
-      separator: '[\s\-,;()\[\]<>"/=]+'
+plugins: [search] # only so that the header shows theme/partials/search.html; scripts/docs replaces the plug-in's index
 
 markdown_extensions:
   - sane_lists

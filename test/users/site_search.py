@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches the built site in Chromium and follows a result, from files and from a server on loopback. Usage: site_search.py SITE
+"""Searches and reads the built site in Chromium, from files and from a server on loopback. Usage: site_search.py SITE
 
 The pages may request nothing from another host, and no script may fail.
 """
@@ -9,76 +9,24 @@ import http.server
 import json
 import os
 import shutil
-import socket
-import subprocess
 import sys
-import tempfile
 import threading
-import time
-from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any
 
-TIMEOUT_S = 90
-# What a reader types, and the page that must be among the results.
-SEARCHES = {"glossary": "concepts.html", "spawn_engine": "api/classhanse_1_1node.html"}
+from browser import DESKTOP, PHONE, Tab, chromium
 
-
-class Tab:
-    """A tab of Chromium, driven through the DevTools protocol."""
-
-    def __init__(self, pipe: socket.socket) -> None:
-        self.pipe, self.received, self.last_id = pipe, b"", 0
-        self.events: list[dict[str, Any]] = []
-        self.session: dict[str, str] = {}
-        target = self.call("Target.createTarget", url="about:blank")
-        self.session = self.call("Target.attachToTarget", flatten=True, **target)
-        self.call("Network.enable")
-        self.call("Runtime.enable")
-
-    def call(self, method: str, **params: Any) -> Any:
-        self.last_id += 1
-        self.pipe.sendall(json.dumps({"id": self.last_id, "method": method, "params": params, **self.session}).encode() + b"\0")
-        while True:
-            while b"\0" not in self.received:
-                more = self.pipe.recv(1 << 20)
-                assert more, "Chromium has ended"
-                self.received += more
-            text, _, self.received = self.received.partition(b"\0")
-            message = json.loads(text)
-            if message.get("id") == self.last_id:
-                return message.get("result", {})  # a call fails while the tab changes its page, and `wait_for` repeats it
-            self.events.append(message)
-
-    def wait_for(self, expression: str) -> Any:
-        deadline = time.monotonic() + TIMEOUT_S
-        while not (value := self.call("Runtime.evaluate", expression=expression).get("result", {}).get("value")):
-            assert time.monotonic() < deadline, f"never true: {expression}\n{self.reported('Runtime.exceptionThrown')}"
-            time.sleep(0.1)
-        return value
-
-    def reported(self, event: str) -> list[Any]:
-        return [message["params"] for message in self.events if message.get("method") == event]
-
-
-@contextmanager
-def chromium() -> Iterator[Tab]:
-    ours, theirs = socket.socketpair()
-    ours.settimeout(TIMEOUT_S)
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, ours, theirs:
-        # Chromium reads commands from descriptor 3 and answers on 4. It has no sandbox, because tests may run as root.
-        browser = subprocess.Popen(
-            ["sh", "-c", 'exec "$@" 3<&0 4>&0', "sh", "chromium", "--headless=new", "--no-sandbox", "--disable-gpu",
-             f"--user-data-dir={profile}", "--no-first-run", "--disable-background-networking", "--disable-component-update",
-             "--disable-sync", "--disable-quic", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-             "--window-size=1400,900", "--remote-debugging-pipe"],
-            stdin=theirs, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        theirs.close()
-        try:
-            yield Tab(ours)
-        finally:
-            browser.terminate()
-            browser.wait()
+# What a reader types, and the page that must be among the first three results. Without a page, any will do that has the text.
+SEARCHES = {
+    "glossary": "concepts.html",
+    "spawn_engine": "api/classhanse_1_1node.html",
+    "hanse::node": "api/classhanse_1_1node.html",
+    "remote()": "api/classhanse_1_1node.html",
+    "--no-passphrase": "",
+    "authorization": "guide/access-control.html",
+    "who may call": "guide/access-control.html",
+}
+RESULTS = "[...document.querySelectorAll('.md-search-result__link')]"
 
 
 class QuietHandler(http.server.SimpleHTTPRequestHandler):
@@ -86,23 +34,58 @@ class QuietHandler(http.server.SimpleHTTPRequestHandler):
         pass
 
 
-def search(tab: Tab, base: str, word: str, page: str) -> None:
-    start = f"{base}/guide/nodes.html"  # in a folder, so that a result's link must be relative to the site
-    tab.call("Page.navigate", url=start)
-    tab.wait_for(f"location.href == {json.dumps(start)} && document.readyState == 'complete'")
-    tab.wait_for("!document.querySelector('input[name=query]').focus()")
-    for letter in word:
-        tab.call("Input.dispatchKeyEvent", type="keyDown", text=letter, key=letter)
-        tab.call("Input.dispatchKeyEvent", type="keyUp", key=letter)
-    # The list shows ten results, and adds more when it is scrolled.
-    tab.wait_for(f"""{{
-        document.querySelector('.md-search__scrollwrap')?.scrollBy(0, 1000);
-        const result = document.querySelector('.md-search-result__link[href*="/{page}"]');
-        result?.click();
-        result != null; }}""")
+def search(tab: Tab, base: str, width: int, query: str, page: str) -> None:
+    tab.visit(f"{base}/guide/nat.html", width)  # in a folder, so that a result's link must be relative to the site
+    opener = ".md-header__button[for=__search]" if width == PHONE else "input[name=query]"
+    tab.click(f"document.querySelector('{opener}')")
+    tab.wait_for("document.activeElement.name == 'query'")
+    tab.call("Input.insertText", text=query)
+    tab.wait_for(f"document.querySelector('.md-search-result__meta').textContent.includes({json.dumps(query)})")
+    first = [link.partition("#")[0] for link in tab.value_of(f"{RESULTS}.slice(0, 3).map(link => link.href)")]
+    assert first, f"'{query}' finds nothing"
+    if not page:
+        assert query in tab.value_of(f"{RESULTS}[0].querySelector('mark').textContent")
+        page = first[0].removeprefix(f"{base}/")
+    assert f"{base}/{page}" in first, f"'{query}' finds {first}, but not {page}"
+    tab.wait_for("document.getAnimations().length == 0")
+    tab.photograph(f"search-{width}")
+    tab.click(f"{RESULTS}[{first.index(f'{base}/{page}')}]")
     tab.wait_for(f"location.href.startsWith({json.dumps(f'{base}/{page}')}) && document.readyState == 'complete'")
-    tab.wait_for(f"document.body.innerText.toLowerCase().includes('{word}')")
-    print(f"{base}: '{word}' leads to {page}")
+    print(f"{base}: '{query}' leads to {page}")
+
+
+def search_by_keyboard(tab: Tab, base: str) -> None:
+    def press(key: str, **more: Any) -> None:
+        tab.call("Input.dispatchKeyEvent", type="keyDown", key=key, **more)
+        tab.call("Input.dispatchKeyEvent", type="keyUp", key=key)
+
+    tab.visit(f"{base}/index.html")
+    for letter in "/backup":
+        press(letter, text=letter)
+    tab.wait_for("document.querySelector('.md-search-result__meta').textContent.includes('for backup:')")
+    second = tab.value_of(f"{RESULTS}[1].href")
+    press("ArrowDown")
+    press("ArrowDown")
+    press("Enter", text="\r", windowsVirtualKeyCode=13)
+    tab.wait_for(f"location.href == {json.dumps(second)}")
+
+
+def read_diagram(tab: Tab, base: str, page: str, name: str) -> None:
+    """On a phone, a diagram keeps its size, scrolls and opens. It is dark if the reader's system is."""
+    picture = f"document.querySelector('.picture img[src$=\"{name}.svg\"]')"
+    for width, scheme in (DESKTOP, "dark"), (DESKTOP, "light"), (PHONE, "dark"):
+        tab.visit("about:blank")
+        tab.call("Storage.clearDataForOrigin", origin=base, storageTypes="local_storage")  # the theme remembers the first scheme
+        tab.visit(f"{base}/{page}", width, scheme)
+        tab.wait_for(f"document.body.dataset.mdColorScheme == '{'slate' if scheme == 'dark' else 'default'}'")
+        tab.wait_for(f"{picture}.scrollIntoView({{block: 'center'}}), document.getAnimations().length == 0")
+        tab.photograph(f"{name}-{width}-{scheme}")
+        assert tab.value_of(f"getComputedStyle({picture}).filter.includes('invert')") == (scheme == "dark")
+        assert tab.value_of(f"{picture}.width >= {picture}.naturalWidth"), f"the diagram of {page} has shrunk"
+        assert tab.value_of(f"document.documentElement.scrollWidth <= {width}"), f"{page} is wider than the screen"
+    assert tab.value_of(f"({picture}.parentNode.scrollLeft = 100, {picture}.parentNode.scrollLeft)") == 100
+    tab.click(f"{picture}.parentNode")
+    tab.wait_for("location.pathname.endsWith('.svg')")
 
 
 def main() -> int:
@@ -115,10 +98,12 @@ def main() -> int:
     threading.Thread(target=server.serve_forever, daemon=True).start()
     bases = site.as_uri(), f"http://127.0.0.1:{server.server_port}"
     with chromium() as tab:
-        tab.call("Emulation.setFocusEmulationEnabled", enabled=True)
-        for base in bases:
-            for word, page in SEARCHES.items():
-                search(tab, base, word, page)
+        for query, page in SEARCHES.items():
+            search(tab, bases[0], DESKTOP, query, page)
+        search(tab, bases[1], PHONE, "who may call", SEARCHES["who may call"])
+        search_by_keyboard(tab, bases[0])
+        read_diagram(tab, bases[1], "how/durable-turns.html", "durable-transfer")
+        read_diagram(tab, bases[1], "how/messages.html", "message-path")
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}
         foreign = sorted(url for url in requested if not url.startswith(("data:", "blob:", *(f"{base}/" for base in bases))))
         assert len(requested) > 10 and not foreign, f"the pages request {foreign}"
