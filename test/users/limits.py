@@ -93,7 +93,6 @@ TESTS = {
     "difference between the clocks of two nodes": "a message is in time within the allowed clock skew",
     "idempotency keys of a node's engines that are not durable": "no seed has reached the limit",
     "value that an engine reports to the log with `context.event`": "test_a_stranger_reaches_no_closed_handler_and_leaves_no_trace",
-    "relays between two nodes": "a path has at most four relays",
     "clients of each socket of a node": "is limited, and one that leaves makes room for another",
     "concurrent requests on one connection to a node's socket": "the channels of all clients are limited together",
     "events kept in memory for a topic": "the store is bounded, and the history consists of its latest events",

@@ -210,6 +210,7 @@ void spread(rig& from, rig& to) {
     for (auto [a, b] : {std::pair{&from, &to}, {&to, &from}}) {
       a->pass(1000);
       for (const auto& p : std::exchange(a->sent, {})) {
+        if (p.message.destination != b->id) continue; // a notice for a caller
         b->receive(p, a->id);
         REQUIRE_FALSE(b->machine->begin_next());
         b->perform();

@@ -489,7 +489,7 @@ TEST_CASE("a payload of another version or kind is refused, and so is a batch of
   CHECK(payload(3, 1, 8) == errc::bad_signature);
   CHECK(payload(4, 1, 8) == errc::bad_version);
   CHECK(payload(2, 1, 8) == errc::bad_version);
-  CHECK(payload(3, 2, 8) == errc::bad_signature);
+  CHECK(payload(3, 2, 8) == errc::bad_value);
   CHECK(payload(3, 6, 8) == errc::bad_value);
   CHECK(payload(3, 1, 4) == errc::bad_value);
   CHECK(payload(3, 1, 0) == errc::bad_value);

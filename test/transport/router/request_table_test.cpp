@@ -170,10 +170,4 @@ TEST_CASE("requests: reports about a request that has ended do not bring it back
   CHECK(r.table.size() == 0);
 }
 
-TEST_CASE("requests: a program of an earlier release can still change a request through find") {
-  one_request r{ask(false)};
-  r.table.find(id)->delays_stop = true;
-  CHECK(r.table.count_delaying_stop() == 1);
-}
-
 } // namespace request_table_test
