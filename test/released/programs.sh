@@ -59,11 +59,14 @@ set -- "$prefix/bin/hanse"
 export HANSE_PROGRAM=$hanse
 
 # Every command has its options. commands.txt lists them as the release's --help did.
+removed=(domain-graph--format domain-upgrade--force) # see CHANGELOG.md
 tar -xf "$released/data-$last_release.tar.gz" commands.txt
 while IFS=: read -r command options; do
   read -ra words <<<"$command"
   help=$("$hanse" "${words[@]}" --help) || fail "the command '$command' is gone"
-  for word in "${words[@]}" $options; do grep -qwe "$word" <<<"$help" || fail "'hanse $command' has lost $word"; done
+  for word in "${words[@]}" $options; do
+    grep -qwe "$word" <<<"$help" || [[ " ${removed[*]} " == *" ${command// /-}$word "* ]] || fail "'hanse $command' has lost $word"
+  done
 done <commands.txt
 
 # A node loads the plug-ins of the examples, and runs that of the template by the template's configuration.
