@@ -104,6 +104,9 @@ class TextFiles(Lab):
             self.assert_refused("file:1: .*save the file as UTF-8", "id", "new", "--out", "new", "--passphrase-file", "file")
 
     def test_a_long_text_keeps_the_characters_that_span_two_pieces(self):
+        new_key("rockets.key")
+        ok("topic", "create", "--key", "rockets.key", "--domain", "lab", "--name", "rockets")
+        ok("topic", "keep", "rockets")
         body = "x" + "🚀" * 5000
         ok("pub", "rockets", "--stdin", input=SAVED["PowerShell"](f'["{body}"]\n["x{body}"]\n'))
         events = ok("--json", "sub", "rockets", "--history", "2", "--count", "2").splitlines()
