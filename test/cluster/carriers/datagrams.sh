@@ -18,16 +18,16 @@ refused 'not ordered' on a send b --protocol hanse.node/1.0 --body '["ping"]' --
 says pong on a send b --protocol hanse.node/1.0 --body '["ping"]' --expect-reply
 until_says b-calculator on a --json engines
 until_says a-echo on b --json engines
-says dtls on b why a-echo
+says dtls on b why a/a-echo
 for i in $(seq 20); do
   says "$((i + 4))" on a send b-calculator --protocol calculator/1.0 --body "[\"add\", $i, 4]" --expect-reply
 done
 says 9 on a send b-calculator --protocol calculator/1.0 --body '["add", 5, 4]' --expect-reply --from a-echo
-says hello on b send a-echo --protocol echo/1.0 --body '["hello"]' --expect-reply
+says hello on b send a/a-echo --protocol echo/1.0 --body '["hello"]' --expect-reply
 says 12 on a send b-calculator --protocol calculator/1.0 --body '["add", 5, 7]' --expect-reply --reliable
 long=$(head -c 60000 /dev/zero | tr '\0' x)
-says xxxx on b send a-echo --protocol echo/1.0 --body "[\"$long\"]" --expect-reply
-refused 'at most 7' on b send a-echo --protocol echo/1.0 --body "[\"$long$long\"]" --expect-reply
+says xxxx on b send a/a-echo --protocol echo/1.0 --body "[\"$long\"]" --expect-reply
+refused 'at most 7' on b send a/a-echo --protocol echo/1.0 --body "[\"$long$long\"]" --expect-reply
 [ "$(number "$(on a --json node status)" links)" = 0 ] || fail "there is a link: $(on a --json node status)"
 [ "$(number "$(on b --json counters)" delivered)" -ge 22 ] || fail "b: $(on b --json counters)"
 

@@ -60,7 +60,7 @@ says pong on a send b --protocol hanse.node/1.0 --body '["ping"]' --expect-reply
 until_says b-calculator on a --json engines
 says 7 on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply $any
 says 7 on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply --from a-echo $any
-says hello on b send a-echo --protocol echo/1.0 --body '["hello"]' --expect-reply $any
+says hello on b send a/a-echo --protocol echo/1.0 --body '["hello"]' --expect-reply $any
 refused 'does not wait for a courier' on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --reliable $any
 touch courier-rests; wait "${nodes[-1]}"
 in_both() { ls spool-a spool-b | grep -F "$(value "$(cat b/ready)" identity)" | sort | uniq -d; }

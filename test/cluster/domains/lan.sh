@@ -11,7 +11,7 @@ ticket=$(value "$(cat a/ready)" ticket)
 new_domain lab >/dev/null
 on a domain publish lab.json >/dev/null
 domain=$(value "$(on a --json domain status lab)" domain)
-on a engine spawn sums --type calculator --serves lab >/dev/null
+on a engine spawn sums --type calculator --serves lab --callers '{"anybody": true}' >/dev/null
 until_says '[42]' on b send "$domain" --protocol calculator/1.0 --body '["add", 40, 2]' --expect-reply
 
 # What can't work is said at the start.

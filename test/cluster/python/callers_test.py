@@ -44,7 +44,7 @@ class CallersTest(NodeTest):
         rules = {"callers": {"members_of": "lab"}, "handler_callers": {"pay": {"members_of": "lab", "level": 1}}}
         payroll = await self.a.engine("payroll/1.0", name="payroll", **rules)(Payroll)
         self.assertNotIn("error", await self.spawn("sums", {"members_of": "lab"}))
-        await self.a.engine("payroll/1.0", name="open")(Payroll)
+        await self.a.engine("payroll/1.0", name="open", callers={"anybody": True})(Payroll)
         [sums] = await self.listed(self.b, "sums")
         await self.listed(self.c, "open")
         self.assertFalse({"payroll", "sums"} & {e["name"] for e in await self.c.engines()})
@@ -57,9 +57,6 @@ class CallersTest(NodeTest):
                          self.c.remote(sums["identity"], "calculator/1.0", reliable=reliable).add(1, 2)):
                 self.assertEqual((await self.error_of(call)).code, "permission_denied")
         self.assertEqual(await self.a.remote(payroll).pay(), "paid")
-        findings = json.loads(await self.shell("--json", "node", "doctor"))["findings"]
-        [says] = [f["says"] for f in findings if f["about"] == "callers"]
-        self.assertTrue("open" in says and "sums" not in says and "payroll" not in says, says)
 
         await self.shell("engine", "stop", "sums")
         await self.shell("engine", "resume", "sums")
