@@ -10,7 +10,7 @@ import sys
 import unittest
 
 from browser import DESKTOP, PHONE, chromium
-from lab import HANSE, Lab, Node, answer, ok, run, said, until
+from lab import HANSE, Lab, Node, answer, run, said, until
 
 NAMES = [f"hamburg-terminal-{number}" for number in range(1, 14)] + ["customs-office-of-the-free-and-hanseatic-city-of-hamburg"]
 DRAWN = "[...document.querySelectorAll('#topology .node')]"
@@ -97,18 +97,18 @@ class Dashboard(Lab):
     def test_a_node_that_is_down_from_the_start_appears_once_with_the_advice_of_node_status(self):
         for folder, name in ("bremen", "bremen"), ("second", "kiel"):
             dead = Node(folder, name=name, allow_private=True)
-            ok("add", dead.ready["ticket"])
-            until(lambda: run("ping", name).returncode == 0)
+            witness = Node(f"witness-of-{name}", name="witness", allow_private=True, peers=[dead.ready["ticket"]])
+            self.addCleanup(witness.stop)
+            until(lambda: run("--socket", witness.socket, "ping", name).returncode == 0)
             dead.kill()
-            self.show("--socket", self.node.socket, "--socket", dead.socket, width=PHONE)
+            self.show("--socket", witness.socket, "--socket", dead.socket, width=PHONE)
             self.tab.wait_for("document.getElementById('faults').textContent.includes('refused')")
             self.tab.photograph("dashboard-dead-node")
-            self.assertCountEqual(self.drawn_names(), ["a", name, *NAMES])
+            self.assertCountEqual(self.drawn_names(), ["witness", name])
             row = self.tab.value_of(texts("#faults tbody tr:first-child td"))
             self.assertIn(f"{row[2]}; {row[3]}", said(run("--socket", dead.socket, "node", "status")))
             self.assertNotIn("relay", self.tab.value_of(texts("#faults"))[0])
             self.assertEqual(self.tab.value_of(cut_off("#faults td", ".scroll")), [])
-            ok("remove", dead.ready["identity"])
 
     def dropped_trace(self):
         """Sends a message that its receiver drops. Returns its trace id and the reason."""
