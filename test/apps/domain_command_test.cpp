@@ -200,6 +200,18 @@ TEST_CASE("a new domain gets a key and an invitation, unless its owner chooses h
   for (const auto* file : {"open.psk", "next.psk", "own.psk"}) CHECK_FALSE(std::filesystem::exists(dir / file));
 }
 
+TEST_CASE("without a node, a rotation names the introducers of the domain file beside the keys") {
+  const temporary_directory dir;
+  new_identity(dir, "a.key");
+  parsed(create(dir, "a.key", "lab.json", {"--introducer", new_ticket(1)}));
+  const captured_run rotated{{"--socket", dir / "none.sock", "domain", "psk", "--rotate", dir / "lab.psk"}};
+  CHECK(has(rotated.out, to_string(parse_ticket(new_ticket(1))->value.node)));
+  const auto keys = load_psk_file(dir / "lab.psk").value();
+  REQUIRE(keys.size() == 2);
+  CHECK(is_generated(keys[0]));
+  CHECK(keys[1].valid_until);
+}
+
 TEST_CASE("a new domain cannot take the old form") {
   const temporary_directory dir;
   new_identity(dir, "a.key");

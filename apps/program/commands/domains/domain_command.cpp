@@ -341,8 +341,9 @@ expected<psk_list> make_keys(const psk_options& options) {
   return keys;
 }
 
-/// Says where a rotation has taken effect, by the node's answer to `domain_rotated`.
-void print_rotation(command_context& c, const control_result& answer) {
+/// Says where a rotation has taken effect, by the node's answer to `domain_rotated`, or else by the domain file beside
+/// the keys.
+void print_rotation(command_context& c, const control_result& answer, const std::filesystem::path& psk_file) {
   const auto domains = answer ? answer->value("domains", json::array()) : json::array();
   for (const auto& d : domains) {
     const auto name = field(d, "name").empty() ? field(d, "domain") : field(d, "name");
@@ -353,7 +354,13 @@ void print_rotation(command_context& c, const control_result& answer) {
   }
   if (!domains.empty()) return;
   c.out << "An introducer that reads this file uses the new key now. Every other introducer accepts the old key\n"
-           "until you copy the file over its own; `hanse domain show` lists them. They are not named here, because\n"
+           "until you copy the file over its own. ";
+  const auto file = std::filesystem::path{psk_file}.replace_extension(".json").string();
+  if (const auto domain = load_domain_file(file)) {
+    c.out << file << " names these introducers:\n";
+    return print_introducers(c.out, introducers_of(domain->config));
+  }
+  c.out << "`hanse domain status` at a member lists them. They are not named here, because\n"
         << (answer ? "this node is in no domain with these keys"
                    : "the node could not be asked: " + to_string(answer.error()))
         << ".\n";
@@ -379,7 +386,7 @@ void domain_psk(command_context& c, const psk_options& options) {
       c.out << "have expired.\n";
     else
       c.out << "are accepted for " << options.overlap_hours << " more hours at most.\n";
-    print_rotation(c, answer);
+    print_rotation(c, answer, file);
   });
 }
 
