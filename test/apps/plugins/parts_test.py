@@ -51,7 +51,7 @@ class Transports(Nodes):
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
             front = self.behind_nginx(port)
-        receiver = {"name": "in", "type": "file_receiver", "parameters": {"dir": str(self.work / "arrived")}}
+        receiver = {"name": "in", "type": "file_receiver", "callers": {"anybody": True}, "parameters": {"dir": str(self.work / "arrived")}}
         far = self.node("far", plugins=[WEBSOCKET], listen=[f"ws://127.0.0.1:{port}"], advertise=[f"ws://127.0.0.1:{front}"],
                         engines=[{"name": "e", "type": "echo"}, receiver])
         self.node("near", plugins=[WEBSOCKET], listen=[], engines=[{"name": "out", "type": "file_sender", "parameters": {"dir": str(self.work)}}])
