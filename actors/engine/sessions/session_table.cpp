@@ -463,7 +463,8 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
     const std::lock_guard guard{mutex_};
     sessions_.erase(s->peer);
   }
-  const bool is_failure = why.code == errc::queue_full || why.code == errc::bad_value;
+  const bool is_failure =
+      why.code == errc::queue_full || why.code == errc::bad_value || why.code == errc::unsupported_version;
   const error as_peer_sees_it{errc::unreachable,
                               is_closed_ ? "its node has stopped" : "its node has taken this one for gone"};
   const auto [last_chunk, requests, spawn_server] = s->end(why, is_failure ? why : as_peer_sees_it);

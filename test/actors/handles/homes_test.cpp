@@ -3,6 +3,7 @@
 #include "actors/handles/load.hpp"
 
 #include "hanse/actors/caf_module.hpp"
+#include "hanse/transport/pool/address.hpp"
 
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
@@ -273,6 +274,18 @@ TEST_CASE("a stranger's message looks neither anonymous, nor local, nor like tha
     ping_as(claimed, local_there);
     CHECK(is_strange(peer.next_knock()));
   }
+}
+
+TEST_CASE("a program that connects to a node without the remoting of 0.9 learns that at once") {
+  caf::actor_system_config plain_config, config;
+  caf::actor_system plain_system{plain_config};
+  const auto plain = node::start(plain_system, {.listen = {"tls://127.0.0.1:0"}}).value();
+  const auto port = parse_transport_address(plain->advert().addresses.front().address)->port;
+  config.load<remoting>().set("hanse.own-peers", std::vector<std::string>{"secret:known to the whole crew"});
+  caf::actor_system system{config};
+  const auto found = middleman(system).remote_actor("127.0.0.1", port);
+  REQUIRE(!found);
+  CHECK(to_string(found.error()).find("or is too old") != std::string::npos);
 }
 
 TEST_CASE("a node that has only published a port names the option that gives its engines an address") {

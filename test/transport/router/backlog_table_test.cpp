@@ -1,4 +1,4 @@
-// The bounds on what waits for a busy engine: at its node, where a peer of 0.4 sends without a window, and at the
+// The bounds on what waits for a busy engine: at its node, where a foreign peer sends without a window, and at the
 // sender.
 #include "hanse/transport/router/backlog_table.hpp"
 
