@@ -481,7 +481,10 @@ TEST_CASE("gate: a banned engine reaches no actor through a handle that it was g
   building b;
   const auto far = b.spawn("member");
   const auto drawer = b.w.actors().spawn([seen = b.seen]() -> drawer_actor::behavior_type {
-    return {[seen](const std::string& text) { return seen->emplace_back(text); }};
+    return {[seen](const std::string& text) -> caf::result<std::string> {
+      seen->push_back(text);
+      return caf::delegated<std::string>{}; // the desk would answer a result
+    }};
   });
   for (const std::uint8_t trust : {trust_default, trust_banned}) {
     compat::anon_send(b.at("server", far), fill_atom_v, drawer_actor{drawer});

@@ -269,6 +269,7 @@ class Story:
     async def ban(self):
         await self.shell("trust", self.identities["partner"], 0)
         self.model.banned.add("partner")
+        await self.publish("partner", self.draw.choice(HANDLERS))  # it may be expelled soon
 
     async def add(self):
         self.model.added.add("outsider")
@@ -288,7 +289,7 @@ class Story:
             (0.7, self.try_to_join, draw.choice([None, *self.keys])),
             (3 * progress * is_member, self.expel),
             (3 * (len(self.keys) == 1), self.rotate),
-            (2 * progress * (is_member and not model.banned), self.ban),
+            (3 * progress * (is_member and not model.banned), self.ban),
             (2 * progress * (not model.added), self.add),
         ]
         return draw.choices(steps, [step[0] for step in steps])[0][1:]
