@@ -108,7 +108,7 @@ def measure(first: Keeper, second: Keeper, events: int) -> None:
     measure_start(first)
 
     second.start()
-    second.ask("domain_join", ticket=first.ask("domain_status", domain="lab")["domains"][0]["ticket"])
+    second.ask("domain_join", ticket=first.ask("domain_invite", domain="lab")["invitation"])
     second.wait_until(lambda: second.ask("topic_list")["topics"])
     seconds = second.timed("sub", "news", "--history", WHOLE_HISTORY, "--count", events)
     print(f"a newcomer reads and verifies: {events / seconds:.0f} events/s")

@@ -20,7 +20,7 @@ ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring"
         ["routing"], ["theory"], ["large-simulations"]]
 # tutorial.sh, test/sim/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
-PASTED = "hticket1", "hdomain1", "hengine1", "urn:eris:", "hk1", "hg1"
+PASTED = "hticket1", "hdomain1", "hinvite1", "hengine1", "urn:eris:", "hk1", "hg1"
 SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port "}  # and what they print when they serve
 
 
