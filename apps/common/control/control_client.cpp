@@ -101,7 +101,8 @@ control_result control_session::exchange(const nlohmann::json& request, std::chr
     if (!reply) return reply.error();
     if (auto result = decode_reply(*reply)) return *std::move(result);
     if (!on_progress) continue;
-    on_progress(nlohmann::json::parse(*reply));
+    HANSE_TRY(const auto progress, parse_json(*reply, 2 * request_depth_max)); // a path in it may have any bytes
+    on_progress(progress);
     deadline = steady_now() + timeout;
   }
 }
