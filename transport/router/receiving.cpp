@@ -335,6 +335,10 @@ static expected<identity> choose_member(router_parts& r, const inbound& in, cons
 /// Refuses what an engine's rules forbid, before the node stores anything for it.
 static verdict check_access(const router_parts& r, const engine_entry& engine, const inbound& in, const reading& call) {
   const auto& m = in.message;
+  // A short cut for the usual call, which has a known sender and no delegation chain.
+  if (!engine.access && call && !call->header.named && r.callers.guards(engine) &&
+      r.callers.admits(engine, {m.source, in.peer}))
+    return gate{}.decide_at_node([] { return visit{}; });
   auto rules = gate_of(r, engine);
   // A peer of the own system proves its secret in a session. So anybody may ask whether this node has sessions.
   if (r.replaces_middleman() && call && call->header.kind == call_kind::probe &&
