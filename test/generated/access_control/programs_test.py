@@ -113,7 +113,8 @@ class OutsiderTest(NodeTest):
             with self.subTest(seed=seed):
                 is_durable, is_closed, name = seed & 1, seed & 2, f"till{seed}"
                 till, runs = draw_till(is_durable)
-                rules = {"callers": NOBODY} if is_closed else {"handler_callers": {"pay": NOBODY}}
+                closing = {} if seed & 4 else {"callers": NOBODY}  # an engine without a rule admits no stranger, either
+                rules = closing if is_closed else {"callers": {"anybody": True}, "handler_callers": {"pay": NOBODY}}
                 engine = await (node.durable_engine if is_durable else node.engine)("till/1.0", name=name, **rules)(till)
                 stranger = await asyncio.to_thread(wire.Peer, ticket)
                 address = hanse.values.identity_bytes(engine.identity)
