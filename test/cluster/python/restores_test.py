@@ -381,7 +381,7 @@ class RestoreTest(NodeTest):
         moved = next(key for key in keys if hanse.engine_for(key, [self.bank, self.other]) == self.other)
         await self.b.stop()
         await self.restore()
-        await self.shell("add", (await self.a.status())["ticket"], at="c")
+        await self.meet(c, self.a)  # the backup does not know that c was added
         await self.until(lambda: self.findings("restore"))
         self.assertEqual((await self.error_of(self.at(self.bank, c).book(moved, " twice"))).code, "table_full")
 
