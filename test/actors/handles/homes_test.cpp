@@ -69,7 +69,7 @@ struct process {
 
   /// Returns the address of the new engine.
   std::string host(const caf::actor& of_door) {
-    return *own->address_of(own->host(caf::actor_cast<door_actor>(of_door))->id);
+    return *own->address_of(own->host(caf::actor_cast<door_actor>(of_door), {.callers = caller_set::anybody()})->id);
   }
   caf::actor connect(const std::string& address) {
     return caf::actor_cast<caf::actor>(*own->connect<door_actor>(address));
