@@ -30,7 +30,6 @@ struct crowd {
   test::world w;
   std::vector<std::string> names;
   domain_config config;
-  config.auth = auth_mechanism::none;
   std::map<std::string, std::shared_ptr<block_table>> contents;
   std::map<std::string, std::unique_ptr<node>> nodes;
   std::string address_of_n3; ///< that it advertises; empty: its real one
@@ -39,6 +38,7 @@ struct crowd {
     for (std::size_t i = 0; i < count; ++i) start("n" + std::to_string(i));
     config.domain = w.key("owner").identity();
     config.version = 1;
+    config.auth = auth_mechanism::none;
     config.stack.dissemination.id = {"plumtree", 1, 0};
     config.introducers = {make_introducer(at("n0").core()->advert)};
     for (const auto& name : names) enter(name);
