@@ -26,6 +26,7 @@ CAF_ADD_ATOM(desk, desks, fetch_atom)
 CAF_ADD_ATOM(desk, desks, fill_atom)
 CAF_ADD_ATOM(desk, desks, follow_atom)
 CAF_ADD_ATOM(desk, desks, close_atom)
+CAF_ADD_ATOM(desk, desks, refill_atom)
 CAF_END_TYPE_ID_BLOCK(desk)
 
 using desk_actor = caf::typed_actor<
@@ -39,7 +40,7 @@ using desk_actor = caf::typed_actor<
     caf::result<drawer_actor>(desks::drawer_atom), caf::result<hanse::identity>(desks::clone_atom, bool),
     caf::result<void>(desks::fetch_atom, hanse::identity), caf::result<std::string>(desks::fill_atom),
     caf::result<void>(desks::follow_atom), caf::result<void>(desks::close_atom, std::string),
-    caf::result<void>(desks::fill_atom, drawer_actor)>;
+    caf::result<void>(desks::fill_atom, drawer_actor), caf::result<void>(desks::refill_atom)>;
 HANSE_PROTOCOL(desk_actor, "desk/1.0")
 
 namespace handles_test {
@@ -99,7 +100,11 @@ struct desk {
                     [this](const caf::error& why) { seen->push_back(to_string(why)); });
         },
         [](fill_atom) { return std::string(2'000'000, 'x'); },
-        [this](fill_atom, const drawer_actor& drawer) { compat::send(self, drawer, std::string{"filled"}); },
+        [this](fill_atom, const drawer_actor& drawer) {
+          last_drawer = drawer;
+          compat::send(self, drawer, std::string{"filled"});
+        },
+        [this](refill_atom) { compat::send(self, last_drawer, std::string{"refilled"}); },
         [this](follow_atom) {
           context.domain(self, "lab").then([this](const async_domain& lab) {
             lab.topic<desk_actor>("news").subscribe(desk_actor{self});
@@ -112,6 +117,7 @@ struct desk {
   desk_actor::pointer self;
   Context context;
   std::shared_ptr<journal> seen;
+  drawer_actor last_drawer;
 };
 
 /// Has subscribed, and has got the topic's history, before its node hosts it.
@@ -486,12 +492,11 @@ TEST_CASE("gate: a banned engine reaches no actor through a handle that it was g
       return caf::delegated<std::string>{}; // the desk would answer a result
     }};
   });
+  b.tell("server", far, fill_atom_v, drawer_actor{drawer});
   for (const std::uint8_t trust : {trust_default, trust_banned}) {
-    compat::anon_send(b.at("server", far), fill_atom_v, drawer_actor{drawer});
-    b.w.run_for(1); // the handle is on its way
     REQUIRE(b.w["server"].set_trust(far, trust));
-    b.w.run_for(2000);
-    CHECK(*b.seen == journal{"filled"});
+    b.tell("member", far, refill_atom_v);
+    CHECK(*b.seen == journal{"filled", "refilled"});
   }
   CHECK(std::ranges::count(*b.warnings, "message_refused") == 1);
 }
