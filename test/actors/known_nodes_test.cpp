@@ -126,4 +126,34 @@ TEST_CASE("known nodes: the nodes of a world know each other, even if they were 
   CHECK(w.ask<std::int32_t>(w["other"].remote<calculator_actor>(sums), calc::add_atom_v, 1, 2) == 3);
 }
 
+TEST_CASE("known nodes: all members of a large private domain see an engine without a rule, and no stranger does") {
+  test::world w{test::seed()};
+  w.allow_strangers();
+  const auto start = [&w](const std::string& name) -> node& { return w.start(name, {}, {.lan = name}); };
+  const auto lab = start("owner").create_domain("lab").value();
+  const auto join = [&](const std::string& name) { REQUIRE(start(name).join(lab.ticket())); };
+  std::vector<std::string> members;
+  for (int i = 0; i < 20; ++i) join(members.emplace_back("member" + std::to_string(i)));
+  REQUIRE(start("stranger").add(w["member1"].ticket()));
+  w.run_for(600'000); // the members drop the links that the overlay does not need
+
+  auto& host = w["member0"];
+  const auto only_owner = caller_set::only({w["owner"].id()});
+  REQUIRE(host.spawn_engine<calculator_actor, calculator_engine>({.name = "sums"}));
+  REQUIRE(host.spawn_engine<calculator_actor, calculator_engine>({.name = "secret", .callers = only_owner}));
+  join(members.emplace_back("latecomer"));
+  w.run_for(10'000);
+
+  const auto sees = [&w](const std::string& node, const char* name) {
+    return std::ranges::count(w[node].engines().value(), name, &engine_info::name) > 0;
+  };
+  CHECK(std::ranges::count(host.peers().value(), true, &peer_info::connected) < 15);
+  for (const auto& member : members) {
+    CAPTURE(member);
+    CHECK(sees(member, "sums"));
+    CHECK(sees(member, "secret") == (member == "member0"));
+  }
+  CHECK_FALSE(sees("stranger", "sums"));
+}
+
 } // namespace known_nodes_test

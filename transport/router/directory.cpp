@@ -393,6 +393,7 @@ std::size_t directory::learn(const std::vector<bytes>& wires, const identity& fr
   }
   const auto count = ingest({wires.front()}, from); // the peer's own advert says how to answer the rest
   note_release(from, wires.front());
+  show_hidden_to(from); // what it can read depends on its release
   flood_->adverts_received(from, true, wires.size() == 1);
   return count + ingest({wires.begin() + 1, wires.end()}, from);
 }
@@ -416,10 +417,10 @@ std::size_t directory::ingest(const std::vector<bytes>& wires, const identity& f
   std::size_t count = 0;
   for (const auto& wire : wires) {
     if (from && is_known(wire)) {
-      learn_hidden(wire, from);
+      if (host_of(read_claim(wire)->subject) == from) learn_hidden(wire, from);
     } else if (const auto theirs = advert_summary::decode(wire)) {
       complete(*theirs, from);
-    } else if (flood_->take_note(wire, from)) {
+    } else if (flood_->take_note(wire, from) || take_member_note(wire, from)) {
       continue;
     } else if (!is_stranger(from) || shared_.take(from, scope_.now()) == 0) {
       const auto earlier = evicted_;
@@ -466,22 +467,25 @@ bool directory::may_have_had(byte_view advert, const identity& from, std::uint64
   return claim.version <= latest_evicted || claim.version > scope_.now() + clock_skew_max_ms;
 }
 
-/// Keeps a known advert if it is the whole one of a hidden engine, from that engine's node.
-void directory::learn_hidden(const bytes& wire, const identity& from) {
-  const auto engine = read_claim(wire)->subject;
-  const auto* known = store_.engine(engine);
-  if (!known || !is_hidden(known->value) || known->value.node != from || known->wire == wire) return;
-  if (is_stranger(from) && shared_.take(from, scope_.now()) != 0)
-    return scope_.drop({errc::rate_limited, "too many adverts"});
+/// Keeps an advert if it is the whole one of a hidden engine in the store. Returns whether it is.
+bool directory::learn_hidden(const bytes& wire, const identity& from) {
+  const auto claim = *read_claim(wire);
+  const auto* known = store_.engine(claim.subject);
+  if (!known || !is_hidden(known->value) || known->value.version != claim.version || known->wire == wire) return false;
+  if (is_stranger(from) && shared_.take(from, scope_.now()) != 0) {
+    scope_.drop({errc::rate_limited, "too many adverts"});
+    return false;
+  }
   auto whole = decode_engine_advert(wire);
-  if (!whole) return scope_.drop(whole.error());
-  if (public_part_of(whole->value) != known->value) return;
-  shown_.insert_or_assign(engine, std::move(whole->value));
+  if (!whole) scope_.drop(whole.error());
+  if (!whole || public_part_of(whole->value) != known->value) return false;
+  shown_[claim.subject].advert = std::move(whole->value);
   change();
+  return true;
 }
 
 const engine_advert* directory::shown_advert(const identity& engine) const {
-  if (const auto shown = shown_.find(engine); shown != shown_.end()) return &shown->second;
+  if (const auto shown = shown_.find(engine); shown != shown_.end()) return &shown->second.advert;
   const auto* known = store_.engine(engine);
   return known ? &known->value : nullptr;
 }
@@ -495,9 +499,11 @@ void directory::show_hidden() {
     hidden.shown_to.insert(node);
     scope_.out.adverts.push_back({hidden.adverts, {}, node});
   };
-  for (const auto& node : std::exchange(nodes_to_show_, {}))
-    if (connected(node))
-      for (auto& [engine, hidden] : hidden_) show(hidden, node);
+  for (const auto& node : std::exchange(nodes_to_show_, {})) {
+    if (!connected(node)) continue;
+    for (auto& [engine, hidden] : hidden_) show(hidden, node);
+    for (auto& [engine, shown] : shown_) pass_to_member(shown, node);
+  }
   const auto lists_parties = [](const auto& access) { return access && !access->individuals().empty(); };
   for (auto next = engines_to_show_.begin(); next != engines_to_show_.end();) {
     const auto found = hidden_.find(*next);
@@ -615,11 +621,14 @@ void directory::complete(const advert_summary& theirs, const identity& peer) {
 
 void directory::add_hidden(signed_engine_advert public_part, signed_engine_advert whole, internal::gate rules) {
   const auto engine = whole.value.engine;
-  hidden_engine hidden{{public_part.wire, std::move(whole.wire)}, std::move(rules)};
+  const bool is_for_members =
+      rules.default_rule && !options_.default_callers && !(rules.access && rules.access->is_hidden());
+  hidden_engine hidden{{public_part.wire, whole.wire}, std::move(rules)};
   add_own(std::move(public_part));
   hidden_.emplace(engine, std::move(hidden));
   engines_to_show_.insert(engine);
-  shown_.insert_or_assign(engine, std::move(whole.value));
+  shown_.insert_or_assign(engine, shown_engine{std::move(whole.value)});
+  if (is_for_members) share_with_members(engine, whole.wire);
 }
 
 void directory::add_own(any_signed_advert advert) {
@@ -694,9 +703,9 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     done = store_.put(std::move(engine), origin, effects, from);
     const auto* stored = done && keeps_name ? store_.engine(subject) : nullptr;
     if (stored) {
-      auto name = std::move(shown->second.name);
-      shown->second = stored->value;
-      shown->second.name = std::move(name);
+      auto name = std::move(shown->second.advert.name);
+      shown->second = {stored->value};
+      shown->second.advert.name = std::move(name);
     } else if (done) {
       shown_.erase(subject);
     }
@@ -769,6 +778,7 @@ std::vector<bytes> directory::introduction() const {
 
 void directory::set_connected(const identity& node, bool up) {
   for (auto& [engine, hidden] : hidden_) hidden.shown_to.erase(node);
+  for (auto& [engine, shown] : shown_) shown.passed_to.erase(node);
   if (up) {
     if (!connected(node)) former_.erase(node); // it lives on
     connected_[node];

@@ -304,6 +304,12 @@ private:
     std::set<identity> shown_to = {}; ///< connected nodes
   };
 
+  struct shown_engine {
+    engine_advert advert;              ///< with the name and the protocols
+    bytes note = {};                   ///< see member_adverts.cpp; empty if other members must not get it
+    std::set<identity> passed_to = {}; ///< connected nodes that have the note
+  };
+
   struct evictions {
     std::uint64_t count = 0, latest_version = 0;
   };
@@ -329,7 +335,10 @@ private:
   void take_found(const identity& subject);
   void check_waiting();
   void show_hidden();
-  void learn_hidden(const bytes& wire, const identity& from);
+  bool learn_hidden(const bytes& wire, const identity& from);
+  void share_with_members(const identity& engine, const bytes& whole);
+  bool take_member_note(byte_view wire, const identity& from); ///< false: it is no such note
+  void pass_to_member(shown_engine& shown, const identity& node);
   void pass_on(const bytes& wire, const identity& from);
   bool put(any_signed_advert advert, advert_origin origin, const identity& from = {});
   void perform(advert_effects effects);
@@ -360,7 +369,7 @@ private:
   std::map<identity, hidden_engine> hidden_; ///< of this node
   std::set<identity> engines_to_show_;       ///< hidden engines that are new, or whose rules list parties
   std::set<identity> nodes_to_show_;         ///< connected nodes that may see more hidden engines than they have
-  std::map<identity, engine_advert> shown_;  ///< whole adverts of hidden engines that are in the store
+  std::map<identity, shown_engine> shown_;   ///< hidden engines in the store, whose whole adverts are known
   std::set<identity> pinned_;                ///< nodes whose addresses the operator gave
   std::set<identity> with_given_address_;
   std::map<identity, error> too_old_;             ///< connected nodes that are refused

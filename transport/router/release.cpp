@@ -11,15 +11,20 @@ protocol_id release_protocol() {
   return {actors_protocol().name, actors_protocol().major, release_number};
 }
 
+static bool advert_lists(const node_advert& advert, const protocol_id& wanted, std::uint16_t least_minor) {
+  return std::ranges::any_of(advert.protocols, [&](const protocol_id& p) {
+    return p.name == wanted.name && p.major == wanted.major && p.minor >= least_minor;
+  });
+}
+
+bool has_release(const node_advert& advert, std::uint16_t number) {
+  return advert_lists(advert, actors_protocol(), number);
+}
+
 expected<unit> check_release(const node_advert& advert) {
-  const auto lists = [&advert](const protocol_id& wanted, std::uint16_t least_minor) {
-    return std::ranges::any_of(advert.protocols, [&](const protocol_id& p) {
-      return p.name == wanted.name && p.major == wanted.major && p.minor >= least_minor;
-    });
-  };
   // Every release has listed both protocols. The peers of docs/reference/wire.md do not.
-  const bool is_hanse = lists(node_protocol(), 0) && lists(monitor_protocol(), 0);
-  if (!is_hanse || lists(actors_protocol(), oldest_release_number)) return ok();
+  const bool is_hanse = advert_lists(advert, node_protocol(), 0) && advert_lists(advert, monitor_protocol(), 0);
+  if (!is_hanse || has_release(advert, oldest_release_number)) return ok();
   return error{errc::unsupported_version, "the node " + to_short_string(advert.node) +
                                               " is too old: it runs Hanse 0.7 or earlier; upgrade it to 0.9 or later"};
 }

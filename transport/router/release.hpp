@@ -14,6 +14,9 @@ inline constexpr std::uint16_t oldest_release_number = 2; ///< what the release 
 /// What a node lists in its advert to state its release.
 protocol_id release_protocol();
 
+/// Whether a node states this release or a later one.
+bool has_release(const node_advert& advert, std::uint16_t number);
+
 /// Checks that a node is not too old. A foreign peer has no release, and always passes.
 /// Error: `unsupported_version`, which says what to do.
 expected<unit> check_release(const node_advert& advert);
