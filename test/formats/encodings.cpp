@@ -297,6 +297,8 @@ void add_content(collection& out) {
   out.add("block_message/search", encode(block_message{blocks_search{1, id(1), 8, id(3), {name}}}));
   out.add("block_message/put", encode(block_message{blocks_put{1, now_ms, {block}}}));
   out.add("block_message/stored", encode(block_message{blocks_stored{1, errc::queue_full, {}}}));
+  out.add("archive_segment/sample",
+          internal::encode_array(1U, id(1), std::vector{shared_bytes{block}}, std::vector<std::uint32_t>{0, 0, 1}));
 }
 
 /// What a node finds again after a restart.

@@ -144,6 +144,19 @@ class PrivateData(Lab):
             self.assertEqual([self.is_banned_at(node, peer) for peer in (early, late, self.node)], [True, True, False], folder)
             node.stop()
 
+    def test_a_restore_brings_back_no_peer_that_was_forgotten_since_its_backup(self):
+        node, kept, gone, again = (self.start(name) for name in ("n", "kept", "gone", "again"))
+        for peer in kept, gone, again:
+            ok("--socket", node.socket, "add", peer.ready["ticket"])
+        ok("--socket", node.socket, "node", "backup", "monday")
+        for peer in gone, again:
+            ok("--socket", node.socket, "forget", peer.ready["identity"])
+        ok("--socket", node.socket, "add", again.ready["ticket"])
+        node.stop()
+        ok("node", "restore", "monday", "restored")
+        peers = answer("--socket", self.start("restored").socket, "peers")["peers"]
+        self.assertEqual({peer["identity"] for peer in peers if peer["known"]}, {kept.ready["identity"], again.ready["identity"]})
+
     def test_a_restore_says_so_if_it_finds_no_later_bans_and_takes_none_of_another_node(self):
         node = self.start("n")
         node.stop()

@@ -19,6 +19,25 @@ bytes known_row_key(known_row kind, const identity& node, const identity& engine
 
 } // namespace
 
+std::vector<record> forgettings_in(const std::vector<record>& rows) {
+  std::set<bytes> keys;
+  for (const auto& row : rows) keys.insert(row.key);
+  std::vector<record> writes;
+  for (const auto& row : rows) {
+    if (row.key.empty() || static_cast<known_row>(row.key.front()) != known_row::dismissed) continue;
+    writes.push_back(row);
+    auto as_added = row.key;
+    as_added.front() = static_cast<std::byte>(known_row::added);
+    if (!keys.contains(as_added)) writes.push_back({row.table, std::move(as_added), {}});
+  }
+  return writes;
+}
+
+bool known_nodes::recent_keys::has_prefix(const bytes& prefix) const {
+  const auto next = keys_.lower_bound(prefix);
+  return next != keys_.end() && next->size() >= prefix.size() && equal(byte_view{*next}.first(prefix.size()), prefix);
+}
+
 std::optional<bytes> known_nodes::recent_keys::add(const bytes& key) {
   if (keys_.insert(key).second) order_.push_back(key);
   if (order_.size() <= invitations_max) return std::nullopt;
@@ -70,7 +89,10 @@ expected<unit> known_nodes::remove(const identity& node, bool is_listed) {
   if (!is_listed && listed_.contains(node))
     return error{errc::bad_config, "the node's configuration lists " + to_short_string(node) +
                                        " in \"peers\"; delete its ticket there, and reload or restart the node"};
-  if ((is_listed ? listed_ : added_).erase(node) == 0)
+  const auto invitation = known_row_key(known_row::invited, node);
+  const bool is_invited = (brief_invitations_.has_prefix(invitation) || lasting_invitations_.has_prefix(invitation)) &&
+                          !dismissed_.contains(known_row_key(known_row::dismissed, node));
+  if ((is_listed ? listed_ : added_).erase(node) == 0 && !is_invited)
     return error{errc::not_found, to_short_string(node) + " is not among the peers that this node has added"};
   if (!is_listed) write(known_row_key(known_row::added, node), false);
   dismiss(node);

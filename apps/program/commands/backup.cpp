@@ -361,8 +361,9 @@ std::string what_a_backup_lacks(const fs::path& backup, const std::optional<erro
   return text +
          "  - Plug-ins, the passphrase and other files that the configuration names. Bring them before the start.\n"
          "  - Objects that resharding has moved here since. Only backups of their earlier engines have them.\n"
-         "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join` and `trust`" +
-         (without_bans ? "" : " above 0") +
+         "  - Each later `engine rekey`, `spread`, `move` and `delete`, `topic keep`, `domain join`, `domain expel`, "
+         "`add`" +
+         (without_bans ? ", `forget` and `trust`" : " and `trust` above 0") +
          ". Repeat them.\n"
          "Its start fences the old machine, even if that still runs. To look into the backup instead, run `hanse "
          "engine "

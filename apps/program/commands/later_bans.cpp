@@ -5,6 +5,8 @@
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/crypto/keys/internal/key_text.hpp"
 #include "hanse/protocols/routing/advert_store.hpp"
+#include "hanse/transport/router/internal/known_nodes.hpp"
+#include "hanse/transport/router/router.hpp"
 
 namespace hanse::app {
 namespace {
@@ -35,7 +37,7 @@ expected<int> format_of_database(const fs::path& file) {
 
 } // namespace
 
-expected<std::set<identity>> read_bans(const fs::path& place, const fs::path& backup) {
+expected<std::vector<record>> read_bans(const fs::path& place, const fs::path& backup) {
   std::error_code ignored;
   const bool is_backup = fs::exists(place / "contents.json", ignored);
   HANSE_TRY(const auto config, load_node_config(fs::is_directory(place, ignored) ? place / "config.json" : place));
@@ -46,9 +48,11 @@ expected<std::set<identity>> read_bans(const fs::path& place, const fs::path& ba
   std::set<identity> banned;
   for (const auto& [id, trust] : config.trust)
     if (trust == trust_banned) banned.insert(id);
+  std::vector<record> known_nodes;
   const auto file = (is_backup ? place : config.data_path()) / "node.db";
   HANSE_TRY(const auto damaged, database::inspect(file, [&](const std::vector<record>& batch) -> expected<unit> {
               for (const auto& r : batch) {
+                if (r.table == known_nodes_table) known_nodes.push_back(r);
                 if (r.table != advert_table || r.key.size() <= identity::size_bytes || r.value.size() != 1) continue;
                 HANSE_TRY(const auto id, identity::decode(byte_view{r.key}.last(identity::size_bytes)));
                 HANSE_TRY(const auto ban, record_of_ban(id));
@@ -56,22 +60,24 @@ expected<std::set<identity>> read_bans(const fs::path& place, const fs::path& ba
               }
               return ok();
             }));
-  if (std::ranges::count(damaged, advert_table, &record::table) > 0)
-    return error{errc::bad_checksum, file.string() + " has damaged rows among the trust levels"};
-  return banned;
-}
-
-expected<unit> write_bans(const fs::path& database_file, const std::set<identity>& banned) {
-  if (banned.empty()) return ok();
-  std::vector<record> records;
+  if (std::ranges::count(damaged, advert_table, &record::table) +
+          std::ranges::count(damaged, known_nodes_table, &record::table) >
+      0)
+    return error{errc::bad_checksum, file.string() + " has damaged rows among the trust levels or the peers"};
+  auto records = internal::forgettings_in(known_nodes);
   for (const auto& id : banned) {
     HANSE_TRY(records.emplace_back(), record_of_ban(id));
   }
+  return records;
+}
+
+expected<unit> write_bans(const fs::path& database_file, const std::vector<record>& bans) {
+  if (bans.empty()) return ok();
   // The data keeps its format where it can, so that the release which has written it can run the restored node.
   HANSE_TRY(const auto format, format_of_database(database_file));
   const bool is_writable = format >= database::first_version_with_checksums;
   HANSE_TRY(auto db, database::open_as(database_file, is_writable ? format : database::version));
-  return db.write(records);
+  return db.write(bans);
 }
 
 } // namespace hanse::app

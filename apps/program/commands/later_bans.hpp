@@ -1,19 +1,21 @@
-// Carries the bans that a node has made since a backup into the node that is restored from it. Otherwise a restore
-// would admit a peer that the operator has shut out. A ban that was lifted since the backup comes back, which is safe.
+// Carries the bans that a node has made since a backup, and the peers that it has forgotten, into the restored node.
+// Otherwise a restore would admit a peer that the operator has shut out. A ban that was lifted since the backup comes
+// back, which is safe.
 #pragma once
 
-#include "hanse/crypto/identity.hpp"
+#include "hanse/transport/router/router_scope.hpp"
 
 #include <filesystem>
-#include <set>
+#include <vector>
 
 namespace hanse::app {
 
-/// Returns whom the node of `backup` has banned according to `place`: that node's directory, its configuration, or
-/// another backup of it. The node must not run. Errors: `wrong_signer` (another node is there), those of reading.
-expected<std::set<identity>> read_bans(const std::filesystem::path& place, const std::filesystem::path& backup);
+/// Returns the records that shut out whom the node of `backup` has banned or forgotten according to `place`: that
+/// node's directory, its configuration, or another backup of it. The node must not run. Errors: `wrong_signer` (another
+/// node is there), those of reading.
+expected<std::vector<record>> read_bans(const std::filesystem::path& place, const std::filesystem::path& backup);
 
 /// Writes the bans to the database of a node that does not run. Errors: those of database.
-expected<unit> write_bans(const std::filesystem::path& database_file, const std::set<identity>& banned);
+expected<unit> write_bans(const std::filesystem::path& database_file, const std::vector<record>& bans);
 
 } // namespace hanse::app

@@ -136,6 +136,31 @@ class KnownNodes(NodeTest):
         await a.stop()
         await self.ledger(await a, "caller")
         self.assertEqual(await self.outcome(b, caller), [])
+        await a.forget((await b.status())["identity"])
+        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+
+    async def test_expelling_a_member_that_was_also_added_shuts_it_out(self):
+        a, b = await self.start("a"), await self.start("b")
+        await self.meet(a, b)
+        await b.join((await a.create_domain("lab")).ticket)
+        ledger = await self.ledger(a)
+        await self.settles(lambda: self.outcome(b, ledger), [])
+        await self.shell("domain", "expel", "lab", "b")
+        await self.settles(lambda: self.outcome(b, ledger), "permission_denied")
+
+    async def test_a_member_of_an_open_domain_wins_no_name(self):
+        a, bank, outsider = await self.start("a"), await self.start("bank"), await self.start("outsider")
+        await self.meet(a, bank)
+        await outsider.join((await a.create_domain("lab", open=True)).ticket)
+        real, false = await self.ledger(bank), await self.ledger(outsider, callers={"anybody": True})
+
+        async def ledgers():
+            return sum(e["name"] == "ledger" for e in await a.engines())
+
+        await self.settles(ledgers, 2)
+        await a.remote("ledger").book("from Python")
+        await self.shell("send", "ledger", "--protocol", "ledger/1.0", "--body", '["book", "from the shell"]', "--expect-reply")
+        self.assertEqual([await self.outcome(a, engine) for engine in (real, false)], [["from Python", "from the shell"], []])
 
     async def check_that_durable_messages_wait(self, **sender):
         a, b = await self.start("a"), await self.start("b", **sender)

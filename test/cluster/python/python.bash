@@ -4,5 +4,6 @@ for python in python3 /usr/bin/python3 ''; do
   [ -n "$python" ] || { echo "SKIPPED: there is no python3 from 3.11 on with msgpack (python3-msgpack)"; exit 77; }
   "$python" -c 'import sys, msgpack; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && break
 done
+[ "$python" = python3 ] || PATH=${python%/*}:$PATH # for the programs that a test starts as python3
 PYTHONPATH=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../apps/python" && pwd)
 export PYTHONPATH PYTHONDONTWRITEBYTECODE=1

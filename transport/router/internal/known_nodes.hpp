@@ -16,6 +16,10 @@ namespace hanse::internal {
 /// smaller, a callback that comes late could be refused.
 inline constexpr std::size_t invitations_max = 16'384;
 
+/// Takes all stored rows of `known_nodes_table`. Returns the writes that make a backup of that node forget the peers
+/// which the node has forgotten.
+std::vector<record> forgettings_in(const std::vector<record>& rows);
+
 class known_nodes {
 public:
   /// Both must outlive it.
@@ -30,7 +34,8 @@ public:
   /// when the configuration no longer has it.
   void add(const identity& node, bool is_listed);
 
-  /// Undoes `add`. Errors: `not_found`, and `bad_config` if the configuration lists a peer that the operator removes.
+  /// Undoes `add`, and ends the node's invitations. Errors: `not_found` if there is nothing to undo, and `bad_config`
+  /// if the configuration lists a peer that the operator removes.
   expected<unit> remove(const identity& node, bool is_listed);
 
   /// Dismisses the members that a private domain loses with this view. Call it before the directory gets the view.
@@ -56,6 +61,7 @@ private:
   class recent_keys {
   public:
     bool contains(const bytes& key) const { return keys_.contains(key); }
+    bool has_prefix(const bytes& prefix) const;
     std::optional<bytes> add(const bytes& key); ///< returns the key that has given way to it
 
   private:

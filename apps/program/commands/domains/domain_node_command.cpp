@@ -240,6 +240,16 @@ bool warn_of_removal(command_context& c, const removal_options& o, json request)
   return true;
 }
 
+/// A removed member must not go on calling this node's engines only because the operator once added it.
+void forget_member(command_context& c, const std::string& member) {
+  const auto forgotten = ask_node(c.socket(), {{"command", "forget"}, {"who", member}}, removal_timeout);
+  if (forgotten)
+    c.err << "hanse: this node has also forgotten the member. Other members that have added it must run `hanse "
+             "forget`.\n";
+  else if (forgotten.code() != errc::not_found)
+    c.err << "hanse: the member may still call this node's engines: " << printable(forgotten.error().detail) << '\n';
+}
+
 /// Expels or replaces a member. What it prints afterwards must be advice that can still be followed.
 void remove_member(command_context& c, const removal_options& o) {
   json request{{"command", o.replaces ? "domain_replace" : "domain_expel"}, {"domain", o.domain}, {"member", o.member}};
@@ -248,6 +258,7 @@ void remove_member(command_context& c, const removal_options& o) {
   const auto answer = c.ask(o.replaces ? "replace the member" : "expel the member", request, removal_timeout);
   if (!answer) return;
   c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n' << std::flush; });
+  forget_member(c, field(*answer, "member"));
   if (c.json) return;
   if (!has_warned) print_losses(c, o, *answer);
   c.err << "hanse: keep that node's data_dir for now. `hanse node doctor` there names the content of which it\n"

@@ -140,8 +140,9 @@ expected<std::map<identity, standing>> standings_of(const node_parts& n, const s
     const auto has_peer = [&](const domain_report& r) {
       return r.role == domain_role::member && n.node->core()->level_of(r.domain, p.id) != level_none;
     };
-    const auto rank = p.is_known ? standing::added : standing::stranger;
-    ranks.emplace(p.id, std::ranges::any_of(domains, has_peer) ? standing::member : rank);
+    // Anybody can join an open domain, so membership alone must not win a name.
+    const auto if_known = std::ranges::any_of(domains, has_peer) ? standing::member : standing::added;
+    ranks.emplace(p.id, p.is_known ? if_known : standing::stranger);
   }
   return ranks;
 }
