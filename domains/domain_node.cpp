@@ -280,6 +280,14 @@ expected<unit> domain_node::ask_in(entry& e, bool leaving, time_ms now, domain_e
                           taking<requester_effects>{*this, now, out});
 }
 
+/// Whether a rotation has made `keys` from `earlier`, which then lists the newest of `earlier` among the replaced keys.
+static bool is_rotation_of(const psk_list& keys, const psk_list& earlier) {
+  const auto lists = [](std::span<const pre_shared_key> all, const pre_shared_key& wanted) {
+    return std::ranges::any_of(all, [&wanted](const pre_shared_key& key) { return equal(key.text, wanted.text); });
+  };
+  return !keys.empty() && !lists(earlier, keys.front()) && lists(std::span{keys}.subspan(1), earlier.front());
+}
+
 expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects& out) {
   const auto domain = wanted.advert.value.domain;
   const auto* known = adverts_.find(domain);
@@ -296,7 +304,12 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
                  "let the owner close the domain: `hanse domain create --replaces FILE --auth psk`"};
   if (const auto* old = find_entry(domain); needs_key && old != nullptr && !old->keys.empty()) {
     const bool is_member = old->role == domain_role::member;
-    if (wanted.keys.empty() ? is_member || old->role == domain_role::expelled : is_member && wanted.keeps_own_keys) {
+    const bool is_rotated = wanted.keeps_own_keys && is_rotation_of(wanted.keys, old->keys);
+    if (is_rotated && !old->key_file.empty() && is_introducer(config, self_))
+      return error{errc::bad_config, "the invitation has a later key than this introducer reads from " + old->key_file +
+                                         "; copy the rotated key file there"};
+    const bool keeps_keys = wanted.keeps_own_keys && !(is_rotated && old->key_file.empty());
+    if (wanted.keys.empty() ? is_member || old->role == domain_role::expelled : is_member && keeps_keys) {
       wanted.keys = old->keys;
       wanted.key_file = old->key_file;
     }

@@ -44,8 +44,8 @@ struct enrolment {
   psk_list keys = {};        ///< only with auth psk
   std::string key_file = {}; ///< stored, so that the host can read the keys again after a restart; may be empty
   std::string instance = {}; ///< the instance to join; empty: any
-  /// The keys serve only to get in, and a member keeps those that it has. Otherwise an old invitation would undo a
-  /// rotation, and a forged one would change who an introducer admits.
+  /// A member keeps the keys that it has, unless these are a rotation of them. Otherwise an old invitation would undo a
+  /// rotation.
   bool keeps_own_keys = false;
 };
 

@@ -94,6 +94,18 @@ class PrivateDomains(Case):
         self.assertIn("bad_proof", self.on("ann", "domain", "join", old_invitation, status=1))
         self.on("ann", "domain", "join", self.on("door", "domain", "invite", "lab").strip())
 
+    def test_an_introducer_without_a_key_file_takes_a_rotated_key_from_an_invitation_and_never_goes_back(self):
+        old_invitation = self.found_by_default("gate", "door")
+        self.on("door", "domain", "join", old_invitation)
+        self.assertIn("--psk-file", self.on("gate", "domain", "psk", "--rotate", "lab.psk"))
+        new_invitation = self.on("gate", "domain", "invite", "lab").strip()
+        for invitation in new_invitation, old_invitation:
+            self.on("door", "domain", "join", invitation)
+        self.on("gate", "node", "stop")
+        self.node("ann")
+        self.assertIn("bad_proof", self.on("ann", "domain", "join", old_invitation, status=1))
+        self.on("ann", "domain", "join", new_invitation)
+
     def test_an_introducer_that_cannot_read_its_key_file_admits_nobody_until_it_can(self):
         invitation = self.found_by_default("gate")
         os.chmod("lab.psk", 0o644)

@@ -23,6 +23,7 @@
 #include "hanse/transport/link/hello.hpp"
 #include "hanse/transport/pool/address.hpp"
 #include "hanse/transport/router/watch_table.hpp"
+#include "protocols/samples.hpp"
 
 #include <cstdlib>
 
@@ -125,7 +126,9 @@ std::vector<target> decoders() {
       {"overlay_message", reads_canonical<decode_overlay_message>},
       {"bulletin", reads<decode_bulletin>},
       {"archive_segment",
-       [](byte_view in) { static_cast<void>(internal::decode_archive_segment({}, shared_bytes::copy_of(in))); }},
+       [](byte_view in) {
+         static_cast<void>(internal::decode_archive_segment(test::id(1), shared_bytes::copy_of(in)));
+       }},
       {"log_message", reads_canonical<internal::decode_log_message>},
       {"value_message", reads_canonical<internal::decode_value_message>},
       {"value_entry", [](byte_view in) { static_cast<void>(internal::read_entry({}, in)); }},

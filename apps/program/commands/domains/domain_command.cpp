@@ -344,17 +344,22 @@ expected<psk_list> make_keys(const psk_options& options) {
 /// Says where a rotation has taken effect, by the node's answer to `domain_rotated`, or else by the domain file beside
 /// the keys.
 void print_rotation(command_context& c, const control_result& answer, const std::filesystem::path& psk_file) {
+  constexpr std::string_view how_to_give_key =
+      "Copy this file over an introducer's key file. If it has none, because it has joined by an invitation,\n"
+      "run `hanse domain publish DOMAIN_FILE --psk-file FILE` there.\n";
   const auto domains = answer ? answer->value("domains", json::array()) : json::array();
   for (const auto& d : domains) {
     const auto name = field(d, "name").empty() ? field(d, "domain") : field(d, "name");
     if (d.value("has_new_key", false)) c.out << "In " << name << ", this node uses the new key now.\n";
     if (d.at("needed_by").empty()) continue;
-    c.out << "These introducers of " << name << " accept the old key until you copy the file over theirs:\n";
+    c.out << "These introducers of " << name << " accept the old key until they get the new one:\n";
     for (const auto& i : d.at("needed_by")) c.out << "  " << field(i, "identity") << "  " << field(i, "name") << '\n';
+    c.out << how_to_give_key;
   }
   if (!domains.empty()) return;
   c.out << "An introducer that reads this file uses the new key now. Every other introducer accepts the old key\n"
-           "until you copy the file over its own. ";
+           "until it gets the new one.\n"
+        << how_to_give_key;
   const auto file = std::filesystem::path{psk_file}.replace_extension(".json").string();
   if (const auto domain = load_domain_file(file)) {
     c.out << file << " names these introducers:\n";
