@@ -133,6 +133,7 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](stop_atom) { self_->quit(); },
       [this](enter_atom, enrolment& e) {
         return act([&, domain = e.advert.value.domain](auto& out) {
+          reread_keys(domain); // `enter` compares the node's keys with the given ones
           auto entered = node().enter(std::move(e), now(), out);
           if (entered) keep_keys(domain, true);
           return entered;

@@ -155,7 +155,11 @@ class Service(Restricted):
             self.assertIn("pong", self.on(source, "send", "service", "--protocol", "hanse.node/1.0", "--body", '["ping"]', "--expect-reply", *options))
         self.call(HANSE, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(HANSE, "domain", "create", "--owner", "lab.key", "--name", "lab", "--introducer", ticket, "--out", "lab.json")
+        self.on(self.NODE, "domain", "publish", "lab.json")  # the service cannot read lab.psk
+        invitation = self.on(self.NODE, "domain", "invite", "lab")
+        self.on(self.NODE, "domain", "psk", "--rotate", "lab.psk")
         self.on(self.NODE, "domain", "publish", "lab.json")
+        self.assertNotEqual(self.on(self.NODE, "domain", "invite", "lab"), invitation)
         self.until(lambda: "urn:eris:" in self.on(self.NODE, "put", "lab.json", "--domain", "lab", status=None), 20)
         self.on(self.NODE, "node", "backup", "backup")
         with socket.create_connection(("127.0.0.1", 9464)) as health:

@@ -76,7 +76,8 @@ expected<invitation> read_invitation(const std::string& ticket_or_file);
 std::filesystem::path psk_file_beside(const std::filesystem::path& domain_file);
 
 /// Chooses the keys with which a node enters. A `key_file` replaces those that the node has. Without one, a member
-/// keeps its own, and another node takes those of the invitation, or else `default_key_file` if the domain is private.
+/// keeps its own, and another node takes those of the invitation. A private domain follows `default_key_file` if it can
+/// read that.
 enrolment enrolment_of(invitation invited, const std::string& key_file, const std::string& default_key_file,
                        const std::string& instance);
 

@@ -345,8 +345,8 @@ expected<psk_list> make_keys(const psk_options& options) {
 /// the keys.
 void print_rotation(command_context& c, const control_result& answer, const std::filesystem::path& psk_file) {
   constexpr std::string_view how_to_give_key =
-      "Copy this file over an introducer's key file. If it has none, because it has joined by an invitation,\n"
-      "run `hanse domain publish DOMAIN_FILE --psk-file FILE` there.\n";
+      "Copy this file over an introducer's key file. If it has none, run `hanse domain publish` there,\n"
+      "with the domain's file, and this file beside it or as --psk-file.\n";
   const auto domains = answer ? answer->value("domains", json::array()) : json::array();
   for (const auto& d : domains) {
     const auto name = field(d, "name").empty() ? field(d, "domain") : field(d, "name");

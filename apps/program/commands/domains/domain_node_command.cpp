@@ -167,8 +167,14 @@ void enter(command_context& c, const enter_options& o) {
   if (!o.psk_file.empty()) request["key_file"] = fs::absolute(o.psk_file).string();
   if (!o.instance.empty()) request["instance"] = o.instance;
   const auto generated = psk_file_beside(o.advert);
-  if (std::error_code ignored; o.psk_file.empty() && fs::exists(generated, ignored))
+  if (std::error_code ignored; o.psk_file.empty() && fs::exists(generated, ignored)) {
     request["default_key_file"] = fs::absolute(generated).string();
+    // A node that runs as a service or on another machine cannot read that file, so it gets the keys, too.
+    auto keys = load_psk_file(generated);
+    if (!keys) return c.fail("read " + generated.string(), keys.error());
+    if (auto read = parse_invitation(*ticket))
+      request["advert"] = to_string(invitation{read->advert, *std::move(keys)});
+  }
   auto answer = c.ask(o.publishes ? "publish the domain" : "join the domain", request);
   if (!answer) return;
   if (o.publishes) return print_entered(c, *answer);

@@ -104,8 +104,7 @@ control_result domain_publish(const node_parts& n, control_request& r) {
   const bool is_member = known && known->role == domain_role::member;
   const bool founds = introduces && !is_member;
   const bool gives_keys = !wanted.key_file.empty() || !wanted.keys.empty();
-  if (founds || (gives_keys && (!wanted.keeps_own_keys || (introduces && !known->has_key))))
-    HANSE_CHECK(domains.enter(std::move(wanted)));
+  if (founds || (gives_keys && (!wanted.keeps_own_keys || introduces))) HANSE_CHECK(domains.enter(std::move(wanted)));
   if (!founds) {
     const auto published = domains.publish(advert);
     if (!published && !(published.code() == errc::already_exists && published.error().detail.empty()))
