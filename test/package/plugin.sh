@@ -21,8 +21,9 @@ cannot_load() { # cannot_load FILE WORDS…: the node does not start, and says t
 
 altered() { LC_ALL=C sed "s/$1/$2/" "$plugin" >"$work/$3" && ! cmp -s "$plugin" "$work/$3"; }
 version=$(LC_ALL=C grep -a -o '^hanse=[0-9.]*' "$plugin" | head -1)
-altered "^$version\$" "$(tr 0-9 9 <<<"$version")" version.so
-cannot_load "$work/version.so" version.so "it was built for Hanse 9.9.9" "this program for ${version#hanse=}" "build the plug-in again"
+other_version=$(tr 0-9 9 <<<"$version")
+altered "^$version\$" "$other_version" version.so
+cannot_load "$work/version.so" version.so "it was built for Hanse ${other_version#hanse=}" "this program for ${version#hanse=}" "build the plug-in again"
 altered '^caf=\([0-9]*\)$' 'caf=9999' caf.so
 cannot_load "$work/caf.so" "it was built for CAF 9999"
 altered '^compiler_abi=1' 'compiler_abi=9' abi.so

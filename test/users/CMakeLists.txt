@@ -13,7 +13,7 @@ foreach(name bootstrap caf_choice lint)
   set_tests_properties(users_${name} PROPERTIES LABELS package TIMEOUT 180 SKIP_RETURN_CODE 77)
 endforeach()
 find_program(PYTHON_PROGRAM python3)
-foreach(name text_files awkward_names content_safety private_data new_names limits reference dashboard_browser)
+foreach(name text_files awkward_names content_safety private_data limits reference dashboard_browser)
   if(PYTHON_PROGRAM)
     add_test(NAME users_${name}
       COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program>)
@@ -22,6 +22,9 @@ foreach(name text_files awkward_names content_safety private_data new_names limi
   endif()
   set_tests_properties(users_${name} PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()
+add_test(NAME users_new_names # it needs a Python with msgpack
+  COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../users/new_names.py $<TARGET_FILE:hanse_program>)
+set_tests_properties(users_new_names PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
 set_tests_properties(users_limits PROPERTIES ENVIRONMENT HANSE_OPTIMISED=$<CONFIG:Release>)
 set(site ${CMAKE_CURRENT_BINARY_DIR}/site)
 if(PYTHON_PROGRAM)
