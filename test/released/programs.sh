@@ -8,7 +8,7 @@ set -euo pipefail
 # shellcheck source=test/cluster/python/python.bash
 . "$repository/test/cluster/python/python.bash"
 prefix=$1 release=$2 caf=$3 cxx=$4
-PYTHONPATH=$prefix/lib/python3/dist-packages
+export PYTHONPATH=$prefix/lib/python3/dist-packages HANSE_PROGRAM=$prefix/bin/hanse
 rm -rf "$release"
 extract $last_release "$release"
 cd "$release"
@@ -56,7 +56,6 @@ ctest --test-dir build --output-on-failure --no-tests="$([ ${#projects[@]} = 0 ]
 set -- "$prefix/bin/hanse"
 # shellcheck source=test/cluster/nodes.bash
 . "$repository/test/cluster/nodes.bash"
-export HANSE_PROGRAM=$hanse
 
 # Every command has its options. commands.txt lists them as the release's --help did.
 removed=(domain-graph--format domain-upgrade--force) # see CHANGELOG.md

@@ -1,10 +1,25 @@
-"""Each snippet of a release's manual still stands in the file that today's tests run, or in an example, which programs.sh runs.
+"""Each snippet of a release's manual still runs. Usage: snippets.py RELEASE TODAY, the folders of both source trees
 
-Usage: snippets.py RELEASE TODAY, the folders of both source trees
+A snippet that is unchanged is run by today's tests, and one of an example by programs.sh. A whole Python program is run here.
 """
+import asyncio
+import contextlib
 import re
+import secrets
 import sys
+import tempfile
 from pathlib import Path
+
+import hanse
+
+
+def run_program(source):
+    names = {"asyncio": asyncio, "hanse": hanse, "secrets": secrets}
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        Path("data.bin").write_bytes(b"the manual's programs put this file")
+        exec(source, names)
+        asyncio.run(asyncio.wait_for(names["main"](), 120))
+
 
 release, today = map(Path, sys.argv[1:])
 marks = {mark for page in [release / "README.md", *release.glob("docs/**/*.md")]
@@ -13,8 +28,12 @@ assert marks, "the manual marks its snippets in another way"
 changed = []
 for path, name in sorted(marks):
     snippet = re.search(rf"\[{name}\]\n(.*?)(?://|#) \[{name}\]", (release / path).read_text(), re.DOTALL)[1]
-    if not path.startswith("apps/examples/") and not ((today / path).exists() and snippet in (today / path).read_text()):
+    if path.startswith("apps/examples/") or ((today / path).exists() and snippet in (today / path).read_text()):
+        continue
+    if snippet.startswith("async def main("):
+        run_program(snippet)
+    else:
         changed.append(f"No test runs the snippet '{name}' of {path} as the last release shows it.")
 if changed:
     sys.exit("\n".join(changed) + "\nKeep it in that file. If users must change it, say so in CHANGELOG.md and upgrade_steps.patch.")
-print(f"the {len(marks)} snippets are still run")
+print(f"the {len(marks)} snippets still run")
