@@ -3,8 +3,8 @@
 #include "actors/calculator.hpp"
 #include "kit/seeds.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/hanse.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -126,13 +126,24 @@ TEST_CASE("known nodes: the nodes of a world know each other, even if they were 
   CHECK(w.ask<std::int32_t>(w["other"].remote<calculator_actor>(sums), calc::add_atom_v, 1, 2) == 3);
 }
 
-TEST_CASE("known nodes: all members of a large private domain see an engine without a rule, and no stranger does") {
+TEST_CASE(
+    "known nodes: all members of a private domain with an overlay see an engine without a rule, and no stranger does") {
   test::world w{test::seed()};
   w.allow_strangers();
   const auto start = [&w](const std::string& name) -> node& { return w.start(name, {}, {.lan = name}); };
-  const auto lab = start("owner").create_domain("lab").value();
-  const auto join = [&](const std::string& name) { REQUIRE(start(name).join(lab.ticket())); };
+  domain_config lab;
+  lab.domain = w.key("lab").identity();
+  lab.version = 1;
+  lab.stack.dissemination.id = {"plumtree", 1, 0};
+  lab.introducers = {make_introducer(start("owner").core()->advert)};
+  const enrolment invited{sign(lab, w.key("lab")), {make_psk(w.random())}, "", ""};
+  REQUIRE(w["owner"].parts()->domains->enter(invited));
   std::vector<std::string> members;
+  const auto join = [&](const std::string& name) {
+    auto& domains = *start(name).parts()->domains;
+    REQUIRE(domains.enter(invited));
+    REQUIRE(domains.await_members(lab.domain, members.size() + 1, 60'000));
+  };
   for (int i = 0; i < 20; ++i) join(members.emplace_back("member" + std::to_string(i)));
   REQUIRE(start("stranger").add(w["member1"].ticket()));
   w.run_for(600'000); // the members drop the links that the overlay does not need
