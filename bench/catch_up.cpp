@@ -1,6 +1,6 @@
 // Measures in virtual time how long a durable receiver needs to catch up after an outage, while its senders go on. Two
 // traders report each deal three times to a ledger, whose node is down for a minute. The round trip is 40 ms.
-// Usage: catch_up [DEALS_PER_SECOND [SEEDS]]. It also compiles against release 0.7.
+// Usage: catch_up [DEALS_PER_SECOND [SEEDS]].
 #include "generated/outages/market.hpp"
 
 #include <iostream>

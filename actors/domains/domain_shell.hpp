@@ -125,8 +125,8 @@ private:
   bool started_ = false;
   tick_timer timer_;
   std::vector<caf::weak_actor_ptr> listeners_;
-  caf::weak_actor_ptr blocks_; ///< a block_actor; null: this node has none
-  caf::weak_actor_ptr topics_; ///< a topic_actor, which hears of changes in overlays; null: this node has none
+  caf::weak_actor_ptr blocks_;         ///< a block_actor; null: this node has none
+  caf::weak_actor_ptr topics_;         ///< a topic_actor, which hears of changes in overlays; null: this node has none
   std::set<identity> unreadable_keys_; ///< domains whose key file could not be read; that has been logged
   std::map<identity, archive_fetch> archives_;
   std::uint64_t last_archive_ = 0;

@@ -145,7 +145,7 @@ private:
     std::map<std::pair<identity, chain_key>, chain_range> dropped; ///< from `events`, by topic and chain
   };
 
-  class logs;     ///< in topic_logs.hpp
+  class logs;           ///< in topic_logs.hpp
   class archive_import; ///< in archive_import.hpp
 
   /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.

@@ -18,7 +18,8 @@ verdict while_domains_load() {
 
 std::string party_in_words(const party& who, const visit& v) {
   if (!who.id) return "all the parties that have passed its handle on";
-  const auto name = to_short_string(who.id) + (who.node && who.node != who.id ? " on the node " + to_short_string(who.node) : "");
+  const auto name =
+      to_short_string(who.id) + (who.node && who.node != who.id ? " on the node " + to_short_string(who.node) : "");
   return who == v.signer ? name : name + ", which has named it to the sender";
 }
 

@@ -193,8 +193,7 @@ step_action domain_do(step_reader& r) {
     using kind = sim::action_kind;
     const auto change = action == "leave" ? kind::leave : action == "expel" ? kind::expel : kind::promote;
     if (domain.is_judged && action != "put") w.nodes.simulation()->foresee(change, node, member);
-    // A node that has just started writes once others have confirmed its newest block. Until then, a node of
-    // Hanse 0.5 answers `in_doubt`.
+    // A node that has just started writes once others have confirmed its newest block.
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
       const auto done = w.nodes.ask(node, filled, w.scope);
       if (!done && done.code() != errc::timed_out && done.code() != errc::in_doubt) return done.error();

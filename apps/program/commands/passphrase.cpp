@@ -43,7 +43,7 @@ expected<secret_bytes> ask_terminal(const passphrase_options& options) {
 struct given_passphrase {
   secret_bytes text;
   secret_bytes literal;
-  std::size_t line = 1; ///< of the text in its file
+  std::size_t line = 1;          ///< of the text in its file
   expected<unit> decoded = ok(); ///< after an error, only `literal` is of use
 };
 

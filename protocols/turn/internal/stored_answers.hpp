@@ -5,8 +5,8 @@
 // commits with a turn, and is repeated until the asker has committed it. A stored answer needs no watermark at its
 // receiver, because the workflow takes only the first one.
 //
-// The asker can send *notices* about a durable call. They look like stored answers without an outcome, so a node of 0.5
-// ignores them. Access control checks a notice against the engine's rules, as it checks any call.
+// The asker can send *notices* about a durable call. They look like stored answers without an outcome.
+// Access control checks a notice against the engine's rules, as it checks any call.
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"

@@ -82,7 +82,7 @@ private:
   audited_outbox& outbox_;
   const time_us& now_us_;
   const std::function<void(post, std::string_view key)> send_first_;
-  std::set<identity> deaf_engines_; ///< they are not durable, or run on a node of 0.5
+  std::set<identity> deaf_engines_; ///< they are not durable
 
   time_ms inquiry_ms_ = 0, inquiry_pause_ms_ = inquiry_pause_min_ms;
   std::uint64_t inquired_ = 0;               ///< the last workflow of this round so far

@@ -125,7 +125,8 @@ TEST_CASE("reliable unicast: a patient message lives while its link makes progre
   CHECK(told_until(a, t0 + 55'000) == lines{"failed 1 timed_out", "tell a>b skip to 2"});
 }
 
-TEST_CASE("reliable unicast: a stream goes on past an old error after a skip, or at once for a peer without wide streams") {
+TEST_CASE(
+    "reliable unicast: a stream goes on past an old error after a skip, or at once for a peer without wide streams") {
   for (const bool is_wide : {false, true}) {
     const hanse::internal::path_state path{.is_linked = true, .takes_wide_streams = is_wide};
     script_node a, b{on_path(path)};

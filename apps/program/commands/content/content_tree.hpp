@@ -15,9 +15,9 @@ inline constexpr std::chrono::seconds transfer_silence{60};
 /// Which node to use, how to store the content, and where to report progress.
 struct content_client {
   std::filesystem::path socket;
-  std::string domain; ///< empty: the node's only domain
+  std::string domain;                         ///< empty: the node's only domain
   bool is_private = false, is_shared = false; ///< as in put_options
-  std::uint64_t lease_ms = 0; ///< 0: this node keeps it for ever
+  std::uint64_t lease_ms = 0;                 ///< 0: this node keeps it for ever
   std::uint32_t replicas = 0;
   progress_watch on_progress = {}; ///< receives progress lines, see docs/reference/control.md
   const stop_event* cancel = nullptr;

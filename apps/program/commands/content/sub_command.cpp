@@ -213,7 +213,7 @@ private:
   std::optional<control_session> session_;
   std::uint64_t subscription_ = 0;
   time_ms began_ms_ = 0;
-  bool has_place_ = false;  ///< the cursor comes from the file or the node, or has passed an event
+  bool has_place_ = false; ///< the cursor comes from the file or the node, or has passed an event
   topic_cursor cursor_;
   std::map<std::string, topic_cursor> cursors_of_tag_;
   std::map<std::string, identity> publishers_; ///< parsing an identity is slow

@@ -226,8 +226,8 @@ private:
   const std::shared_ptr<program_calls> calls_;
   client_actor actor_;
   std::atomic<bool> is_announced_ = false;
-  std::vector<post> posts_;                       ///< of the line that is being read
-  std::mutex mutex_;                              ///< guards the member below
+  std::vector<post> posts_;                           ///< of the line that is being read
+  std::mutex mutex_;                                  ///< guards the member below
   std::unordered_map<std::uint64_t, identity> asked_; ///< the destinations of the program's open calls
 };
 
