@@ -196,8 +196,9 @@ entrance joining(std::string ticket, join_options options) {
         return op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, given->value.domain}, enter);
       if (role == domain_role::joining && options.psk.empty()) return open();
       if (role != domain_role::member || !options.psk.empty()) return enter();
-      if (!has_newer_advert) return open();
-      op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{given->wire}}, open);
+      const auto stay = [=] { invited->keys.empty() ? open() : enter(); }; // an invitation may have a rotated key
+      if (!has_newer_advert) return stay();
+      op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{given->wire}}, stay);
     });
   };
 }
