@@ -42,7 +42,8 @@ private:
   /// A proxy would call an engine of this node with the rights of the node, in place of the publisher's.
   std::shared_ptr<const internal::gate> current_rules() const {
     const auto* proxy = internal::remote_actor::of(subscriber_);
-    const auto core = proxy ? core_.lock() : nullptr;
+    if (!proxy) return internal::engine_info_of(subscriber_).rules;
+    const auto core = core_.lock();
     return internal::engine_info_of(core ? core->local(proxy->where.at) : subscriber_).rules;
   }
 

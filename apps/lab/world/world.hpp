@@ -10,15 +10,13 @@
 //   int main() { return hanse::test::search<caf::id_block::sales>(seats_are_sold_once); } // prints the first failure
 #pragma once
 
-#include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/hanse.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/network/sim_network.hpp"
 #include "hanse/lab/scenario/computing_costs.hpp"
 #include "hanse/lab/world/seeded_system.hpp"
-
-#include <caf/event_based_actor.hpp>
 
 #include <set>
 #include <stdexcept>
