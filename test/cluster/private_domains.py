@@ -104,7 +104,8 @@ class PrivateDomains(Case):
         self.on("gate", "node", "stop")
         self.node("ann")
         self.assertIn("bad_proof", self.on("ann", "domain", "join", old_invitation, status=1))
-        self.on("ann", "domain", "join", new_invitation)
+        self.node("bob")
+        self.on("bob", "domain", "join", new_invitation)
 
     def test_an_introducer_that_cannot_read_its_key_file_admits_nobody_until_it_can(self):
         invitation = self.found_by_default("gate")
