@@ -111,8 +111,8 @@ public:
   result<bytes> get(const eris_capability& content) const;
 
   /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived, and keeps its
-  /// permissions. For an actor they need a thread, so in the test kit only a `domain_handle` has them. Errors also:
-  /// `io_error`.
+  /// permissions; a new file is private. For an actor they need a thread, so in the test kit only a `domain_handle` has
+  /// them. Errors also: `io_error`.
   result<eris_capability> put_file(std::filesystem::path file, const put_options& options = {}) const;
   result<unit> get_file(const eris_capability& content, std::filesystem::path file) const;
 

@@ -39,8 +39,7 @@ expected<unit> get_file(node_blocks& blocks, const get_request& request, const s
   random.fill(suffix);
   const auto temporary = file.parent_path() / (".hanse-" + to_hex(suffix) + ".tmp");
   std::error_code ignored;
-  const bool replaces = std::filesystem::exists(file, ignored);
-  const int opened = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, replaces ? 0600 : 0666);
+  const int opened = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (opened < 0) return content_file_error(file);
   const content_stream out{::fdopen(opened, "wb"), std::fclose};
   if (!out) ::close(opened);

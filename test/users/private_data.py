@@ -62,6 +62,10 @@ class PrivateData(Lab):
         ok("node", "restore", "saved", "again")
         self.assertEqual(self.put(self.start("again"), "bid"), first)
 
+    def test_only_its_owner_can_read_a_single_fetched_file(self):
+        ok("get", ok("put", write("wages", "9000")), "-o", "fetched")
+        self.assertEqual(mode_of("fetched"), 0o600)
+
     def test_a_folder_keeps_its_own_mode(self):
         for mode in 0o700, 0o750, 0o755, 0o500:
             stored = answer("put", folder_with_a_file(f"in{mode}", mode))

@@ -127,11 +127,10 @@ async def get(link: Link, options: Line) -> bytes:
 
 
 async def get_file(link: Link, path: str | os.PathLike[str], options: Line) -> None:
-    """Replaces the file at `path` only when all of the content is there. The file keeps its permissions."""
+    """Replaces the file at `path` only when all of the content is there. The file keeps its permissions, and a new one is private."""
     part = Path(path).parent / f".hanse-{secrets.token_hex(8)}.part"
     try:
-        mode = 0o600 if os.path.exists(path) else 0o666
-        with open(part, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+        with open(part, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
             try:
                 await link.exchange({"command": "content_get", **options}, file.fileno())
                 if os.path.exists(path):

@@ -216,9 +216,10 @@ class Clients(NodeTest):
         await self.error_of(self.lab.get_file("urn:eris:nonsense", target))
         self.assertEqual([path.read_text() for path in target.parent.iterdir()], ["old"])
 
-    async def test_a_replaced_file_keeps_its_mode(self):
+    async def test_a_replaced_file_keeps_its_mode_and_a_new_one_is_private(self):
         target = self.folder / "wages"
-        target.touch()
+        await self.lab.get_file(await self.owner.put(b"new"), target)
+        self.assertEqual(target.stat().st_mode & 0o777, 0o600)
         for mode in 0o600, 0o640, 0o755:
             target.chmod(mode)
             await self.lab.get_file(await self.owner.put(b"%o" % mode), target)

@@ -201,13 +201,14 @@ bool is_unwanted_manifest(const get_options& o, const json& answer) {
   return !o.is_raw && answer.value("directory", false);
 }
 
-/// Writes the file under another name until it is complete. Leaves no file if the content is a directory.
+/// Writes the file under another name until it is complete. Leaves no file if the content is a directory. A single
+/// file has no stored mode, so only its owner may read it.
 expected<json> get_file(const get_options& o, transfer& t) {
   const fs::path file = o.output, part = temporary_name_beside(file);
   std::error_code ignored;
   if (fs::exists(fs::symlink_status(file, ignored)))
     return error{errc::already_exists, file.string() + " already exists"};
-  const unique_fd fd{::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)};
+  const unique_fd fd{::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
   if (!fd) return io_failure(file, errno);
   auto answer = t.client.get(o.content, fd.get());
   if (answer && !is_unwanted_manifest(o, *answer)) {
