@@ -98,8 +98,8 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
       [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
-      [this](handle_sent_atom, const identity& engine, const identity& guest) {
-        run([&] { router_.invite(engine, guest); });
+      [this](handle_sent_atom, const identity& engine, const identity& guest, bool has_handle) {
+        run([&] { router_.grant_callbacks(engine, guest, has_handle); });
       },
 
       // from whoever starts, moves or ends an engine

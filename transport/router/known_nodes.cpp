@@ -1,4 +1,4 @@
-// See internal/known_nodes.hpp. The key of a record is a letter for its kind, a node and, in an invitation, an engine.
+// See internal/known_nodes.hpp. The key of a record is a letter for its kind, a node and, in a grant, an engine.
 #include "hanse/transport/router/internal/known_nodes.hpp"
 
 #include "hanse/transport/router/router.hpp"
@@ -8,7 +8,7 @@
 namespace hanse::internal {
 namespace {
 
-enum class known_row : char { added = 'a', dismissed = 'd', invited = 'i' };
+enum class known_row : char { added = 'a', dismissed = 'd', granted = 'i' };
 
 bytes known_row_key(known_row kind, const identity& node, const identity& engine = {}) {
   bytes key{static_cast<std::byte>(kind)};
@@ -40,7 +40,7 @@ bool known_nodes::recent_keys::has_prefix(const bytes& prefix) const {
 
 std::optional<bytes> known_nodes::recent_keys::add(const bytes& key) {
   if (keys_.insert(key).second) order_.push_back(key);
-  if (order_.size() <= invitations_max) return std::nullopt;
+  if (order_.size() <= callback_grants_max) return std::nullopt;
   auto oldest = std::move(order_.front());
   order_.pop_front();
   keys_.erase(oldest);
@@ -58,8 +58,8 @@ expected<unit> known_nodes::restore(const record& stored) {
   case known_row::dismissed:
     dismissed_.add(stored.key);
     return ok();
-  case known_row::invited:
-    lasting_invitations_.add(stored.key);
+  case known_row::granted:
+    lasting_grants_.add(stored.key);
     return ok();
   }
   return errc::bad_value;
@@ -89,10 +89,10 @@ expected<unit> known_nodes::remove(const identity& node, bool is_listed) {
   if (!is_listed && listed_.contains(node))
     return error{errc::bad_config, "the node's configuration lists " + to_short_string(node) +
                                        " in \"peers\"; delete its ticket there, and reload or restart the node"};
-  const auto invitation = known_row_key(known_row::invited, node);
-  const bool is_invited = (brief_invitations_.has_prefix(invitation) || lasting_invitations_.has_prefix(invitation)) &&
-                          !dismissed_.contains(known_row_key(known_row::dismissed, node));
-  if ((is_listed ? listed_ : added_).erase(node) == 0 && !is_invited)
+  const auto grant = known_row_key(known_row::granted, node);
+  const bool has_grant = (brief_grants_.has_prefix(grant) || lasting_grants_.has_prefix(grant)) &&
+                         !dismissed_.contains(known_row_key(known_row::dismissed, node));
+  if ((is_listed ? listed_ : added_).erase(node) == 0 && !has_grant)
     return error{errc::not_found, to_short_string(node) + " is not among the peers that this node has added"};
   if (!is_listed) write(known_row_key(known_row::added, node), false);
   dismiss(node);
@@ -139,19 +139,20 @@ bool known_nodes::admits(const engine_entry& engine, const party& who) const {
   const auto& chosen = directory_.options().default_callers;
   if (chosen ? chosen->admits(who.id, who.node) : knows(who.node) || std::ranges::any_of(engine.serves, has_member))
     return true;
-  const auto invitation = known_row_key(known_row::invited, who.node, engine.id);
-  return (brief_invitations_.contains(invitation) || lasting_invitations_.contains(invitation)) &&
+  const auto grant = known_row_key(known_row::granted, who.node, engine.id);
+  return (brief_grants_.contains(grant) || lasting_grants_.contains(grant)) &&
          !dismissed_.contains(known_row_key(known_row::dismissed, who.node));
 }
 
-void known_nodes::invite(const engine_entry& engine, const identity& node) {
+void known_nodes::grant_callbacks(const engine_entry& engine, const identity& node, bool has_handle) {
+  if (!has_handle && (engine.is_durable || !engine.serves.empty())) return;
   if (!guards(engine) || admits(engine, {node, node})) return;
   if (dismissed_.contains(known_row_key(known_row::dismissed, node))) return;
-  const auto invitation = known_row_key(known_row::invited, node, engine.id);
+  const auto grant = known_row_key(known_row::granted, node, engine.id);
   if (engine.is_durable)
-    keep(lasting_invitations_, invitation);
+    keep(lasting_grants_, grant);
   else
-    brief_invitations_.add(invitation);
+    brief_grants_.add(grant);
 }
 
 } // namespace hanse::internal

@@ -291,10 +291,10 @@ expected<unit> router::remove_peer(const identity& node, bool is_listed) {
   return ok();
 }
 
-void router::invite(const identity& engine, const identity& guest) {
+void router::grant_callbacks(const identity& engine, const identity& guest, bool has_handle) {
   auto& r = *parts_;
   const auto host = r.known.host_of(guest);
-  if (const auto* entry = r.engines.find(engine)) r.callers.invite(*entry, host ? host : guest);
+  if (const auto* entry = r.engines.find(engine)) r.callers.grant_callbacks(*entry, host ? host : guest, has_handle);
 }
 
 expected<unit> router::check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body) {

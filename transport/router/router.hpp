@@ -123,8 +123,8 @@ public:
   // --- who may call an engine without a rule; see internal/known_nodes.hpp ---
   void add_peer(const identity& node, bool is_listed);              ///< `is_listed`: in the node's configuration
   expected<unit> remove_peer(const identity& node, bool is_listed); ///< errors: those of known_nodes::remove
-  /// Lets the node of `guest` call an engine of this node, because `guest` has got a handle to it.
-  void invite(const identity& engine, const identity& guest);
+  /// Lets the node of `guest` call an engine of this node back; see known_nodes::grant_callbacks.
+  void grant_callbacks(const identity& engine, const identity& guest, bool has_handle);
   /// Applies the default rule to a message that has come in a session, and so passes no other step of the router.
   expected<unit> check_default_rule(const engine_entry& engine, const internal::party& signer, byte_view body);
 

@@ -561,8 +561,16 @@ static link_batch& batch_for(router_parts& r, const identity& node, const envelo
   return batch;
 }
 
-/// An engine that calls a node lets that node call back. An answer or an acknowledgement invites nobody.
-static void invite_callee(router_parts& r, const identity& node, const envelope& e) {
+/// A program without typed handles passes an engine as its identity, in bytes or as text.
+static bool has_identity(byte_view arguments, const identity& id) {
+  const auto has = [arguments](byte_view part) {
+    return std::search(arguments.begin(), arguments.end(), part.begin(), part.end()) != arguments.end();
+  };
+  return has(id.wire()) || has(to_bytes(to_string(id)));
+}
+
+/// An engine that calls a node lets that node call back. An answer or an acknowledgement grants nothing.
+static void grant_callbacks_to(router_parts& r, const identity& node, const envelope& e) {
   if (!r.known.options().has_default_rule || (e.kind != message_kind::ask && e.kind != message_kind::tell)) return;
   const auto* engine = r.engines.find(e.source);
   if (!engine || !r.callers.guards(*engine) || r.callers.admits(*engine, {node, node})) return;
@@ -570,7 +578,7 @@ static void invite_callee(router_parts& r, const identity& node, const envelope&
   // The body of a burst has several calls, and no header of its own.
   const auto call = read_call(e.body.view());
   if (!call || (call->header.kind == call_kind::call && !is_stored_answer(e, call->header)))
-    r.callers.invite(*engine, node);
+    r.callers.grant_callbacks(*engine, node, call && has_identity(call->arguments, engine->id));
 }
 
 /// Puts a message into the form that `node` reads, and counts the copy. Returns the key that signs it, or null if the
@@ -581,7 +589,7 @@ static const key_pair* prepare_to_leave(router_parts& r, const identity& node, e
     outcomes::refuse(r, e, {errc::engine_down, "the sending engine is not on this node"});
     return nullptr;
   }
-  invite_callee(r, node, e);
+  grant_callbacks_to(r, node, e);
   if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(r.known.adverts(), node)) {
     if (const auto removed = remove_call_header(e); !removed) {
       outcomes::refuse(r, e, removed.error());

@@ -435,10 +435,10 @@ expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& 
   return actor_address{id};
 }
 
-void handle_table::invite(const identity& engine, const identity& guest) const {
+void handle_table::grant_callbacks(const identity& engine, const identity& guest, bool has_handle) const {
   if (!guest || guest == services_->self || engine == services_->self) return;
   if (const auto core = core_.lock(); core && core->has_default_rule)
-    compat::anon_send(router_, handle_sent_atom_v, engine, guest);
+    compat::anon_send(router_, handle_sent_atom_v, engine, guest, has_handle);
 }
 
 std::shared_ptr<const engine_access> handle_table::rules_of(const caf::strong_actor_ptr& sender,

@@ -97,9 +97,9 @@ bool session_channel::send(remote_actor& to, outgoing&& message, compat::host_ty
 bool session_channel::send_now(remote_actor& to, outgoing&& message, compat::host_type* host) {
   auto* const through = connected();
   if (!through) return posts_.send(to, std::move(message), host);
-  if (!through->is_own && !has_invited_ && message.kind == call_kind::call) { // the router sees no call in a session
-    to.context().handles.invite(to.source, through->peer);
-    has_invited_ = true;
+  if (!through->is_own && !has_granted_ && message.kind == call_kind::call) { // the router sees no call in a session
+    to.context().handles.grant_callbacks(to.source, through->peer, false);
+    has_granted_ = true;
   }
   if (!through->until_hello.is_blocked()) return send_through(*through, to, std::move(message), host);
   auto step = [through, &to, alive = to.handle(), held = std::make_shared<outgoing>(std::move(message))](

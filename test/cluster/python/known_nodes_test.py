@@ -110,8 +110,8 @@ class KnownNodes(NodeTest):
         await self.shell("domain", "expel", "lab", "b")
         await self.settles(lambda: self.outcome(b, ledger), "permission_denied")
         await b.add(await self.ticket(a))
-        await a.remote(ledger).pay(payee, "farewell")  # a message to a former member does not invite it
-        await self.settles(lambda: self.outcome(b, payee), ["farewell"])
+        await a.remote(ledger).pay(payee, ledger)  # a former member gets no callbacks
+        await self.settles(lambda: self.outcome(b, payee), [ledger])
         self.assertEqual(await self.outcome(b, ledger), "permission_denied")
 
     async def test_an_open_domain_admits_its_members_only_to_the_engines_that_serve_it(self):
@@ -125,13 +125,16 @@ class KnownNodes(NodeTest):
         await self.settles(lambda: self.outcome(a, serving), [])
         self.assertEqual(await self.outcome(a, private), "permission_denied")  # although a is the introducer of b
 
-    async def test_a_node_that_an_engine_has_called_may_call_that_engine_back_also_after_a_restart(self):
+    async def test_a_durable_engine_takes_callbacks_only_if_it_has_passed_itself_and_also_after_a_restart(self):
         a, b = await self.start("a", **self.fixed("a")), await self.start("b", **PUBLIC, **self.fixed("b"))
         await b.add(await self.ticket(a))
         caller, other, service = await self.ledger(a, "caller"), await self.ledger(a), await self.ledger(b)
         self.assertEqual(await self.outcome(b, caller), "permission_denied")
         await a.remote(caller).pay(service, "hello")
         await self.settles(lambda: self.outcome(b, service), ["hello"])
+        self.assertEqual(await self.outcome(b, caller), "permission_denied")
+        await a.remote(caller).pay(service, caller)
+        await self.settles(lambda: self.outcome(b, service), ["hello", caller])
         self.assertEqual([await self.outcome(b, engine) for engine in (caller, other)], [[], "permission_denied"])
         await a.stop()
         await self.ledger(await a, "caller")

@@ -2,8 +2,7 @@
 // (protocols/routing/gate.hpp) applies the answer to a message.
 //
 // A node is known if the operator has added it, or if it is a member of a private domain of this node. An engine also
-// admits the members of the domains that it serves, and the nodes that it has invited. An engine invites a node by
-// calling it, so that the node can call back.
+// admits the members of the domains that it serves, and the nodes to which it has granted callbacks.
 #pragma once
 
 #include "hanse/transport/router/directory.hpp"
@@ -12,9 +11,9 @@
 
 namespace hanse::internal {
 
-/// How many invitations of each kind, and how many dismissed nodes, are remembered. The oldest go first. If it were
+/// How many grants of each kind, and how many dismissed nodes, are remembered. The oldest go first. If it were
 /// smaller, a callback that comes late could be refused.
-inline constexpr std::size_t invitations_max = 16'384;
+inline constexpr std::size_t callback_grants_max = 16'384;
 
 /// Takes all stored rows of `known_nodes_table`. Returns the writes that make a backup of that node forget the peers
 /// which the node has forgotten.
@@ -34,16 +33,19 @@ public:
   /// when the configuration no longer has it.
   void add(const identity& node, bool is_listed);
 
-  /// Undoes `add`, and ends the node's invitations. Errors: `not_found` if there is nothing to undo, and `bad_config`
+  /// Undoes `add`, and ends the node's callbacks. Errors: `not_found` if there is nothing to undo, and `bad_config`
   /// if the configuration lists a peer that the operator removes.
   expected<unit> remove(const identity& node, bool is_listed);
 
   /// Dismisses the members that a private domain loses with this view. Call it before the directory gets the view.
   void note_view(const domain_members& next);
 
-  /// Lets `node` call `engine`, unless it may do so anyway or was dismissed. The invitation of a durable engine
+  /// Lets `node` call `engine`, unless it may do so anyway or was dismissed. The grant of a durable engine
   /// outlasts a restart.
-  void invite(const engine_entry& engine, const identity& node);
+  ///
+  /// Nothing tells a callback from another call, so a grant opens every handler. An engine that stores data or serves a
+  /// domain therefore grants only if the node `has_handle` from a call's arguments, and not by being a call's sender.
+  void grant_callbacks(const engine_entry& engine, const identity& node, bool has_handle);
 
   bool is_added(const identity& node) const { return added_.contains(node) || listed_.contains(node); }
   bool knows(const identity& node) const;
@@ -78,7 +80,7 @@ private:
   const directory& directory_;
   std::set<identity> added_;  ///< by the operator, with a record
   std::set<identity> listed_; ///< in the configuration
-  recent_keys lasting_invitations_, brief_invitations_;
+  recent_keys lasting_grants_, brief_grants_;
   /// Nodes that were removed or have left a private domain. An engine may go on sending to such a node, for example
   /// from its outbox. That must not let the node in again.
   recent_keys dismissed_;
