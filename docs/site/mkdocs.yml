@@ -22,7 +22,7 @@ theme:
       primary: indigo
       accent: indigo
       toggle: {icon: material/weather-sunny, name: Switch to the light theme}
-  features: [navigation.tabs, navigation.sections, navigation.top]
+  features: [navigation.tabs, navigation.sections, navigation.top, content.tabs.link]
 extra: {generator: false, homepage: index.html}
 
 plugins: [search] # only so that the header shows theme/partials/search.html; scripts/docs replaces the plug-in's index
@@ -33,6 +33,7 @@ markdown_extensions:
   - toc: {permalink: true}
   - pymdownx.highlight: {guess_lang: false}
   - pymdownx.superfences
+  - pymdownx.tabbed: {alternate_style: true}
 
 nav:
   - Start:

@@ -34,6 +34,9 @@ if(PYTHON_PROGRAM)
     add_test(NAME users_${name} COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py ${site})
     set_tests_properties(users_${name} PROPERTIES LABELS tidy TIMEOUT 300 SKIP_RETURN_CODE 77 FIXTURES_REQUIRED hanse_site)
   endforeach()
+  add_test(NAME users_site_python_api # it imports the package, which needs a Python with msgpack
+    COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../users/site_python_api.py ${site})
+  set_tests_properties(users_site_python_api PROPERTIES LABELS tidy SKIP_RETURN_CODE 77 FIXTURES_REQUIRED hanse_site)
 endif()
 if(NOT HANSE_SANITIZE) # test/package installs nothing with a sanitizer
   add_test(NAME users_api_includes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/api_includes.sh ${CMAKE_BINARY_DIR}/package/prefix

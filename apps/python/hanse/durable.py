@@ -47,6 +47,7 @@ class Store:
         return {key: unpack(value) for key, value in found.items() if value}
 
     def get(self, key: str, default: Any = None) -> Any:
+        """Returns the value of the key, or `default` if the key has none."""
         try:
             return self[key]
         except KeyError:
@@ -156,6 +157,7 @@ class Context:
                           "msgpack": pack(message).hex()})
 
     def cancel_timer(self, name: str) -> None:
+        """Cancels the timer of this name, if there is one."""
         self._turn().add({"do": "cancel_timer", "name": text_of(name, "a name")})
 
     def send(self, engine: str | Identity, protocol: str, *message: Any, handler: str | None = None) -> None:
@@ -196,9 +198,11 @@ class Context:
         self._turn().add({"do": "on_given_up", "msgpack": pack(message).hex()})
 
     def send_again(self, number: int) -> None:
+        """Sends the dead letter with this number again."""
         self._turn().add({"do": "send_again", "number": operator.index(number)})
 
     def drop_given_up(self, number: int) -> None:
+        """Deletes the dead letter with this number."""
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
     def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None,

@@ -41,9 +41,11 @@ class Promise:
         return self.number != 0
 
     def send(self, *results: Any) -> None:
+        """Answers the caller with these results."""
         self._answer({"msgpack": pack_results(results).hex()})
 
     def fail(self, why: Exception) -> None:
+        """Answers the caller with this error."""
         self._answer(why_of(why))
 
     def _answer(self, outcome: Line) -> None:
@@ -109,6 +111,7 @@ class Object(Generic[State]):
                    **self._own_call(handler, arguments, 0)})
 
     def cancel_timer(self, name: str) -> None:
+        """Cancels the object's timer of this name, if there is one."""
         self._add({"do": "cancel_object_timer", "name": text_of(name, "a name")})
 
     def ask(self, engine: str | Identity, protocol: str, *message: Any, handler: str | None = None) -> Conversation:

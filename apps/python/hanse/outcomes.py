@@ -6,6 +6,8 @@ import enum
 
 
 class Outcome(enum.StrEnum):
+    """What has become of a call. `outcome_of` returns it."""
+
     ANSWERED = "answered"
     FAILED = "failed"  # the handler has run, and has raised or returned an error
     UNHANDLED = "unhandled"  # no handler has taken the call, and none will; it is safe to call again
