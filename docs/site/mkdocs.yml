@@ -1,4 +1,5 @@
-# The manual as a site. scripts/docs builds it. Every page of docs/ needs a line in `nav`, or the test users_site_links fails.
+# The manual as a site. scripts/docs builds it. Every page of docs/ needs a line in `nav`, and a book's start page must link to
+# the book's pages in the same order. Otherwise the test users_site_links fails.
 site_name: Hanse
 site_description: Networks of cryptographically addressed actors
 docs_dir: ..
@@ -39,105 +40,113 @@ nav:
   - Start:
       - The manual: README.md
       - Concepts and glossary: concepts.md
-      - "Tutorial: three organisations": guide/tutorial.md
-      - "Tutorial: find a bug": guide/first-bug.md
       - Promises: promises.md
       - What is not supported: reference/unsupported.md
-  - How it works:
-      - how/identities.md
-      - how/messages.md
-      - how/causal-delivery.md
-      - how/routing.md
-      - how/domains.md
-      - how/topics.md
-      - how/content.md
-      - how/durable-turns.md
-      - how/simulator.md
-  - Guides:
-      - For application developers:
-          - guide/embedding.md
-          - guide/middleman.md
+      - design/comparison.md
+      - reference/limits.md
+      - reference/dependencies.md
+  - Building applications:
+      - Start here: building.md
+      - Your first engines:
+          - guide/tutorial.md
           - guide/python.md
           - guide/engines.md
-          - guide/examples.md
-          - guide/routing.md
+          - how/identities.md
+          - how/messages.md
           - guide/access-control.md
+          - guide/testing.md
+      - Further chapters:
+          - guide/examples.md
+          - guide/embedding.md
+          - guide/middleman.md
+          - guide/plugins.md
+          - how/causal-delivery.md
+          - guide/routing.md
+          - how/routing.md
           - guide/overload.md
           - guide/durable.md
+          - how/durable-turns.md
           - guide/objects.md
+          - guide/sharing.md
           - guide/topics.md
+          - how/topics.md
           - guide/content.md
-          - guide/plugins.md
-          - guide/testing.md
-      - For operators:
-          - guide/nodes.md
-          - guide/nat.md
-          - guide/domains.md
-          - guide/group-domains.md
-          - guide/offline.md
-          - guide/monitoring.md
-          - guide/backups.md
-          - guide/keys.md
-          - guide/upgrading.md
-      - For protocol researchers:
-          - guide/simulation.md
-          - guide/python-sim.md
+          - how/content.md
           - guide/signed.md
-          - guide/faulty-replicas.md
-          - guide/cluster.md
-          - guide/experiments.md
-          - guide/shards.md
-          - guide/theory.md
-          - guide/large-simulations.md
-  - Reference:
-      - Programming:
+      - Reference:
           - reference/api.md
+          - reference/embedding.md
+          - reference/caf-differences.md
+          - reference/plugins.md
+          - reference/python-api.md
+          - reference/python.md
           - reference/engines.md
-          - reference/durable.md
-          - reference/objects.md
+          - reference/values.md
+          - reference/errors.md
+          - reference/routing.md
           - reference/access-control.md
           - reference/signed.md
-          - reference/values.md
-          - reference/caf-differences.md
-          - reference/embedding.md
-          - reference/plugins.md
-          - reference/python.md
-          - reference/clients.md
-          - reference/errors.md
-      - Nodes:
+          - reference/durable.md
+          - reference/objects.md
+          - reference/topics.md
+          - reference/content.md
+  - Operating nodes:
+      - Start here: operating.md
+      - From two nodes to production:
+          - guide/nodes.md
+          - guide/domains.md
+          - guide/monitoring.md
+          - guide/backups.md
+          - guide/production.md
+      - Further chapters:
+          - guide/group-domains.md
+          - guide/nat.md
+          - guide/offline.md
+          - guide/keys.md
+          - guide/upgrading.md
+      - Reference:
           - reference/commands.md
           - reference/configuration.md
           - reference/nodes.md
-          - reference/limits.md
           - reference/quotas.md
           - reference/backups.md
           - reference/monitoring.md
-          - reference/control.md
-      - The network:
-          - reference/routing.md
-          - reference/lookup.md
-          - reference/transports.md
-          - reference/wire.md
           - reference/security.md
-      - Domains:
+          - reference/transports.md
+          - reference/lookup.md
           - reference/domains.md
           - reference/blocklace.md
-          - reference/topics.md
-          - reference/content.md
           - reference/offline.md
-      - Testing:
+  - The laboratory:
+      - Start here: laboratory.md
+      - Finding bugs:
+          - guide/first-bug.md
+          - guide/python-sim.md
+          - guide/simulation.md
+          - how/simulator.md
+          - guide/faulty-replicas.md
+          - guide/cluster.md
+      - Measuring:
+          - guide/experiments.md
+          - guide/theory.md
+          - guide/large-simulations.md
+          - guide/shards.md
+      - Reference:
           - reference/scenarios.md
           - reference/simulator.md
           - reference/python-sim.md
-          - reference/run-diagrams.md
           - reference/clusters.md
+          - reference/run-diagrams.md
           - reference/experiments.md
-      - Versions:
-          - reference/dependencies.md
-  - Design:
-      - design/architecture.md
-      - design/decisions.md
-      - design/specification.md
-      - design/performance.md
-      - design/slow-links.md
-      - design/comparison.md
+  - Appendix:
+      - For implementers: appendix.md
+      - Protocols:
+          - reference/clients.md
+          - reference/control.md
+          - reference/wire.md
+      - Design:
+          - design/architecture.md
+          - design/decisions.md
+          - design/specification.md
+          - design/performance.md
+          - design/slow-links.md

@@ -82,7 +82,7 @@ class Reference(Lab):
 
     def test_the_invariants_of_the_simulator(self):
         refusal = said(run("sim", "run", write("s.json", json.dumps({"nodes": [{"name": "a"}], "expect": [UNKNOWN]}))))
-        table = (SOURCES / "docs/guide/simulation.md").read_text().split("| invariant |")[1].split("\n\n")[0]
+        table = section("simulator").split("| invariant |")[1].split("\n\n")[0]
         self.assertEqual({name for names, *_ in rows(table) for name in names_in(names)},
                          set(re.search(r"invariants \((.*?)\)", refusal)[1].split(", ")))
 

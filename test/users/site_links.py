@@ -91,6 +91,22 @@ def check_sources(site: Path, pages: dict[Path, Page]) -> list[str]:
     return problems
 
 
+def check_books() -> list[str]:
+    """GitHub has no navigation, so a reader there relies on docs/README.md and on the start pages of the books."""
+    def links_of(page: str) -> list[str]:
+        return list(dict.fromkeys(re.findall(r"\]\(([\w/-]+\.md)", (DOCS / page).read_text(encoding="utf-8"))))
+
+    problems = []
+    navigation = (DOCS / "site/mkdocs.yml").read_text(encoding="utf-8").partition("\nnav:")[2]
+    for book in navigation.split("\n  - ")[2:]:  # the first part is for all readers
+        start, *chapters = re.findall(r"\S+\.md", book)
+        if start not in links_of("README.md"):
+            problems.append(f"docs/README.md lacks a link to the book {start}")
+        if [link for link in links_of(start) if link in chapters] != chapters:
+            problems.append(f"docs/{start} must link to its book's pages in the order of `nav`: {', '.join(chapters)}")
+    return problems
+
+
 def check_diagrams() -> list[str]:
     problems = []
     for file in sorted((DOCS / "diagrams").iterdir()):
@@ -108,7 +124,7 @@ def main() -> int:
         print("skipped: there is no site (Debian: apt install mkdocs-material doxygen)")
         return 77
     pages = {file: Page(file) for file in sorted([*site.rglob("*.html"), *site.rglob("*.svg")])}
-    problems = check_links(site, pages) + check_styles(site) + check_sources(site, pages) + check_diagrams()
+    problems = check_links(site, pages) + check_styles(site) + check_sources(site, pages) + check_books() + check_diagrams()
     count = sum(len(page.links) for page in pages.values())
     print(*problems, f"site: {len(problems)} problems in {len(pages)} pages with {count} links", sep="\n")
     return 1 if problems or count < 1000 else 0

@@ -23,6 +23,8 @@ SEARCHES = {
     "hanse::node": "api/classhanse_1_1node.html",
     "remote()": "api/classhanse_1_1node.html",
     "--no-passphrase": "",
+    "Context.set_timer": "reference/python-api.html",
+    "production": "guide/production.html",
     "authorization": "guide/access-control.html",
     "who may call": "guide/access-control.html",
 }
@@ -88,6 +90,20 @@ def read_diagram(tab: Tab, base: str, page: str, name: str) -> None:
     tab.wait_for("location.pathname.endsWith('.svg')")
 
 
+def switch_tabs(tab: Tab, base: str) -> None:
+    """A snippet shows the default CAF and C++ at first, and the other form after a click."""
+    article = "document.querySelector('article').innerText"
+    for page, label, first, second in (("engines", "CAF 1.x", "self->request(calculator", "self->mail(calc::"),
+                                       ("objects", "Python", "struct orders", "class Orders")):
+        tab.visit(f"{base}/guide/{page}.html")
+        assert first in tab.value_of(article) and second not in tab.value_of(article), f"guide/{page} begins with the wrong tab"
+        switch = f"[...document.querySelectorAll('.tabbed-labels label')].find(label => label.textContent == '{label}')"
+        tab.wait_for(f"{switch}.scrollIntoView({{block: 'center'}}), document.getAnimations().length == 0")
+        tab.click(switch)
+        tab.wait_for(f"{article}.includes({json.dumps(second)}) && !{article}.includes({json.dumps(first)})")
+        tab.photograph(f"tabs-{page}")
+
+
 def main() -> int:
     site = Path(sys.argv[1]).resolve()
     missing = [program for program in ("chromium", "mkdocs", "doxygen") if not shutil.which(program)]
@@ -102,6 +118,7 @@ def main() -> int:
             search(tab, bases[0], DESKTOP, query, page)
         search(tab, bases[1], PHONE, "who may call", SEARCHES["who may call"])
         search_by_keyboard(tab, bases[0])
+        switch_tabs(tab, bases[0])
         read_diagram(tab, bases[1], "how/durable-turns.html", "durable-transfer")
         read_diagram(tab, bases[1], "how/messages.html", "message-path")
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}
