@@ -121,7 +121,7 @@ def class_sections(title: str, owner: Definition, exported: set[str]) -> Iterato
     bases = [base for base in bases_of(owner.node) if base != "Generic" and (base in exported or not find(base, owner.file))]
     lines = [f"class {name}({', '.join(bases)})" if bases else f"class {name}"]
     if name in CONSTRUCTED:
-        lines += [signature(name, form) for form in methods.get("__init__") or methods.get("__new__", [])]
+        lines += [signature(name, form) for form in methods.get("__init__", methods.get("__new__", []))]
     yield "```python\n" + "\n".join(lines) + "\n```"
     yield prose(ast.get_docstring(owner.node))
     if rows := list(attribute_rows(owner)):
