@@ -85,7 +85,7 @@ nav:
           - reference/errors.md
           - reference/routing.md
           - reference/access-control.md
-          - reference/signed.md
+          - reference/signing.md
           - reference/durable.md
           - reference/objects.md
           - reference/topics.md
@@ -144,6 +144,7 @@ nav:
           - reference/clients.md
           - reference/control.md
           - reference/wire.md
+          - reference/signed.md
       - Design:
           - design/architecture.md
           - design/decisions.md
