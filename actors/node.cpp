@@ -402,11 +402,12 @@ node::~node() {
   if (parts_) parts_->release();
 }
 
-void node::stop() {
-  if (std::exchange(stopped_, true)) return;
+bool node::stop() {
+  if (std::exchange(stopped_, true)) return !core_->services->has_lost_at_stop();
   if (core_->is_bare) {
     compat::anon_send(core_->router, stop_atom_v);
-    return core_->end_owned();
+    core_->end_owned();
+    return true;
   }
   beacon_.reset();
   parts_->stop_topics();
@@ -417,6 +418,7 @@ void node::stop() {
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->store));
   core_->services->counters.metrics().withdraw();
   if (const auto& threads = core_->services->threads()) threads->stop();
+  return !core_->services->has_lost_at_stop();
 }
 
 const identity& node::id() const noexcept {

@@ -371,10 +371,11 @@ public:
   node(const node&) = delete;
   node& operator=(const node&) = delete;
 
-  /// Stops cleanly: gives engines up to 2 s to finish their reliable messages, makes streams and adverts durable, and
-  /// closes links. Engines that the node has spawned end when they have handled their messages; actors that it hosts go
-  /// on. Idempotent.
-  void stop();
+  /// Stops cleanly: gives engines up to 2 s to finish their reliable messages, delivers what they have sent and
+  /// answered, makes streams and adverts durable, and closes links. It waits for a slow or paused peer, but not for a
+  /// dead one. Engines that the node has spawned end when they have handled their messages; actors that it hosts go on.
+  /// Returns false if messages or answers may be lost, which the node has then logged. Idempotent.
+  bool stop();
 
   const identity& id() const noexcept;
   caf::actor_system& system() const noexcept { return internal::system_of(*core_); }

@@ -223,7 +223,7 @@ using router_actor = caf::typed_actor<
     caf::result<void>(end_waiting_atom, identity),                    // of that engine's messages, for their causes
     caf::result<void>(take_over_atom),                                // from the incarnation that has fenced this one
     caf::result<void>(retire_atom),                                   // advertises that all engines here end
-    caf::result<void>(wind_down_atom),                                // ahead of a stop
+    caf::result<bool>(wind_down_atom), // ahead of a stop; returns whether messages or answers are still being delivered
     caf::result<void>(stop_atom),
 
     // --- questions, from anybody ---
@@ -374,6 +374,7 @@ using link_actor =
                      caf::result<void>(sealed_atom, std::vector<bytes>), // payloads that a test has made
                      caf::result<void>(drained_atom),                    // from itself: no more messages will come
                      caf::result<void>(closed_atom, std::string),        // mem://: the peer's link is gone
+                     caf::result<void>(wind_down_atom),                  // its node has begun to stop
                      caf::result<void>(close_link_atom, error, bool),    // true: sends what waits first
                      caf::result<void>(flush_atom)>;
 

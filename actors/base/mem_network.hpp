@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/protocols/wire/path.hpp"
 
 #include <functional>
 #include <map>
@@ -19,6 +20,8 @@ public:
 
   /// If this returns true, the wire's link gets a resume_atom when there is room again.
   virtual bool is_full() = 0;
+
+  virtual peer_machine ask_peer_machine() = 0;
 };
 
 } // namespace internal

@@ -168,7 +168,8 @@ void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_byt
   p.message.kind = message_kind::ask;
   p.message.routing = like.routing;
   p.message.transport = like.transport;
-  p.delays_stop = p.ends_with_link = p.is_repeated = true;
+  p.delays_stop = !outlet.is_stored;
+  p.ends_with_link = p.is_repeated = true;
   const auto sender =
       compat::make_proxy<piece_sender>(outlet.system, outlet.system.next_actor_id(), outlet, std::move(p),
                                        std::move(arguments), std::move(done), is_reliable);

@@ -152,6 +152,11 @@ void node_services::set_incarnation(const internal::incarnation& own) {
 }
 
 /// Prometheus shows the counter as hanse_orders_given_up_total.
+void node_services::note_loss_at_stop(const log_fields& fields) {
+  has_lost_at_stop_ = true;
+  log(log_level::warning, "stopped_with_undelivered_messages", fields);
+}
+
 void node_services::note_order_given_up(internal::order_loss why, const identity& other) {
   static const std::array<std::string, 4> reasons{"stranger", "crowd", "operator", "plain_engine"};
   const auto index = static_cast<std::size_t>(why);

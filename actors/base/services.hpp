@@ -179,6 +179,10 @@ public:
   void note_order_given_up(internal::order_loss why, const identity& other);
   std::map<internal::order_loss, given_up_order> given_up_orders() const;
 
+  /// Logs that the node's stop has lost messages or answers, and makes node::stop say so.
+  void note_loss_at_stop(const log_fields& fields);
+  bool has_lost_at_stop() const noexcept { return has_lost_at_stop_; }
+
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
@@ -230,6 +234,7 @@ private:
   caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later` and `run_soon`
   log_level level_;
   log_sink sink_;
+  std::atomic<bool> has_lost_at_stop_{false};
   mutable std::mutex log_mutex_;
   mutable std::map<std::string, log_window, std::less<>> log_windows_; ///< by event
   mutable std::mutex trace_mutex_;

@@ -20,6 +20,7 @@
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/protocols/turn/internal/resharding_record.hpp"
+#include "hanse/transport/link/link_stop.hpp"
 
 namespace hanse {
 
@@ -197,6 +198,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         run([&] { router_.link_up(id, link, far); });
         if (router_.is_refused(id)) return static_cast<void>(refused_links_.emplace(id, link->id()));
         services_->set_gauge(far.node, router_.gauge_of(far.node));
+        if (router_.has_stop_begun()) compat::send(self_, caf::actor_cast<link_actor>(link), wind_down_atom_v);
         if (router_.known().account_of(far.node).established)
           compat::send(self_, caf::actor_cast<link_actor>(link), established_atom_v);
       },
@@ -242,7 +244,14 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](end_waiting_atom, const identity& engine) { run([&] { router_.end_waiting(engine); }); },
       [this](take_over_atom) { run([this] { router_.take_over(); }); },
       [this](retire_atom) { run([&] { router_.retire(); }); },
-      [this](wind_down_atom) { run([this] { router_.wind_down(); }); },
+      [this](wind_down_atom) {
+        run([this] {
+          begin_delivering();
+          router_.wind_down();
+          take_queue();
+        });
+        return router_.is_delivering();
+      },
       [this](stop_atom) { run([this] { begin_stop(); }); },
 
       // questions
@@ -329,8 +338,14 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
   };
   run([&] {
     take_queue(); // its last messages need its key
-    if (!router_.known().options().replaces_middleman) return remove();
-    router_.after_streams([id](const identity& source, const identity&) { return source == id; }, remove);
+    // Its streams end with it, so it stays until they have delivered what it has sent. A durable engine has stored
+    // that, and a program that has left its socket must be able to come back at once.
+    const auto* entry = router_.engines().find(id);
+    const bool has_sessions = router_.known().options().replaces_middleman;
+    if (!has_sessions && (!entry || entry->is_durable || entry->is_in_program)) return remove();
+    const auto is_own = [id](const identity& source, const identity&) { return source == id; };
+    if (!has_sessions && !router_.has_under_way(is_own)) return remove();
+    router_.after_streams(is_own, remove);
   });
 }
 
@@ -414,6 +429,8 @@ void router_shell::finish() {
   }
   const auto next_ms = router_.next_timer();
   timer_.set(self_, services_->jumps, next_ms, services_->now_ms(), [this] { run([this] { router_.tick(); }); });
+  if (const auto core = router_.is_stop_extended() ? core_.lock() : nullptr; core && core->proxies)
+    core->proxies->is_draining = true;
   if (is_stopping_) go_on_stopping();
 }
 
@@ -568,24 +585,30 @@ void router_shell::close_link(const pool_effects::closing& link) {
                                               caf::make_message(close_link_atom_v, link.link, link.why, false)));
 }
 
+/// Starts the time of the stop, and lets the links find out whether a silent peer is only paused.
+void router_shell::begin_delivering() {
+  if (router_.has_stop_begun()) return;
+  router_.begin_stop();
+  for (const auto& peer : router_.known().linked())
+    if (const auto link = router_.link_to(peer)) compat::send(self_, actor_of<link_actor>(link), wind_down_atom_v);
+}
+
 /// A router that winds down takes no more chunks. So sessions finish first, or two nodes that stop at once would each
 /// wait for the other's acknowledgements.
 void router_shell::begin_stop() {
   if (std::exchange(is_stopping_, true)) return;
-  router_.begin_stop();
+  begin_delivering();
   if (!sessions_) router_.wind_down();
 }
 
 void router_shell::go_on_stopping() {
-  if (const auto core = router_.is_stop_extended() ? core_.lock() : nullptr; core && core->proxies)
-    core->proxies->is_draining = true;
   if (!sessions_) { // there were none, or they have been closed below
     if (router_.may_stop(!posts_->empty())) stop();
     return;
   }
   const bool is_busy = sessions_->is_busy();
   if (is_busy && !router_.is_stop_overdue()) return;
-  if (is_busy) services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"in", "sessions"}});
+  if (is_busy) services_->note_loss_at_stop({{"in", "sessions"}});
   run([this, closing = std::exchange(sessions_, nullptr)] {
     closing->close(self_->context());
     take_posts(closing->take_posts(self_->context()));
@@ -598,8 +621,8 @@ void router_shell::stop() {
   run([this] {
     take_posts(posts_->close());
     router_.handled(posts_->take_results());
-    if (const auto count = router_.undelivered(); count > 0)
-      services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"count", std::to_string(count)}});
+    if (const auto count = router_.undelivered() + dropped_in_stop_; count > 0)
+      services_->note_loss_at_stop({{"count", std::to_string(count)}});
     router_.stop();
   });
   for (const auto& e : router_.engines().all())
@@ -617,6 +640,9 @@ void router_shell::dropped(const envelope* message, const error& why) {
   services_->counters.drop(why.code);
   if (message && message->trace) services_->trace(*message, "drop", to_string(why));
   if (message) internal::report_loss(message->body, why);
+  if (message && router_.has_stop_begun() && why != errc::engine_down && internal::is_perishable(*message) &&
+      (message->source == services_->self || router_.engines().contains(message->source)))
+    ++dropped_in_stop_;
   if (message && message->kind == message_kind::tell && !message->stream && is_call(*message)) {
     // The handle of a reliable message reports its failure itself.
     const bool is_own =

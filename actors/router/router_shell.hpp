@@ -65,6 +65,7 @@ private:
   void report(const pool_effects::dial_failure& failure);
   void note_congestion(link_id link);
   void close_link(const pool_effects::closing& link);
+  void begin_delivering();
   void begin_stop();
   void go_on_stopping();
   void stop();
@@ -84,6 +85,7 @@ private:
   std::vector<identity> engines_with_records_;         ///< see `show_resharding_records`
   std::map<link_id, caf::actor_id> refused_links_;
   std::uint64_t told_changes_ = 0, told_incarnation_ = 0;
+  std::size_t dropped_in_stop_ = 0; ///< messages and answers of this node's programs
   bool is_stopping_ = false, has_stopped_ = false;
   tick_timer timer_;
 };

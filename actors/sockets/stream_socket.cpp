@@ -4,8 +4,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <system_error>
 #include <unistd.h>
@@ -18,6 +22,19 @@ namespace {
 constexpr std::size_t kept_output = 4096;
 
 thread_local int ready_sockets = 0; ///< that the poller of this thread has just found
+
+/// Whether a socket leads to another process of this machine. A pair without a name may lead anywhere, through a relay
+/// or a transport of the program's own.
+bool is_named_unix_socket(int fd) {
+  for (const auto name_of : {::getsockname, ::getpeername}) {
+    sockaddr_storage name{};
+    socklen_t size = sizeof name;
+    if (name_of(fd, reinterpret_cast<sockaddr*>(&name), &size) == 0 && name.ss_family == AF_UNIX &&
+        size > sizeof name.ss_family)
+      return true;
+  }
+  return false;
+}
 
 } // namespace
 
@@ -151,6 +168,22 @@ std::size_t stream_socket::write(bytes& data) {
     if (output_.capacity() > kept_output) output_ = bytes{};
   }
   return count;
+}
+
+internal::peer_machine stream_socket::ask_peer_machine() const {
+  using enum internal::peer_machine;
+  if (broken_) return silent;
+  tcp_info tcp{};
+  socklen_t size = sizeof tcp;
+  int queued = 0;
+  if (::getsockopt(fd_.get(), IPPROTO_TCP, TCP_INFO, &tcp, &size) != 0 || ::ioctl(fd_.get(), SIOCOUTQ, &queued) != 0) {
+    if (!is_named_unix_socket(fd_.get())) return unknown;
+    return pending() == 0 ? has_all : acknowledges;
+  }
+  if (queued == 0 && pending() == 0) return has_all;
+  // A machine whose buffer is full takes no bytes. But it answers each probe of its window, and each repeated packet.
+  const bool has_answered = tcp.tcpi_unacked == 0 || tcp.tcpi_last_ack_recv <= tcp.tcpi_last_data_sent;
+  return has_answered && tcp.tcpi_probes == 0 ? acknowledges : silent;
 }
 
 void stream_socket::wait(bool to_read) {

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/protocols/wire/path.hpp"
 
 #include <memory>
 #include <mutex>
@@ -78,6 +79,9 @@ public:
 
   /// Whether nothing more will be written: everything is, or the connection is broken.
   bool is_drained() const noexcept { return pending() == 0 || broken_; }
+
+  /// Asks the operating system what the peer's has acknowledged.
+  internal::peer_machine ask_peer_machine() const;
 
   /// Calls the listener when there is something to read (if `to_read`), or when pending output can continue.
   void wait(bool to_read);

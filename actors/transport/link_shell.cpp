@@ -161,6 +161,10 @@ link_actor::behavior_type link_shell::make_behavior() {
         read_from_wire(true);
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
       },
+      [this](wind_down_atom) {
+        probe_.begin(services_->now_ms());
+        schedule_tick(services_->now_ms());
+      },
       [this](close_link_atom, const error& why, bool graceful) { close(why, graceful); },
       [this](flush_atom) {
         flush_sent_ = false;
@@ -179,12 +183,15 @@ void link_shell::close(const error& why, bool graceful) {
   }
   const auto now = services_->now_ms();
   if (stop_) { // the node's time is over, but that counts only while nothing flows
-    if (now >= backlog_.state().progress_ms + drain_ms_) run([this](auto& fx) { abandon_backlog(fx); });
+    if (now >= last_activity_ms() + drain_ms_) run([this](auto& fx) { abandon_backlog(fx); });
     return;
   }
   if (graceful && link_.state() == link_state::up) {
     outbox_.stop_pacing();
-    if (why == errc::cancelled) stop_ = pending_stop{why, now};
+    if (why == errc::cancelled) {
+      stop_ = pending_stop{why, now};
+      probe_.begin(now);
+    }
     send_waiting(true); // the last messages
     if (why == errc::cancelled) return;
     run([&](auto& fx) { link_.finish(why, now, fx); });
@@ -194,12 +201,41 @@ void link_shell::close(const error& why, bool graceful) {
   if (!ended_) give_back_unsent();
 }
 
+void link_shell::note_cargo(const std::vector<outbound>& messages) {
+  using enum internal::link_cargo;
+  for (const auto& m : messages) {
+    if (cargo_ == perishable) return;
+    if (m.message.protocol.name == topics_protocol_name) {
+      if (cargo_ != events && is_dissemination(m.message.body.view())) cargo_ = events;
+    } else if (internal::is_perishable(m.message, m.count)) {
+      cargo_ = perishable;
+    }
+  }
+}
+
+internal::peer_machine link_shell::ask_peer_machine() {
+  if (socket_) return socket_->ask_peer_machine();
+  return simulated_wire_ ? simulated_wire_->ask_peer_machine() : internal::peer_machine::unknown;
+}
+
+void link_shell::probe_if_due(link_effects& effects) {
+  const auto now = services_->now_ms();
+  if (now >= probe_.next_timer() && probe_.tick(ask_peer_machine(), link_.metrics().rtt_us / 1000, now) &&
+      link_.state() == link_state::up)
+    link_.ask_receipt(internal::stop_probe_ping, effects);
+}
+
+/// A paused peer is worth waiting for only if it would otherwise miss something.
+time_ms link_shell::last_activity_ms() const {
+  return std::max(backlog_.state().progress_ms, cargo_ == internal::link_cargo::repeatable ? 0 : probe_.paused_ms());
+}
+
 /// When a link whose node stops gives up its backlog, unless that moves before.
 time_ms link_shell::stop_deadline() const {
   const bool is_all_written = outbox_.empty() && link_.pending() == 0;
   const auto silence_ms = internal::stop_silence_ms + 4 * link_.metrics().rtt_us / 1000;
   return std::max(stop_->began_ms + (is_all_written ? std::min(silence_ms, drain_ms_) : drain_ms_),
-                  backlog_.state().progress_ms + drain_ms_);
+                  last_activity_ms() + drain_ms_);
 }
 
 /// Says goodbye only when the peer has read the backlog. The system would drop what it has buffered as soon as anything
@@ -208,15 +244,22 @@ void link_shell::finish_stop_if_due(link_effects& effects) {
   if (!stop_) return;
   ask_receipt_if_due(effects);
   const auto now = services_->now_ms();
+  if (now >= stop_deadline()) probe_.note_silence(ask_peer_machine(), now); // its receipt is overdue
   if (backlog_.state().backlog_bytes == 0)
     link_.finish(std::exchange(stop_, std::nullopt)->why, now, effects);
   else if (link_.state() != link_state::up || now >= stop_deadline())
     abandon_backlog(effects);
 }
 
+void link_shell::report_loss() {
+  const log_fields fields{{"peer", to_short_string(peer_)}, {"bytes", std::to_string(backlog_.state().backlog_bytes)}};
+  if (cargo_ == internal::link_cargo::perishable) services_->note_loss_at_stop(fields);
+  if (cargo_ == internal::link_cargo::events) services_->log(log_level::warning, "stopped_with_unsent_events", fields);
+  cargo_ = internal::link_cargo::repeatable;
+}
+
 void link_shell::abandon_backlog(link_effects& effects) {
-  services_->log(log_level::warning, "stopped_with_undelivered_messages",
-                 {{"peer", to_short_string(peer_)}, {"bytes", std::to_string(backlog_.state().backlog_bytes)}});
+  report_loss();
   link_.close(std::exchange(stop_, std::nullopt)->why, effects);
 }
 
@@ -231,6 +274,7 @@ void link_shell::run(F input) {
 
 void link_shell::take(std::vector<outbound> messages) {
   auto refused = take_beyond_share(messages);
+  note_cargo(messages);
   std::ranges::move(outbox_.push(std::move(messages), services_->now_us()), std::back_inserter(refused));
   count_unsent();
   if (!refused.empty())
@@ -320,12 +364,14 @@ void link_shell::follow_backlog(link_effects& effects) {
   backlog_.set_waiting(outbox_.size_bytes(), outbox_.oldest_ms());
   follow_input(effects, now);
   for (const auto receipt : effects.receipts) backlog_.confirmed(receipt, now);
+  if (std::ranges::count(effects.receipts, internal::stop_probe_ping) != 0) probe_.answered();
   if (!effects.receipts.empty()) ask_receipt_if_due(effects);
   if (measured.rtt_samples > 0) backlog_.sample_round_trip(measured.rtt_us / 1000);
   backlog_.tick(now);
   if (effects.up) takes_wide_streams_ = negotiate(effects.up->theirs.protocols, wide_streams_protocol).has_value();
   auto path = backlog_.state();
   path.takes_wide_streams = takes_wide_streams_;
+  path.paused_ms = probe_.paused_ms();
   gauge_->set(path);
   if (path.progress_ms == now && path.unread_since_ms <= now - internal::backlog_age_ms) gauge_->congested_ms = now;
 }
@@ -699,14 +745,27 @@ void link_shell::schedule_tick(time_ms now) {
   const bool is_busy = (up_ && has_news()) || (packets_ && packets_->is_watching());
   auto due = is_busy ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
   if (stop_) due = std::min(due, stop_deadline());
+  due = std::min(due, probe_.next_timer());
   // A link ticks every few seconds. So it needs no waking when the clock jumps, but notices that for the other actors.
-  timer_.set(self_, due, now, [this] {
-    services_->jumps.look(services_->now_ms());
-    end_if_stuck();
-    run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
-    measure();
-    if (!outbox_.empty()) send_later(); // a receipt may be overdue
+  timer_.set(self_, due, now, [this] { tick(); });
+}
+
+void link_shell::tick() {
+  using enum internal::peer_machine;
+  if (ended_) return;
+  services_->jumps.look(services_->now_ms());
+  end_if_stuck();
+  // A few small messages get no receipt, so only the peer's machine can say that they have arrived.
+  if (cargo_ != internal::link_cargo::repeatable && backlog_.state().backlog_bytes == 0)
+    if (const auto machine = ask_peer_machine(); machine == has_all || machine == unknown)
+      cargo_ = internal::link_cargo::repeatable;
+  run([this](auto& fx) {
+    link_.tick(services_->now_ms(), fx);
+    probe_if_due(fx);
   });
+  if (ended_ && probe_.next_timer() != UINT64_MAX) report_loss(); // the peer has been silent for too long
+  measure();
+  if (!outbox_.empty()) send_later(); // a receipt may be overdue
 }
 
 void link_shell::compare_clocks() {

@@ -15,6 +15,7 @@
 #include "hanse/transport/link/link.hpp"
 #include "hanse/transport/link/link_backlog.hpp"
 #include "hanse/transport/link/link_debt.hpp"
+#include "hanse/transport/link/link_stop.hpp"
 #include "hanse/transport/link/outbox.hpp"
 #include "hanse/transport/session/tls_session.hpp"
 
@@ -106,7 +107,13 @@ private:
   void follow_input(link_effects& effects, time_ms now);
   void follow_backlog(link_effects& effects);
   void close(const error& why, bool graceful);
+  void note_cargo(const std::vector<outbound>& messages);
+  internal::peer_machine ask_peer_machine();
+  void probe_if_due(link_effects& effects);
+  void tick();
+  time_ms last_activity_ms() const;
   time_ms stop_deadline() const;
+  void report_loss();
   void finish_stop_if_due(link_effects& effects);
   void abandon_backlog(link_effects& effects);
   template <class F>
@@ -201,6 +208,8 @@ private:
   };
   std::optional<pending_stop> stop_;
   const time_ms drain_ms_;
+  internal::pause_probe probe_;
+  internal::link_cargo cargo_ = internal::link_cargo::repeatable; ///< the worst that may not have arrived yet
 
   internal::link_marks marks_; ///< `takes_over` ends with the handover
   bool is_retiring_ = false;   ///< a direct link takes over from this one

@@ -38,7 +38,7 @@ void post_in_pieces(const std::shared_ptr<node_core>& core, post p, compat::host
     p.message.body = shared_bytes{encode(h)};
     posts->add(std::move(p), later); // if the node has stopped, its next incarnation sends the message
   };
-  internal::send_in_pieces({core->system, core->services, core->posts}, p.message, body.slice(call->arguments),
+  internal::send_in_pieces({core->system, core->services, core->posts, true}, p.message, body.slice(call->arguments),
                            std::move(proceed), host);
 }
 

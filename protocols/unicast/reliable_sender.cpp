@@ -320,6 +320,14 @@ void reliable_sender::unblock(local_engine& e, time_ms now, unicast_effects& out
   e.past.keep_settled(false);
 }
 
+std::vector<std::shared_ptr<const envelope>> reliable_sender::under_way() const {
+  std::vector<std::shared_ptr<const envelope>> found;
+  for (const auto& [key, s] : streams_)
+    for (const auto& m : s.messages)
+      if (m.live()) found.push_back(m.message);
+  return found;
+}
+
 std::vector<std::shared_ptr<const envelope>>
 reliable_sender::last_under_way(const reliable_unicast::stream_filter& is_meant) const {
   std::vector<std::shared_ptr<const envelope>> found;

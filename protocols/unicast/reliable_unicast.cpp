@@ -73,6 +73,10 @@ bool reliable_unicast::is_under_way(const envelope& m) const {
   return impl_->sender.find({m.source, m.destination}, m.id) != nullptr;
 }
 
+std::vector<std::shared_ptr<const envelope>> reliable_unicast::under_way() const {
+  return impl_->sender.under_way();
+}
+
 std::vector<std::shared_ptr<const envelope>> reliable_unicast::last_under_way(const stream_filter& is_meant) const {
   return impl_->sender.last_under_way(is_meant);
 }

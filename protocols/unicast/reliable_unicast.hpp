@@ -264,6 +264,9 @@ public:
   /// Whether a message that was sent has no outcome yet. If it has one, a copy need not be sent any more.
   bool is_under_way(const envelope& message) const;
 
+  /// Returns all messages without an outcome, in no order.
+  std::vector<std::shared_ptr<const envelope>> under_way() const;
+
   /// Returns the last message without an outcome of each stream whose source and destination are meant.
   using stream_filter = std::function<bool(const identity& source, const identity& destination)>;
   std::vector<std::shared_ptr<const envelope>> last_under_way(const stream_filter& is_meant) const;

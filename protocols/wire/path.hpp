@@ -14,11 +14,20 @@ struct path_state {
   /// earlier ones, except for a few KiB.
   time_ms unread_since_ms = UINT64_MAX;
   time_ms progress_ms = 0;         ///< when the link last moved a backlog, in either direction
+  time_ms paused_ms = 0;           ///< when a node that stops last found the peer paused; see link_stop.hpp
   std::uint64_t backlog_bytes = 0; ///< that the peer has yet to read
   std::uint64_t bytes_per_s = 0;   ///< the link has carried at least so much; 0: unknown
   std::uint32_t round_trip_ms = 0; ///< the shortest that was measured
   bool is_linked = false;
   bool takes_wide_streams = false; ///< the peer holds reliable messages beyond stream_window_max
+};
+
+/// What the peer's operating system has said about the bytes of a connection, whether or not the peer has read them.
+enum class peer_machine : std::uint8_t {
+  unknown,      ///< the connection does not tell, for example because it passes a relay
+  silent,       ///< an acknowledgement is outstanding
+  acknowledges, ///< it answers, but has not taken all bytes yet
+  has_all,
 };
 
 /// Shows the present state of one link's path. `get` may be called from any thread.

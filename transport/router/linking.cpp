@@ -20,8 +20,10 @@ static void remove_link(router_parts& r, const identity& peer, link_id id) {
     const auto& request = *r.requests.get(message);
     return request.handed_to == peer && extends_stop(r, request);
   };
-  if (r.stop.has_begun() && std::ranges::any_of(r.requests.all(), waits_for_peer))
-    r.stop.extend_for(peer, path_to(r, peer).progress_ms);
+  const auto is_for_peer = [&peer](const auto& awaited) { return awaited.second == peer; };
+  if (r.stop.has_begun() &&
+      (std::ranges::any_of(r.stop.awaited(), is_for_peer) || std::ranges::any_of(r.requests.all(), waits_for_peer)))
+    r.stop.extend_for(peer, last_activity_ms(r, peer));
   r.links.remove(peer, id);
 }
 

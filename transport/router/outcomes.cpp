@@ -6,10 +6,18 @@ namespace hanse::internal::outcomes {
 
 // --- the sender is told ---
 
+/// A session reports its own losses, because only it knows whether its peer has ended it on purpose.
+static bool is_lost_in_stop(const router_parts& r, const pending_request& request, errc why) {
+  const bool is_outage =
+      why == errc::timed_out || why == errc::unreachable || why == errc::link_closed || why == errc::in_doubt;
+  return is_outage && extends_stop(r, request) && !r.replaces_middleman();
+}
+
 void settle(router_parts& r, message_id id, answer&& a) {
   const auto request = r.requests.settle(id, a);
   if (!request) return;
   if (!a.fault && extends_stop(r, *request)) r.stop.confirmed(request->handed_to, r.now());
+  if (a.fault && is_lost_in_stop(r, *request, a.fault->code)) r.stop.note_loss();
   if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
   r.groups.ended(request->group, request->member, std::move(a), request->may_be_handled);
   sending::send_copies(r); // the group may try its next member
@@ -55,6 +63,7 @@ void refuse(router_parts& r, const envelope& e, const error& why) {
   if (waits_for_return(r, e, why)) return r.requests.retry_later(e.id, r.now());
   r.scope.observer.dropped(&e, why);
   if (!e.stream) return settle(r, e.id, failed(0, fault_of(why)));
+  if (why.code == errc::engine_down) r.stop.forget(e.id);
   const bool is_temporary =
       why.code == errc::no_address || why.code == errc::unreachable || why.code == errc::queue_full;
   const auto* request = r.requests.get(e.id);

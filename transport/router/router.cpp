@@ -3,6 +3,7 @@
 #include "hanse/transport/router/router.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/transport/link/link_stop.hpp"
 #include "hanse/transport/router/internal/advert_flood.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
 
@@ -72,7 +73,15 @@ static void extend_stop(router_parts& r) {
   if (!r.stop.has_begun() || r.now() < r.stop.deadline_ms()) return;
   for (const auto id : r.requests.all())
     if (const auto& request = *r.requests.get(id); extends_stop(r, request))
-      r.stop.extend_for(request.handed_to, path_to(r, request.handed_to).progress_ms);
+      r.stop.extend_for(request.handed_to, last_activity_ms(r, request.handed_to));
+  for (const auto& [id, peer] : r.stop.awaited()) r.stop.extend_for(peer, last_activity_ms(r, peer));
+}
+
+/// Counts the unreliable messages that wait for a route or a link.
+static std::size_t count_unsent_perishable(const router_parts& r) {
+  const auto unrouted =
+      std::ranges::count_if(r.waiting.unrouted(), [](auto& held) { return is_perishable(held.message); });
+  return static_cast<std::size_t>(unrouted) + r.connections.count_waiting(is_perishable);
 }
 
 } // namespace internal
@@ -220,6 +229,10 @@ void router::engine_restarted(const identity& engine) {
 
 void router::after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then) {
   internal::streaming::after_streams(*parts_, is_meant, std::move(then));
+}
+
+bool router::has_under_way(const reliable_unicast::stream_filter& is_meant) const {
+  return parts_->waiting.lacks_first_ids() || !parts_->streams.last_under_way(is_meant).empty();
 }
 
 expected<unit> router::serve(const std::string& protocol, const receiver& service) {
@@ -424,7 +437,13 @@ expected<unit> router::set_trust(const identity& id, std::uint8_t trust) {
 /// In place of the middleman, the last messages outlast a broken connection as any others do.
 void router::begin_stop() {
   auto& r = *parts_;
+  if (r.stop.has_begun()) return;
   r.stop.begin(r.now(), stop_patience_ms + (r.replaces_middleman() ? down_after_ms : 0));
+  for (const auto& message : r.streams.under_way()) internal::await_at_stop(r, *message);
+}
+
+bool router::has_stop_begun() const noexcept {
+  return parts_->stop.has_begun();
 }
 
 void router::note_stop_progress(const identity& peer) {
@@ -448,7 +467,7 @@ bool router::is_stop_extended() const noexcept {
 
 void router::wind_down() {
   auto& r = *parts_;
-  if (!r.stop.has_begun()) begin_stop();
+  begin_stop();
   r.has_wound_down = true;
   r.streams.wind_down();
   r.flow.wind_down();
@@ -460,17 +479,20 @@ bool router::may_stop(bool posts_wait) const {
   if (!r.is_stopping()) return false;
   if (is_stop_overdue()) return true;
   return !posts_wait && streams().open == 0 && !r.backlogs.owes_outcomes() && !r.waiting.lacks_ids() &&
-         undelivered() == 0;
+         !is_delivering();
+}
+
+bool router::is_delivering() const {
+  const auto& r = *parts_;
+  return !is_stop_overdue() && (!r.stop.awaited().empty() || r.requests.count_delaying_stop() != 0 ||
+                                internal::count_unsent_perishable(r) != 0);
 }
 
 std::size_t router::undelivered() const {
   const auto& r = *parts_;
-  const auto counts = [](const envelope& e, std::size_t burst) {
-    return e.kind == message_kind::tell && !e.stream && is_call(e, burst);
-  };
-  const auto unrouted =
-      std::ranges::count_if(r.waiting.unrouted(), [&](auto& held) { return counts(held.message, 1); });
-  return r.requests.count_delaying_stop() + static_cast<std::size_t>(unrouted) + r.connections.count_waiting(counts);
+  const auto is_lost = [&r](message_id id) { return is_lost_with_node(r, *r.requests.get(id)); };
+  return r.stop.lost() + r.stop.awaited().size() + internal::count_unsent_perishable(r) +
+         static_cast<std::size_t>(std::ranges::count_if(r.requests.all(), is_lost));
 }
 
 void router::stop() {

@@ -103,6 +103,7 @@ public:
   /// Calls `then` within `finish`, when these streams have delivered what they have now, or after
   /// end_report_delay_max_ms without progress.
   void after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then);
+  bool has_under_way(const reliable_unicast::stream_filter& is_meant) const; ///< whether that would wait
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
   expected<unit> serve(const std::string& protocol, const receiver& service);
   expected<unit> claim(const identity& destination, const std::string& protocol, const receiver& service);
@@ -162,8 +163,9 @@ public:
                            std::uint8_t trust); ///< as directory::set_trust; also closes the link to a banned node
 
   /// Starts the time of a clean stop. It ends when no undelivered message has moved for stop_patience_ms.
-  /// hanse::remoting adds down_after_ms to that time.
+  /// hanse::remoting adds down_after_ms to that time. Idempotent.
   void begin_stop();
+  bool has_stop_begun() const noexcept;
   /// Lets a stop wait longer, because `peer` has confirmed data that another node has forwarded to it.
   void note_stop_progress(const identity& peer);
   time_ms stop_deadline() const noexcept; ///< `finish` moves it; 0 before a stop
@@ -176,9 +178,12 @@ public:
   /// Whether they have finished and nothing is undelivered, or the stop's deadline has passed. `posts_wait`: the caller
   /// has more for `posted`.
   bool may_stop(bool posts_wait = false) const;
-  std::size_t undelivered() const; ///< one-way messages of programs that wait for a route, a link or an acknowledgement
-  void stop();                     ///< answers every post that waits for an answer
-  void close_links();              ///< closes all links and opens no new ones
+  bool is_delivering() const; ///< whether the stop still waits for one-way messages or answers of programs
+  /// Counts those that `stop` would lose, or that have failed during the stop. What a durable engine has stored is not
+  /// lost.
+  std::size_t undelivered() const;
+  void stop();        ///< answers every post that waits for an answer
+  void close_links(); ///< closes all links and opens no new ones
 
   /// Says where a message would go now, by the same decision that routes it.
   route_explanation explain(const route_request& request);

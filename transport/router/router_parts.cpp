@@ -86,8 +86,27 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
 }
 
 bool extends_stop(const router_parts& r, const pending_request& request) {
-  return r.stop.has_begun() && request.delays_stop && request.handed_to && request.handed_to != r.self() &&
-         !is_durable(r.known.adverts(), request.source);
+  return r.stop.has_begun() && request.handed_to && request.handed_to != r.self() && is_lost_with_node(r, request);
+}
+
+bool is_lost_with_node(const router_parts& r, const pending_request& request) {
+  const bool is_piece = request.ends_with_link; // even a durable engine does not store the pieces of an answer
+  return request.delays_stop && (is_piece || !is_durable(r.known.adverts(), request.source));
+}
+
+void await_at_stop(router_parts& r, const envelope& e) {
+  const bool is_of_node = e.kind == message_kind::tell && e.protocol.name.starts_with("hanse.");
+  if (!r.stop.has_begun() || e.kind == message_kind::ask || is_of_node) return;
+  const auto* request = r.requests.get(e.id);
+  if (request && (request->delays_stop || is_durable(r.known.adverts(), e.source))) return;
+  const auto host = r.known.host_of(e.destination);
+  const auto peer = host ? host : e.destination;
+  if (peer != r.self() && r.known.route_of(e).code() != errc::engine_down) r.stop.await(e.id, peer);
+}
+
+time_ms last_activity_ms(const router_parts& r, const identity& destination) {
+  const auto path = path_to(r, destination);
+  return std::max(path.progress_ms, path.paused_ms);
 }
 
 gate gate_of(const router_parts& r, const engine_entry& engine) {

@@ -333,10 +333,13 @@ static void enter_stream(router_parts& r, envelope&& e, const account& asker, co
   const auto id = e.id;
   const bool is_only_copy = asker.node && e.kind != message_kind::tell && !r.requests.get(id);
   auto instead = is_only_copy ? std::optional{e} : std::nullopt;
+  // A program may go on sending for ever. If it waits for the outcome, it learns that the stop has cut it off.
+  if (e.kind != message_kind::tell || (!r.requests.get(id) && !r.stop.is_extended(r.now()))) await_at_stop(r, e);
   unicast_effects effects;
   const auto taken = r.streams.send(std::move(e), r.now(), effects, asker, charged);
   streaming::perform(r, std::move(effects));
   if (taken) return;
+  r.stop.failed(id);
   r.scope.drop(taken.error());
   outcomes::settle(r, id, failed(0, fault_of(taken.error())));
   if (!instead) return;

@@ -33,6 +33,7 @@ static void persist(router_parts& r, unicast_persist& write) {
 }
 
 static void confirm(router_parts& r, message_id id) {
+  r.stop.delivered(id, r.now());
   const auto* request = r.requests.confirmed(id);
   if (!request || !request->acknowledgement) return; // an ask waits for its answer
   answer done;
@@ -42,6 +43,10 @@ static void confirm(router_parts& r, message_id id) {
 
 static void fail(router_parts& r, const unicast_failed& lost) {
   r.scope.drop(lost.why);
+  // Any other error is the receiver's verdict, so the message has arrived.
+  const bool is_lost = lost.why == errc::timed_out || lost.why == errc::in_doubt || lost.why == errc::expired ||
+                       lost.why == errc::engine_down;
+  is_lost ? r.stop.failed(lost.id) : r.stop.delivered(lost.id, r.now());
   const auto* request = r.requests.get(lost.id);
   if (request && lost.is_early && request->copies > 0) r.connections.withdraw(request->handed_to, lost.id);
   if (lost.why.code != errc::timed_out) return outcomes::settle(r, lost.id, failed(0, fault_of(lost.why)));
@@ -96,7 +101,7 @@ void after_streams(router_parts& r, const reliable_unicast::stream_filter& is_me
 }
 
 bool release_followers(router_parts& r) {
-  const auto progress_to = [&r](const identity& destination) { return path_to(r, destination).progress_ms; };
+  const auto progress_to = [&r](const identity& destination) { return last_activity_ms(r, destination); };
   const auto due = r.waiting.take_followers(r.streams, r.now(), progress_to);
   for (const auto& then : due) then();
   return !due.empty();

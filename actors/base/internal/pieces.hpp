@@ -20,6 +20,7 @@ struct piece_outlet {
   caf::actor_system& system;
   services_ptr services;
   std::shared_ptr<post_queue> posts;
+  bool is_stored = false; ///< the message waits in a durable outbox, so a stop need not wait for its pieces
 };
 
 /// Sends `arguments` with the source, destination and preferences of `like`. Then calls `done` with the name of the

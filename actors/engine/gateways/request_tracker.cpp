@@ -159,7 +159,8 @@ void request_tracker::reply(const open_request& r, const caf::message& content, 
     const error why{errc::too_long, "it has " + std::to_string(results->size()) + " bytes, and this caller takes " +
                                         std::to_string(body_size_max)};
     send(fault_post(self_, r.message, lost_answer(why)));
-  } else if (context_->is_draining) {
+  } else if (context_->is_draining && !r.message.stream) { // such requests keep coming, so the stop might never end
+    context_->services->note_loss_at_stop({{"peer", to_short_string(r.node)}, {"reason", "its answer came too late"}});
     send(fault_post(self_, r.message, lost_answer({errc::cancelled, "the node stops"})));
   } else {
     reply_in_pieces(r, header, std::move(*results));

@@ -477,11 +477,32 @@ actor_address handle_table::address_of_unregistered(const caf::node_id& node, ca
 }
 
 /// A durable engine outlives its actor, and so do its handles. So it has no home to tell.
-void handle_table::tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor) const {
+void handle_table::tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor) {
   const auto* proxy = remote_actor::of(actor);
   if (!proxy && !address.ref && is_durable(address.at)) return;
   const auto node = proxy ? proxy->home_node : address.ref ? address.at : engine_info_of(actor).who.node;
-  if (node) append_home(homes, address, {node, actor->node(), actor->id()}, system_.node());
+  if (!node) return;
+  append_home(homes, address, {node, actor->node(), actor->id()}, system_.node());
+  if (proxy || actor->node() != system_.node()) return;
+  const std::lock_guard guard{mutex_};
+  if (!named_.contains(actor->id())) newly_named_.try_emplace(actor->id(), actor.get());
+}
+
+void handle_table::register_named() {
+  std::unique_lock guard{mutex_};
+  const auto named = std::exchange(newly_named_, {});
+  guard.unlock();
+  for (const auto& [id, weak] : named) {
+    const auto actor = weak.lock();
+    const bool is_registered = system_.registry().get(id) != nullptr;
+    guard.lock();
+    // The program may have registered the actor itself, which then stays until it ends.
+    const bool is_ours = actor && !is_closed_ && (pins_.erase(id) != 0 || !is_registered);
+    if (is_ours) named_.try_emplace(id, weak);
+    if (is_ours) context_.plan_sweep();
+    guard.unlock();
+    if (is_ours) system_.registry().put(id, actor);
+  }
 }
 
 lineage handle_table::lineage_in_use(const actor_address& address, caf::actor_id id,
@@ -674,6 +695,7 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
   for (const auto& handle : swept.unreached) as_remote(handle).is_ending = true;
   references_.sweep(now - lag_ms, swept.dropped);
   sweep_pins(now, swept.dropped);
+  sweep_named(swept.dropped);
   earlier_hosts_ = std::exchange(hosts_, {});
   context_.channels->sweep(guard);
   // Nothing waits for a call to be forgotten, so that is done seldom, and needs no sweep of its own.
@@ -681,7 +703,8 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
     calls_pruned_ms_ = now;
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
   }
-  if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !watches_.empty()) context_.plan_sweep();
+  if (!remotes_.empty() || !references_.empty() || !pins_.empty() || !named_.empty() || !watches_.empty())
+    context_.plan_sweep();
   return swept;
 }
 
@@ -778,11 +801,23 @@ void handle_table::sweep_pins(time_ms now, handles& dropped) {
   });
 }
 
+/// The registry must not keep an actor alive, or its process would wait for it at exit.
+void handle_table::sweep_named(handles& dropped) {
+  std::erase_if(named_, [&](const auto& named) {
+    const auto& [id, actor] = named;
+    if (compat::handle_count(actor) > 1 && !is_closed_) return false;
+    dropped.push_back(actor.lock());
+    system_.registry().erase(id);
+    return true;
+  });
+}
+
 void handle_table::close() {
   std::unique_lock guard{mutex_};
   is_closed_ = true;
   handles dropped;
   sweep_pins(UINT64_MAX, dropped);
+  sweep_named(dropped);
   const auto remotes = std::exchange(remotes_, {});
   index_.reset();
   const auto references = std::exchange(references_, reference_table{services_->capacity().held_references});

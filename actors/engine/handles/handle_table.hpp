@@ -116,7 +116,12 @@ public:
   actor_address address_of_unregistered(const caf::node_id& node, caf::actor_id id, bool is_stream_end, bytes* homes);
 
   /// Adds the home of an actor that a message names by this address, if the home is known.
-  void tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor) const;
+  void tell_home(bytes& homes, const actor_address& address, const caf::strong_actor_ptr& actor);
+
+  /// Puts the local actors whose homes were told into CAF's registry, where CAF's deserializers look for them. Only own
+  /// peers learn homes, so an actor that only strangers have got stays out. `tell_home` cannot do this itself, because
+  /// its caller may hold the actor's lock.
+  void register_named();
 
   /// CAF's registry has one handle for each actor, which need not be the one in the message. Returns the lineages of
   /// all handles in use that have this `id`, together. `registered` may be null.
@@ -235,6 +240,7 @@ private:
   void sweep_entries(time_ms now, sweep_result& swept);
   void sweep_watches(time_ms now, sweep_result& swept);
   void sweep_pins(time_ms now, handles& dropped);
+  void sweep_named(handles& dropped);
 
   proxy_context& context_;
   caf::actor_system& system_;
@@ -254,6 +260,8 @@ private:
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   std::map<identity, identity> hosts_, earlier_hosts_; ///< of `note_host`, since the last sweep and the one before
+  /// See `register_named`. An actor stays in the registry for as long as anybody else has its handle.
+  std::map<caf::actor_id, caf::weak_actor_ptr> named_, newly_named_;
   time_ms renewed_ms_, calls_pruned_ms_ = 0;
   std::size_t requests_since_search_ = 0; ///< see `has_capacity_for`
 };

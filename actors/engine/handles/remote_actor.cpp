@@ -93,6 +93,8 @@ bool remote_actor::send(outgoing&& message, compat::host_type* host) {
   auto& through = context_->channel_for(*this);
   if (!context_->is_draining.load(std::memory_order_relaxed) || &through != channel_.get())
     return through.send(*this, std::move(message), host);
+  if (message.kind == call_kind::call && !message.request && !context_->posts->is_closed())
+    context_->services->note_loss_at_stop({{"peer", to_short_string(where.at)}, {"reason", "it was sent too late"}});
   fail(std::move(message), to_caf(error{errc::cancelled, "the node stops"}), host);
   return false;
 }

@@ -169,6 +169,7 @@ time_ms session_table::sweep(time_ms now) {
 std::vector<post> session_table::take_posts(compat::host_type* host) {
   for (const auto& s : resources->take_ready())
     if (const auto broken = routes.send_waiting(s); broken.code != errc::none) end(s, broken, true, host);
+  context_.handles.register_named(); // before the chunks leave that name these actors
   // An engine that has ended keeps its key until no message waits in a queue, because its last ones may be among them.
   for (const auto& engine : resources->held_back == 0 ? std::exchange(leaving_, {}) : std::vector<identity>{}) {
     if (router_->engines().contains(engine)) continue; // it runs again
@@ -467,6 +468,9 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
       why.code == errc::queue_full || why.code == errc::bad_value || why.code == errc::unsupported_version;
   const error as_peer_sees_it{errc::unreachable,
                               is_closed_ ? "its node has stopped" : "its node has taken this one for gone"};
+  // A peer that ends the session itself wants nothing more. `close` ends the others, and its caller reports them.
+  if (tells_peer && !is_closed_ && router_->has_stop_begun() && s->oldest_unconfirmed_ms())
+    resources->services->note_loss_at_stop({{"peer", to_short_string(s->peer)}, {"reason", to_string(why)}});
   const auto [last_chunk, requests, spawn_server] = s->end(why, is_failure ? why : as_peer_sees_it);
   const auto state = std::exchange(peers_[s->peer], {});
   peers_.erase(s->peer);

@@ -66,16 +66,22 @@ public:
   control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
                         bool is_program = false, request_input input = {});
 
-  /// Lets the engines of programs finish their reliable calls. Call it before their sockets close, and then `stop`.
+  /// Lets the engines of programs finish their reliable calls, and delivers their answers. Call it before their sockets
+  /// close, and then `stop`.
   virtual void wind_down() {}
 
   /// Stops the node cleanly: writes its state, closes its links, and returns when everything has ended. Later requests
   /// get the error `cancelled`. Called once, from the main thread.
   virtual void stop() {}
 
+  virtual bool has_lost_messages() const { return false; } ///< whether `stop` has, which the node has then logged
+
   /// Hears why the system lets a socket take no client, and `errc::none` when it does again.
   virtual void clients_refused(const char* /*socket*/, const error& /*why*/) {}
 };
+
+/// The exit status of a node that has stopped as it was told to, but has lost messages or answers.
+inline constexpr int exit_lost_messages = 3;
 
 /// Encodes the last line of a reply. `channel` is that of the request, or 0.
 std::string encode_reply(const control_result& result, std::uint64_t channel = 0);

@@ -110,7 +110,7 @@ class cluster {
 public:
   cluster(const scenario_file& plan, cluster_options options);
 
-  /// Stops all running nodes (SIGTERM, after 5 s SIGKILL) and waits for them.
+  /// Stops all running nodes (SIGTERM, or SIGKILL if they hang) and waits for them.
   ~cluster();
 
   /// Creates the network and the directory, key and configuration of each node. Errors: `io_error`, …
@@ -131,7 +131,7 @@ public:
   /// so neither could find the other.
   void renew_tickets(const std::string& node, step_scope& scope);
 
-  /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit with status 0. With 0, waits for a node that ends
+  /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit cleanly. With 0, waits for a node that ends
   /// by itself. Errors: `not_found` (not running).
   expected<unit> end(const std::string& node, int signal, step_scope& scope);
 

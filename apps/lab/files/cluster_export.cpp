@@ -21,6 +21,9 @@ constexpr auto start_script =
     "umask 077; cd /var/lib/hanse && printf %s \"$KEY\" >node.key && mkdir -p data && "
     "chmod -R go= node.key data && printf %s \"$CONFIG\" >config.json && exec hanse node run config.json";
 
+/// How long a container's node may take to deliver its last messages. Neither platform can wait without a limit.
+constexpr int container_stop_s = 3600;
+
 /// A pod's label has the name of its set and a hash, and at most 63 characters.
 constexpr std::size_t kubernetes_name_max = 52;
 
@@ -57,7 +60,9 @@ json service_of(const std::string& name, const std::string& image, const json& v
   const json volume{{"type", "volume"}, {"source", name}, {"target", "/var/lib/hanse"}};
   return {{"image", image},
           {"hostname", name},
-          {"command", {"sh", "-c", start_script}},
+          // "on-failure" has no exceptions, and a node that was told to stop must stay down.
+          {"command", {"sh", "-c", std::string{start_script} + " --loss-status 0"}},
+          {"stop_grace_period", std::to_string(container_stop_s) + 's'},
           {"environment", variables},
           {"healthcheck", {{"test", test}, {"interval", "10s"}, {"timeout", "15s"}}},
           {"restart", "on-failure"},
@@ -95,7 +100,10 @@ json stateful_set_of(const std::string& name, const std::string& image, const js
             {"selector", {{"matchLabels", {{"node", name}}}}},
             {"template",
              {{"metadata", {{"labels", {{"app", "hanse"}, {"node", name}}}}},
-              {"spec", {{"securityContext", {{"fsGroup", 1000}}}, {"containers", json::array({container})}}}}},
+              {"spec",
+               {{"securityContext", {{"fsGroup", 1000}}},
+                {"terminationGracePeriodSeconds", container_stop_s},
+                {"containers", json::array({container})}}}}},
             {"volumeClaimTemplates", json::array({claim})}}}};
 }
 

@@ -196,6 +196,11 @@ bool sim_network::is_full(endpoint_id endpoint, std::function<void()> has_room) 
   return true;
 }
 
+bool sim_network::has_all_arrived(endpoint_id endpoint) {
+  const auto* s = find(endpoint);
+  return s != nullptr && s->ways[side_of(endpoint)].unsent.empty() && s->ways[side_of(endpoint)].under_way.empty();
+}
+
 void sim_network::depart(endpoint_id sender, item_kind what, bytes data, micros now) {
   auto& way = find(sender)->ways[side_of(sender)];
   const auto path = path_of(way.path);

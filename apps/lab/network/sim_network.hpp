@@ -126,6 +126,9 @@ public:
   /// data in any case.
   bool is_full(endpoint_id endpoint, std::function<void()> has_room);
 
+  /// Returns whether the other end's host has got all that this end has sent.
+  bool has_all_arrived(endpoint_id endpoint);
+
   /// Closes this end, which gets no event. The other end gets `closed` after all data.
   void close(endpoint_id endpoint, time_ms now);
 

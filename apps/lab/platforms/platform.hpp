@@ -114,7 +114,7 @@ public:
     return file;
   }
 
-  virtual void stop_all() {}     ///< with SIGTERM, and after 5 s with SIGKILL
+  virtual void stop_all() {}     ///< with SIGTERM, and with SIGKILL if a node hangs
   virtual void keep_running() {} ///< lets the nodes outlive this process
 
   network_summary network;

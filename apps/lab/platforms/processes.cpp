@@ -2,6 +2,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
+#include "hanse/common/control/control_backend.hpp"
 #include "hanse/common/control/control_client.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
@@ -10,6 +11,7 @@
 #include <algorithm>
 #include <csignal>
 #include <iterator>
+#include <set>
 
 namespace hanse::app {
 
@@ -19,7 +21,8 @@ using nlohmann::json;
 namespace {
 
 constexpr std::chrono::seconds exit_grace{1};       // for a process to end after it has closed its output
-constexpr std::chrono::seconds stop_grace{5};       // between SIGTERM and SIGKILL
+constexpr std::chrono::seconds stop_grace{5};       // for a process that should have ended already
+constexpr std::chrono::seconds node_stop_max{60};   // well above a node's wait for a paused or dead peer
 constexpr std::chrono::seconds fault_answer_max{2}; // longer: a node that is being paused delays a fault
 constexpr std::size_t ready_line_max = 1 << 16;
 
@@ -251,7 +254,8 @@ expected<unit> local_processes::end(const std::string& name, int signal, step_sc
                                                              : "")};
   }
   std::lock_guard lock{n.mutex};
-  if (may_fail || n.process->succeeded()) return ok();
+  // A scenario may stop a node whose peers it has cut off. Its checks say whether a loss matters.
+  if (may_fail || n.process->succeeded() || n.process->has_exited_with(exit_lost_messages)) return ok();
   return error{errc::internal, name + " " + n.process->how_it_ended() + " when it was stopped"};
 }
 
@@ -449,9 +453,10 @@ expected<unit> local_processes::find_ended_process(step_scope& scope) {
 }
 
 void local_processes::stop_all() {
+  std::set<std::string> running; // the others have had their time in a step
   for (auto& [name, n] : nodes_) {
     std::lock_guard lock{n.mutex};
-    n.wanted = false;
+    if (std::exchange(n.wanted, false)) running.insert(name);
     for (const auto& [engine, program] : n.programs) program.signal(SIGKILL);
   }
   auto deadline = steady_now() + stop_grace;
@@ -463,9 +468,10 @@ void local_processes::stop_all() {
     n.process->signal(SIGTERM);
     n.process->signal(SIGCONT); // a paused process must resume to end
   }
-  deadline = steady_now() + stop_grace;
+  const auto told = steady_now();
   for (auto& [name, n] : nodes_) {
     std::lock_guard lock{n.mutex};
+    deadline = told + (running.contains(name) ? node_stop_max : stop_grace);
     if (n.process && !n.process->ended(deadline)) n.process->signal(SIGKILL);
   }
   deadline = steady_now() + exit_grace; // an ssh that hangs passes no signal on

@@ -109,6 +109,7 @@ public:
   void kill_proxy(compat::host_type*, caf::error) override {}
 
   bool is_full() override { return owner_.is_full(endpoint); }
+  hanse::internal::peer_machine ask_peer_machine() override { return owner_.ask_peer_machine(endpoint); }
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type*) override {
     const auto& content = what->payload;
@@ -203,6 +204,17 @@ bool wiring::is_full(endpoint_id endpoint) {
     if (const auto link = found == ends_.end() ? nullptr : found->second.link.lock())
       compat::anon_send(caf::actor_cast<link_actor>(link), resume_atom_v);
   });
+}
+
+hanse::internal::peer_machine wiring::ask_peer_machine(endpoint_id endpoint) {
+  using enum hanse::internal::peer_machine;
+  const auto found = ends_.find(endpoint);
+  if (found == ends_.end()) return silent;
+  const auto& end = found->second;
+  const bool is_cut =
+      network_.blocked_for_ms(end.here, end.there) != 0 || network_.blocked_for_ms(end.there, end.here) != 0;
+  if (is_cut) return silent;
+  return network_.has_all_arrived(endpoint) ? has_all : acknowledges;
 }
 
 void wiring::close(endpoint_id endpoint) {

@@ -132,6 +132,7 @@ private:
   std::vector<time_ms> draw_delays(const std::string& from, const std::string& to, const Target& target);
   void send(endpoint_id endpoint, byte_view data);
   bool is_full(endpoint_id endpoint);
+  hanse::internal::peer_machine ask_peer_machine(endpoint_id endpoint);
   void close(endpoint_id endpoint);
 
   seeded_random random_;

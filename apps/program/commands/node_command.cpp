@@ -31,7 +31,7 @@ namespace {
 namespace fs = std::filesystem;
 using nlohmann::json;
 
-constexpr int stop_timeout_ms = 30'000; ///< a node has to close links and write its data
+constexpr std::chrono::seconds slow_stop{30}; ///< after this time, `hanse node stop` says why it still waits
 constexpr std::chrono::hours backup_timeout{1};
 
 struct init_options {
@@ -169,7 +169,8 @@ void run_until_stopped(command_context& c, control_backend& backend, stop_signal
   }
 }
 
-expected<unit> run_node(command_context& c, const node_config& config) {
+/// Returns whether the node's stop has delivered all messages and answers.
+expected<bool> run_node(command_context& c, const node_config& config) {
   std::optional<secret_bytes> passphrase; // also opens the engines' keys
   HANSE_TRY(auto key,
             load_key(config.key_file,
@@ -199,7 +200,7 @@ expected<unit> run_node(command_context& c, const node_config& config) {
   if (!status) return status.error();
   std::lock_guard lock{mutex};
   if (failure.code != errc::none) return failure;
-  return ok();
+  return !backend->has_lost_messages();
 }
 
 /// Takes the bound on memory from the process's control group, unless the configuration has one, or says 0 for none.
@@ -219,6 +220,7 @@ struct node_run_options {
   std::string file;
   bool lan = false, has_agent = false;
   std::int64_t clock_ahead_ms = 0;
+  int loss_status = exit_lost_messages;
 };
 
 void node_run(command_context& c, const node_run_options& o) {
@@ -235,7 +237,14 @@ void node_run(command_context& c, const node_run_options& o) {
   raise_descriptor_limit(); // every link needs one
   bound_by_control_group(*config);
   const auto end = run_node(c, *config);
-  if (end) return;
+  if (end && *end) return;
+  if (end) {
+    c.exit_code = o.loss_status;
+    if (!c.json && takes_output(STDERR_FILENO))
+      c.err << "hanse: the node has stopped, but messages or answers may be lost, because their receivers did not "
+               "confirm them; see stopped_with_undelivered_messages in its log\n";
+    return;
+  }
   c.exit_code = exit_failed;
   if (takes_output(STDERR_FILENO)) c.fail("run the node", end.error());
 }
@@ -265,10 +274,11 @@ void end_node(command_context& c, const json& request) {
   if (!c.nodes.empty()) return c.print(*answer, [&] { c.out << "the node is stopping\n"; });
   // A process that is not visible from here counts as ended.
   const auto process = open_process(answer->value("process", 0));
-  if (process && !await_readable(process.get(), steady_now() + std::chrono::milliseconds{stop_timeout_ms}))
-    return c.fail("stop the node",
-                  {errc::timed_out, "it is still stopping after " + std::to_string(stop_timeout_ms / 1000) +
-                                        " s; process " + answer->at("process").dump()});
+  for (bool has_said = false; process && !await_readable(process.get(), steady_now() + slow_stop);)
+    if (!std::exchange(has_said, true))
+      c.err << "hanse: the node is still stopping; it waits while its last messages reach a slow or paused peer. To "
+               "give them up, run `kill -KILL "
+            << answer->at("process").dump() << '`' << std::endl;
   json stopped{{"stopped", true}};
   if (answer->contains("undelivered")) stopped["undelivered"] = answer->at("undelivered");
   c.print(stopped, [&] { c.out << "the node has stopped\n"; });
@@ -395,6 +405,9 @@ void add_node_commands(CLI::App& program, command_context& context) {
   run.add_option("CONFIG.json", r.file, "The configuration, or its directory; by default ~/.config/hanse/config.json");
   run.add_flag("--lan", r.lan, "Find the nodes of the local network that are started with --lan, too");
   run.add_flag("--agent", r.has_agent, "For `hanse cluster run`: take part in the work and the checks of its scenario");
+  run.add_option("--loss-status", r.loss_status,
+                 "The exit status if the stop has lost messages; 0 for a supervisor that would restart the node")
+      ->check(CLI::Range(0, 125));
   run.add_option("--clock-ahead", r.clock_ahead_ms,
                  "For tests: set the node's clock ahead by so many milliseconds, or back if they are negative")
       ->check(CLI::Range(-86'400'000, 86'400'000));

@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/program/runtime/agent/lab_agent.hpp"
@@ -197,12 +198,21 @@ void runtime_backend::wind_down() {
     const auto engines = node_->local_engines();
     return engines && std::ranges::any_of(*engines, [](auto& e) { return e.is_in_program && e.backlog.outcomes > 0; });
   };
-  if (!have_calls()) return;
+  const auto is_delivering = [&core = *node_->core()] {
+    const auto said = internal::ask<bool>(core, core.router, wind_down_atom_v);
+    return said && *said;
+  };
+  const auto engines = node_->local_engines();
+  if (!engines || std::ranges::none_of(*engines, [](auto& e) { return e.is_in_program; })) return;
   life_.set_ready(false);
-  compat::anon_send(node_->core()->router, wind_down_atom_v);
+  (void)is_delivering(); // from now on, the engines get no new calls
   const auto end = steady_now() + std::chrono::milliseconds{stop_patience_ms};
-  while (have_calls() && steady_now() < end)
+  // A program's engine ends with its socket, and its undelivered answers with it.
+  while (!life_.has_failed()) {
+    const bool are_busy = steady_now() < end && have_calls();
+    if (!is_delivering() && !are_busy) break;
     std::this_thread::sleep_for(std::chrono::milliseconds{internal::backlog_poll_ms});
+  }
 }
 
 void runtime_backend::stop() {

@@ -43,6 +43,7 @@ public:
   void wind_down() override;
   void clients_refused(const char* socket, const error& why) override;
   void stop() override;
+  bool has_lost_messages() const override { return node_ && node_->services().has_lost_at_stop(); }
 
   node_life& life() noexcept override { return life_; }
   node& own_node() noexcept override { return *node_; }

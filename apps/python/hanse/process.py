@@ -9,7 +9,6 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import tempfile
 from collections.abc import Generator
@@ -19,8 +18,6 @@ from typing import Any
 from .errors import Error
 from .node import Node
 from .program import find_program
-
-STOP_SECONDS = 30.0  # a node that has not stopped by then is killed
 
 # Runs the node until standard input has a line or ends. Then it stops the node, and removes the folder $1 if there is one.
 # So nothing stays behind even if this program is killed.
@@ -171,11 +168,7 @@ def _end(process: subprocess.Popen[bytes] | None, temporary: str | None) -> None
         assert process.stdin and process.stdout
         with contextlib.suppress(BrokenPipeError), process.stdin:
             process.stdin.write(b"\n")
-        try:
-            process.wait(STOP_SECONDS)
-        except subprocess.TimeoutExpired:
-            os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
+        process.wait()  # the node waits only while its last messages can still arrive
         process.stdout.close()
     if temporary:
         shutil.rmtree(temporary, ignore_errors=True)

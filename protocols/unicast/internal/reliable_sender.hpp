@@ -39,6 +39,7 @@ public:
   void reachable(const identity& destination, time_ms now, unicast_effects& out, bool repeats_all = false);
   void moved(const identity& destination, time_ms now, unicast_effects& out);
   const out_message* find(const stream_key& key, message_id id) const; ///< null unless it is live
+  std::vector<std::shared_ptr<const envelope>> under_way() const;
   std::vector<std::shared_ptr<const envelope>> last_under_way(const reliable_unicast::stream_filter& is_meant) const;
   void give_up(const stream_key& key, message_id id, const error& why, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, unicast_effects& out);

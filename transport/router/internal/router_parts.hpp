@@ -87,6 +87,15 @@ expected<identity> serving_engine(const router_parts& r, const envelope& e,
 /// Whether a stop waits for as long as this request moves. A durable engine sends its messages again in its next life.
 bool extends_stop(const router_parts& r, const pending_request& request);
 
+/// Whether the message is gone when this node has stopped. Otherwise it waits in a durable engine's outbox.
+bool is_lost_with_node(const router_parts& r, const pending_request& request);
+
+/// Makes a stop that has begun wait for a message of a stream, unless its request does that, or it is stored.
+void await_at_stop(router_parts& r, const envelope& e);
+
+/// Returns when the link to `destination` last gave a reason to wait: it made progress, or its peer was paused.
+time_ms last_activity_ms(const router_parts& r, const identity& destination);
+
 /// The first gate refers to `engine`, and the second one may outlive it.
 gate gate_of(const router_parts& r, const engine_entry& engine);
 gate lasting_gate_of(const router_parts& r, const engine_entry& engine);

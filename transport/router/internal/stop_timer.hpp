@@ -1,7 +1,10 @@
 // Decides how long a node that stops waits for its undelivered messages: until none of them has moved for a timeout.
 //
-// A message moves when its peer confirms it, or while the peer's link makes progress. Only the peers for which messages
-// still wait count. So traffic with a healthy peer does not make the node wait longer for a dead one.
+// A message moves when its peer confirms it, while the peer's link makes progress, or while the peer is only paused
+// (link_stop.hpp). Only the peers for which messages still wait count. So traffic with a healthy peer does not make the
+// node wait longer for a dead one.
+//
+// The request table knows most of these messages. An answer has no entry there, so a stop lists such messages here.
 #pragma once
 
 #include "hanse/protocols/wire/envelope.hpp"
@@ -47,9 +50,24 @@ public:
 
   time_ms deadline_ms() const noexcept { return deadline_ms_; }
 
+  void await(message_id id, const identity& peer) { awaited_.emplace(id, peer); }
+  const std::map<message_id, identity>& awaited() const noexcept { return awaited_; }
+
+  /// These end the wait for a message. They do nothing if it is not awaited.
+  void delivered(message_id id, time_ms now) {
+    if (const auto found = awaited_.extract(id)) confirmed(found.mapped(), now);
+  }
+  void failed(message_id id) { lost_ += awaited_.erase(id); }
+  void forget(message_id id) { awaited_.erase(id); } ///< nobody is left who wants it
+
+  void note_loss() noexcept { ++lost_; }
+  std::size_t lost() const noexcept { return lost_; } ///< messages that have failed since the stop began
+
 private:
   time_ms began_ms_ = 0, timeout_ms_ = 0, deadline_ms_ = 0;
   std::map<identity, time_ms> confirmed_ms_; ///< by peer
+  std::map<message_id, identity> awaited_;   ///< with the node of its destination
+  std::size_t lost_ = 0;
 };
 
 } // namespace hanse::internal
