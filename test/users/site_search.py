@@ -101,6 +101,7 @@ def switch_tabs(tab: Tab, base: str) -> None:
         tab.wait_for(f"{switch}.scrollIntoView({{block: 'center'}}), document.getAnimations().length == 0")
         tab.click(switch)
         tab.wait_for(f"{article}.includes({json.dumps(second)}) && !{article}.includes({json.dumps(first)})")
+        tab.wait_for("document.getAnimations().length == 0")
         tab.photograph(f"tabs-{page}")
 
 
