@@ -6,6 +6,7 @@
 #include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
+#include "hanse/actors/parts/internal/part_owner.hpp"
 
 #include <deque>
 #include <future>
@@ -162,12 +163,12 @@ expected<eris_capability> encode_part(const content_source& source, const eris_k
 }
 
 /// Copies the parts of a put to other members, several at once, but the first and the last one alone. Sets the replicas
-/// of `kept` to those of the part that has the fewest.
-expected<unit> replicate_parts(block_asker& to, const put_request& wish, const std::vector<eris_capability>& parts,
-                               content_kept& kept, const put_watch& watch) {
+/// of `kept` to those of the part that has the fewest, and `refusal` to the reason.
+expected<unit> replicate_parts(block_asker& to, replicate_request request, const std::vector<eris_capability>& parts,
+                               content_kept& kept, error& refusal, const put_watch& watch) {
   std::deque<std::uint64_t> tokens;
   std::size_t fewest = SIZE_MAX;
-  std::optional<std::vector<identity>> holders; // of all parts so far
+  auto& holders = request.holders; // of all parts so far
   const auto await_first = [&]() -> expected<unit> {
     for (;;) {
       HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, tokens.front(), part_ms));
@@ -183,14 +184,14 @@ expected<unit> replicate_parts(block_asker& to, const put_request& wish, const s
       if (state.replicas.size() > fewest) return ok();
       fewest = state.replicas.size();
       kept.replicas = std::move(state.replicas);
-      kept.last_refusal = std::move(state.last_refusal);
+      refusal = std::move(state.last_refusal);
       return ok();
     }
   };
   for (const auto& part : parts) {
     while (tokens.size() >= (&part == &parts.back() || !holders ? 1 : replications_max)) HANSE_CHECK(await_first());
-    HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, replicate_request{wish.domain, part, wish.replicas,
-                                                                                      kept.until, holders}));
+    request.content = part;
+    HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, request));
     tokens.push_back(token);
   }
   return await_first();
@@ -204,6 +205,13 @@ std::vector<protocol_id> block_node_protocols(const storage_registry& storage) {
   return all;
 }
 
+std::optional<eris_capability> content_left_by(const error& failed_put) {
+  const auto at = failed_put.detail.rfind("urn:eris:");
+  if (failed_put != errc::threshold_not_met || at == std::string::npos) return std::nullopt;
+  const auto content = parse_eris_urn(std::string_view{failed_put.detail}.substr(at));
+  return content ? std::optional{*content} : std::nullopt;
+}
+
 expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains& domains, block_options options) {
   const auto core = n.core();
   auto disk = std::make_shared<block_disk>();
@@ -215,10 +223,12 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   }
   core->services->random().fill(options.store.scrub_start.bytes);
   HANSE_TRY(disk->store, block_store::open(*disk->table, options.store));
+  disk->store->clock_lead_ms = [services = core->services] { return services->clock_lead_ms(); };
   disk->own.emplace(*disk->store, *disk->table, durable ? options.directory / "puts.db" : std::filesystem::path{});
   HANSE_CHECK(disk->own->recover(core->services->now_ms()));
-  auto setup = std::make_shared<const block_setup>(
-      block_setup{options.storage, std::move(options.quotas), options.store.quota_bytes});
+  const auto owner = core->parts.lock();
+  auto setup = std::make_shared<const block_setup>(block_setup{
+      options.storage, std::move(options.quotas), options.store.quota_bytes, owner && owner->is_temporary()});
   using impl = block_actor::stateful_impl<block_shell>;
   const bool is_simulated = core->services->run_actors([] { return true; }); // then no actor may have its own thread
   const auto& threads = core->services->threads();
@@ -266,8 +276,10 @@ expected<content_kept> node_blocks::put_parts(const put_request& wish,
   }
   kept.content = parts.back();
   kept.bytes = progress.bytes;
-  if (wish.replicas > 0) HANSE_CHECK(replicate_parts(to, wish, parts, kept, watch));
-  return kept;
+  HANSE_TRY(const auto wanted, wish.replicas ? *wish.replicas : to.call<std::uint32_t>(keep_atom_v, wish.domain));
+  error refusal;
+  if (wanted > 0) HANSE_CHECK(replicate_parts(to, {wish.domain, {}, wanted, kept.until}, parts, kept, refusal, watch));
+  return with_all_replicas(std::move(kept), wanted, refusal);
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, const content_source& source, const put_watch& watch) {
@@ -281,6 +293,35 @@ expected<content_kept> node_blocks::put(const put_request& wish, const content_s
 expected<std::uint64_t> node_blocks::remove(const identity& domain, const eris_capability& content, bool force) {
   block_asker to{*core_, actor_, std::chrono::hours{1}}; // the time grows with the content
   return to.call<std::uint64_t>(remove_atom_v, get_request{domain, content}, force);
+}
+
+expected<std::uint64_t> node_blocks::erase(const identity& domain, const identity& member) {
+  block_asker to{*core_, actor_, std::chrono::hours{1}};
+  return to.call<std::uint64_t>(remove_atom_v, domain, member);
+}
+
+expected<unit> node_blocks::read_all(const std::filesystem::path& ledger_copy, const block_taker& take) {
+  block_asker to{*core_, actor_, std::chrono::hours{1}};
+  const auto list_after = [&to](const digest& after, std::uint32_t count) {
+    return to.call<std::vector<block_entry>>(list_atom_v, after, count);
+  };
+  HANSE_TRY(const auto last, to.call<std::uint64_t>(load_atom_v, ledger_copy.string()));
+  for (digest after;;) {
+    HANSE_TRY(const auto page, list_after(after, block_verify_max));
+    if (page.empty()) return ok();
+    for (const auto& block : page) {
+      const auto before = std::exchange(after, block.info.name);
+      if (block.position > last) continue;
+      HANSE_TRY(const auto found, to.call<std::vector<bytes>>(load_atom_v, block.info.name));
+      if (!found.empty()) {
+        HANSE_CHECK(take(block, found.front()));
+        continue;
+      }
+      HANSE_TRY(const auto again, list_after(before, 16)); // it is damaged, or was removed meanwhile
+      const auto is_same = [&block](const block_entry& e) { return e.info.name == block.info.name; };
+      if (std::ranges::any_of(again, is_same)) HANSE_CHECK(take(block, {}));
+    }
+  }
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, byte_view content) {

@@ -47,6 +47,12 @@ struct put_progress {
 using put_watch = std::function<bool(const put_progress&)>;
 using get_watch = std::function<bool(const content_progress&)>;
 
+/// Returns the content that a put has left at this node when it has failed with `threshold_not_met`.
+std::optional<eris_capability> content_left_by(const error& failed_put);
+
+/// Takes a block and its leases. `data` is empty if the block is damaged.
+using block_taker = std::function<expected<unit>(const block_entry& block, byte_view data)>;
+
 /// Destroy it before the node and its domains. Thread-safe. Calls wait for the node's actors, so actors must not make
 /// them. They send to `handle` instead (block_actor, interfaces.hpp).
 /// The destructor waits until everything is on disk and the file is closed.
@@ -55,10 +61,10 @@ public:
   /// Errors: `io_error` (the database; the detail says what is wrong), those of node::register_service.
   static expected<std::unique_ptr<node_blocks>> start(node& n, node_domains& domains, block_options options);
 
-  /// Stores content. Returns when it is durable on this node and at as many other members as requested, or as there
-  /// are. Encodes in the calling thread, with a few MiB of memory. Errors: `not_found` (not in that domain),
-  /// `table_full` (quota), `io_error` (the node stops), the source's, `cancelled`. A put that fails leaves nothing,
-  /// unless it is cancelled while it copies to other members.
+  /// Stores content. Returns when it is durable on this node and at as many other members as requested. Encodes in the
+  /// calling thread, with a few MiB of memory. Errors: `not_found` (not in that domain), `table_full` (quota),
+  /// `threshold_not_met` (too few replicas), `io_error` (the node stops), the source's, `cancelled`. A put that fails
+  /// leaves nothing, unless it fails while it copies to other members; see content_left_by.
   expected<content_kept> put(const put_request& wish, const content_source& source, const put_watch& watch = {});
   expected<content_kept> put(const put_request& wish, byte_view content);
 
@@ -74,6 +80,14 @@ public:
   /// record of such a put, as for a download or a replica. `force` removes that, too. It may damage other unrecorded
   /// content with equal blocks, if this node keeps both for the same member or for itself.
   expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force = false);
+
+  /// Erases the replicas that this node holds for `member`, or without one all that it stores for the domain, even if
+  /// those are the last copies. Other nodes keep theirs. Returns how many blocks that frees.
+  expected<std::uint64_t> erase(const identity& domain, const identity& member = {});
+
+  /// Reads all that the node stores at this moment, while it goes on. Writes the record of its puts to the empty file
+  /// `ledger_copy`, unless it has none, and gives `take` each block that has not been removed meanwhile.
+  expected<unit> read_all(const std::filesystem::path& ledger_copy, const block_taker& take);
 
   /// Fetches content in order: blocks that are here come from the store, the others from several members at once.
   /// Fetched blocks are kept for a day (fetch_lease_s), so an interrupted get does not fetch them again. Memory: about

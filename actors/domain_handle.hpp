@@ -20,7 +20,9 @@ namespace hanse {
 /// By default, content is encrypted with a secret of this node. So the node stores equal content once, and nobody else
 /// can test whether it has put a given file.
 struct put_options {
-  std::uint32_t replicas = 0; ///< how many other members must also keep it
+  /// How many other members must also keep it. By default none, or one if this node is temporary and the domain has
+  /// another member, because the content would end with this node.
+  std::optional<std::uint32_t> replicas = {};
   std::uint64_t lease_ms = 0; ///< from now; 0: forever here, and at others for as long as they allow
   bool is_private = false;    ///< encrypt it with a random secret, so that it shares no block with any other put
   /// Encrypt it with the domain's secret, so that equal content of all members shares its blocks. Each member can then

@@ -5,6 +5,7 @@
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 
@@ -29,6 +30,7 @@ std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) 
 expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_options options) {
   const auto core = n.core();
   options.machine.follows_overlays = follows_overlays(core->advert.value);
+  options.machine.first_version = core->durable->has_disk() ? core->first_version : 0;
   const auto given = std::exchange(options.protocols.membership, {});
   const auto waiting_bytes_max = core->services->capacity().piece_bytes.size() / 4; // a 16th of a bound on memory
   for (const auto& id : given.known()) {
@@ -74,8 +76,8 @@ expected<unit> node_domains::publish(const signed_domain_advert& advert) {
   return ask<unit>(*core_, actor_, publish_atom_v, std::vector<bytes>{advert.wire});
 }
 
-expected<unit> node_domains::expel(const identity& domain, const identity& member) {
-  return ask<unit>(*core_, actor_, expel_atom_v, domain, member);
+expected<unit> node_domains::expel(const identity& domain, const identity& member, bool erases_content) {
+  return ask<unit>(*core_, actor_, expel_atom_v, domain, member, erases_content);
 }
 
 expected<unit> node_domains::promote(const identity& domain, const identity& member, member_level level) {

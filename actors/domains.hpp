@@ -40,7 +40,7 @@ public:
   /// of this class wait for up to 3 s. If they then fail with `timed_out`, nothing has happened.
   expected<unit> leave(const identity& domain);
   expected<unit> publish(const signed_domain_advert& advert);
-  expected<unit> expel(const identity& domain, const identity& member);
+  expected<unit> expel(const identity& domain, const identity& member, bool erases_content = false);
   expected<unit> promote(const identity& domain, const identity& member, member_level level);
   expected<unit> replace(const identity& domain, const identity& member, const identity& successor);
   expected<unit> put(const identity& domain, std::string key, bytes value);

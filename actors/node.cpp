@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/base/internal/node_age.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/caf_module.hpp"
@@ -280,6 +281,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   const auto incarnation = incarnation_after(last, internal::copied_ms(changes.empty() ? clock : changes),
                                              !changes.empty(), core->services->random());
   core->services->set_incarnation(incarnation);
+  HANSE_TRY(auto age, internal::restore_age(*core, last.version, version, !changes.empty()));
   for (const auto table : router_tables) {
     if (table == advert_table) continue;
     HANSE_TRY(auto more, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{table}));
@@ -382,7 +384,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   core->advert = sign(advert, *core->key);
   HANSE_CHECK(ask<unit>(*core, core->router, advertise_atom_v, std::vector<bytes>{core->advert.wire}));
   // Waits until the advert is durable. Otherwise, a ticket could have a higher version than the advert after a crash.
-  HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::vector<record>{}));
+  HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::move(age)));
   HANSE_CHECK(transports.start(*result, false));
   // Keeps the links to nodes that the operator has added before this start, too.
   HANSE_TRY(auto known, result->peers());

@@ -115,11 +115,12 @@ struct domain_report : membership_status {
   std::vector<identity> predecessors = {}; ///< the domains from which it has inherited, the latest first
   identity successor = {};                 ///< as the latest advert names it
   identity heir = {};                      ///< the latest domain of this node that has inherited from this one
-  /// The expelled members that were not replaced. The replicas of their content end.
-  std::vector<identity> expelled_outright = {};
+  /// The members that were expelled together with their content, whose replicas end.
+  std::vector<identity> erased_members = {};
   std::vector<identity> departed_voluntarily = {}; ///< those of `departed` that have withdrawn themselves
   time_ms founded_ms = 0;                          ///< when the history that this node knows begins; 0: unknown
   bool has_key = false;                            ///< this node has a pre-shared key of the domain
+  bool awaits_history = false;                     ///< see domain_node::check_history
 
   /// Whether that history began recently, and long after the advert was signed. An introducer that has lost its disk
   /// starts such a history.

@@ -7,6 +7,7 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+#include <functional>
 
 namespace hanse {
 
@@ -68,6 +69,13 @@ void replace_keys(auto& e, psk_list keys) {
   e.keys = std::move(keys);
 }
 
+/// The text fits into the refusal of a join.
+error lost_history_error() {
+  return {errc::in_doubt, "the introducer has lost its data, and waits for the domain's history. Start a member, or "
+                          "`hanse domain import` a member's file at the introducer. If the domain is new, run `hanse "
+                          "domain assume-current` there"};
+}
+
 /// Adds to a successor's refusal what the operator can do.
 error with_advice(const error& why) {
   return {why.code, why.detail + ". If the pre-shared key has changed, copy an introducer's key file over this node's. "
@@ -95,6 +103,7 @@ domain_node::entry* domain_node::find_active(const identity& domain) const {
 }
 
 expected<domain_node::entry*> domain_node::find_writable(const identity& domain) const {
+  HANSE_CHECK(check_history(domain));
   if (is_entering(domain)) return error{errc::in_doubt, "this node is still joining that domain; try again"};
   if (auto* e = find_active(domain)) return e;
   return error{errc::not_found, "this node is not in that domain"};
@@ -136,6 +145,10 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
     HANSE_CHECK(open_membership(*e, false));
     return e->membership->restore(key, value);
   }
+  if (key.size() > identity::size_bytes) { // see await_history
+    e->awaits_history = true;
+    return ok();
+  }
   msgpack_reader in{value};
   in.array_exactly(4);
   if (in.unsigned_integer() != role_format) in.fail(errc::bad_version);
@@ -154,6 +167,41 @@ void domain_node::keep_role(const entry& e, domain_effects& out) const {
   auto value = is_utf8(file) ? internal::encode_array(role_format, e.role, e.instance, file)
                              : internal::encode_array(role_format, e.role, e.instance, as_byte_view(file));
   out.push_back(domain_write{domain_role_table, {{to_bytes(e.domain.wire()), std::move(value)}}, {}, 0});
+}
+
+expected<unit> domain_node::check_history(const identity& domain) const {
+  const auto* e = find_active(domain);
+  return e != nullptr && e->awaits_history ? lost_history_error() : ok();
+}
+
+/// The wait lasts through restarts, as a row whose key is the domain and the letter w.
+void domain_node::await_history(entry& e, bool waits, domain_effects& out) const {
+  e.awaits_history = waits;
+  auto key = to_bytes(e.domain.wire());
+  key.push_back(std::byte{'w'});
+  auto value = waits ? std::optional{internal::encode_array(role_format)} : std::nullopt;
+  out.push_back(domain_write{domain_role_table, {{std::move(key), std::move(value)}}, {}, 0});
+  if (waits) out.push_back(domain_event{"domain_awaits_history", e.domain, self_, lost_history_error()});
+}
+
+/// Only a running node signs an advert. So this node has had other data, in which the domain may have run. A successor
+/// begins with the state of its predecessor instead.
+bool domain_node::may_have_lost(const domain_config& config) const {
+  const auto is_of_lost_data = [this](const introducer& i) {
+    const auto advert = i.node == self_ ? decode_node_advert(i.advert) : errc::not_found;
+    return advert && advert->value.version < config_.first_version;
+  };
+  return std::ranges::any_of(introducers_of(config), is_of_lost_data) && !find_active(predecessor_of(config));
+}
+
+/// Whether the history has more than an introducer writes when it starts a domain.
+bool domain_node::has_history(const entry& e) const {
+  const auto* lattice = e.lattice();
+  const auto* advert = adverts_.find(e.domain);
+  if (lattice == nullptr || advert == nullptr) return true;
+  const auto was_admitted = [advert](const identity& member) { return !introduces(advert->value, member); };
+  return lattice->lace().graph().creators() > 1 || lattice->has_forked(self_) || !lattice->expelled().empty() ||
+         !lattice->departed().empty() || std::ranges::any_of(lattice->member_ids(), was_admitted);
 }
 
 void domain_node::set_role(entry& e, domain_role role, error why, domain_effects& out) {
@@ -351,6 +399,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
     requester_.cancel(domain);
     if (e->instance.empty()) e->instance = instance_of(latest, self_);
     HANSE_CHECK(open_membership(*e, true));
+    if (e->lattice() != nullptr && may_have_lost(latest)) await_history(*e, true, out);
     set_role(*e, domain_role::member, {}, out);
     activate(*e, now, out);
     return ok();
@@ -478,13 +527,15 @@ expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, do
   return put;
 }
 
-expected<unit> domain_node::expel(const identity& domain, const identity& member, time_ms now, domain_effects& out) {
+expected<unit> domain_node::expel(const identity& domain, const identity& member, time_ms now, domain_effects& out,
+                                  bool erases_content) {
   HANSE_TRY(auto* e, find_writable(domain));
   if (!e->membership->is_member(member))
     return error{errc::not_found,
                  "no member: " + to_string(member) +
                      "; to expel a node that has left or was removed for its silence, promote it first"};
-  const auto written = e->membership->expel(member, now, taking<membership_effects>{*this, now, out, e});
+  const auto write = erases_content ? &membership_protocol::expel_erasing : &membership_protocol::expel;
+  const auto written = std::invoke(write, *e->membership, member, now, taking<membership_effects>{*this, now, out, e});
   // Send the signed operation to the expelled node now instead of waiting for its next message.
   if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e});
   return written;
@@ -536,6 +587,7 @@ expected<unit> domain_node::erase(const identity& domain, const std::string& key
 expected<checkpoint_proposal> domain_node::propose_checkpoint(const identity& domain) const {
   const auto* e = find_active(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_CHECK(check_history(domain));
   if (!e->membership->may_write())
     return error{errc::in_doubt, "other members have not confirmed this node's newest block yet"};
   return e->membership->propose_checkpoint();
@@ -549,6 +601,8 @@ expected<unit> domain_node::checkpoint(const identity& domain, const checkpoint_
 }
 
 expected<domain_lattice*> domain_node::find_lattice(const identity& domain) const {
+  if (const auto* e = find_active(domain); e != nullptr && e->awaits_history)
+    return e->lattice(); // a file can end that
   HANSE_TRY(const auto* e, find_writable(domain));
   if (auto* lattice = e->lattice()) return lattice;
   return error{errc::unsupported_protocol, "the domain's membership protocol cannot be carried by files"};
@@ -587,6 +641,7 @@ void domain_node::archive_came(const identity& domain, std::optional<shared_byte
 expected<unit> domain_node::assume_current(const identity& domain, time_ms now, domain_effects& out) {
   auto* e = find_active(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
+  if (e->awaits_history) await_history(*e, false, out);
   e->membership->assume_current(now, taking<membership_effects>{*this, now, out, e});
   configure(*e, now, out);
   return ok();

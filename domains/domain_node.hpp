@@ -36,6 +36,9 @@ struct domain_node_config {
   std::uint32_t follow_ms = 60'000;          ///< pause between two searches for the successor of a domain
   bool follows_overlays = false; ///< whether this node's advert lists overlay_protocol; node_domains sets it
   overlay_config overlay = {};
+  /// The version of the first advert that this node has signed with its present data; node_domains sets it. If a domain
+  /// names it as an introducer by an earlier advert, it has lost its data since. 0: unknown, or it has no disk.
+  std::uint64_t first_version = 0;
 };
 
 /// A domain that this node should enter.
@@ -87,7 +90,8 @@ public:
   /// The next four write to the membership map. Errors: `not_found` (not in that domain, or no such member),
   /// `permission_denied`, `in_doubt` (it is still joining, or others have not confirmed its newest block yet),
   /// `too_long`.
-  expected<unit> expel(const identity& domain, const identity& member, time_ms now, domain_effects& out);
+  expected<unit> expel(const identity& domain, const identity& member, time_ms now, domain_effects& out,
+                       bool erases_content = false);
   expected<unit> promote(const identity& domain, const identity& member, member_level level, time_ms now,
                          domain_effects& out);
   expected<unit> put(const identity& domain, std::string key, bytes value, time_ms now, domain_effects& out);
@@ -182,6 +186,10 @@ public:
   identity present_of(const identity& domain) const;
   /// Whether this node is on its way into the domain: it waits for an introducer, or for the domain's state.
   bool is_entering(const identity& domain) const;
+
+  /// Fails with `in_doubt` while this node is an introducer that has lost its data, and has neither got the domain's
+  /// history nor been told by `assume_current` that there is none. It then admits nobody, and has no values.
+  expected<unit> check_history(const identity& domain) const;
   std::string key_file(const identity& domain) const;
   psk_list keys(const identity& domain) const;
   const identity& self() const noexcept { return self_; }
@@ -207,6 +215,9 @@ private:
                                                                  bool is_new);
   expected<unit> open_membership(entry& e, bool is_new);
   void activate(entry& e, time_ms now, domain_effects& out);
+  void await_history(entry& e, bool waits, domain_effects& out) const;
+  bool may_have_lost(const domain_config& config) const;
+  bool has_history(const entry& e) const;
   expected<unit> ask_in(entry& e, bool leaving, time_ms now, domain_effects& out);
   void set_role(entry& e, domain_role role, error why, domain_effects& out);
   void keep_role(const entry& e, domain_effects& out) const;

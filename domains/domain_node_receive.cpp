@@ -167,7 +167,8 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
             },
             [&](value_changed& c) {
               const auto* member = std::get_if<identity>(&c.key);
-              if (member && *member != self_ && c.value && !c.value->empty() && as_text(*c.value) != replaced_mark)
+              if (member && *member != self_ && c.value && !c.value->empty() && as_text(*c.value) != replaced_mark &&
+                  as_text(*c.value) != erased_mark)
                 out.push_back(peer_reach{*member, *c.value});
               out.push_back(domain_change{e.domain, std::move(c)});
             },
@@ -186,12 +187,16 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
     if (auto advert = decode_domain_advert(newer))
       (void)adverts_.put(*std::move(advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   }
+  if (e.awaits_history && has_history(e)) {
+    await_history(e, false, out);
+    is_other_view = true;
+  }
   const bool is_complete = e.membership->lacks().empty();
   const bool was_complete = std::exchange(e.is_complete, is_complete), is_other_lineage = trace_lineage(e);
   if (is_other_lineage)
     out.push_back(
         domain_change{e.domain, config_changed{e.membership->advert_version(), e.lattice()->map().newest_advert()}});
-  if (is_complete && !was_complete)
+  if (is_complete && !was_complete && !e.awaits_history)
     if (const auto r = summary(e.domain); r && r->has_started_late(now))
       out.push_back(event("domain_started_late", e.domain, self_, late_start_error()));
   if (is_other_lineage || was_complete != is_complete) {
@@ -301,6 +306,8 @@ void domain_node::take(introducer_effects effects, time_ms now, domain_effects& 
 void domain_node::approve(const join_approve& a, time_ms now, introducer_effects& answers, domain_effects& out) {
   auto* e = find_active(a.domain);
   if (!e) return introducer_.refuse(a.domain, a.node, {errc::not_found, "this node has left the domain"}, answers);
+  if (const auto known = check_history(a.domain); !known)
+    return introducer_.refuse(a.domain, a.node, known.error(), answers);
   if (e->membership->is_expelled(a.node))
     return introducer_.refuse(a.domain, a.node,
                               {errc::permission_denied, "expelled: a member that may admit can add it again"}, answers);

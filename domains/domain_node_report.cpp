@@ -151,7 +151,8 @@ const membership_protocol* domain_node::membership(const identity& domain) const
 bool domain_node::is_entering(const identity& domain) const {
   const auto* e = find_entry(domain);
   if (!e) return false;
-  if (e->role == domain_role::member) return e->started && (!e->membership->is_member(self_) || !e->is_complete);
+  if (e->role == domain_role::member)
+    return e->started && (!e->membership->is_member(self_) || !e->is_complete || e->awaits_history);
   return e->role == domain_role::joining;
 }
 
@@ -226,7 +227,7 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
     if (j.domain == domain) r.join = std::move(j);
   if (!e->membership || !e->started) return r;
   r.expelled = e->membership->expelled();
-  r.expelled_outright = e->membership->expelled_outright();
+  r.erased_members = e->membership->erased_members();
   r.departed = e->membership->departed();
   r.departed_voluntarily = e->membership->departed_voluntarily();
   if (e->role == domain_role::member) r.lacks = e->membership->lacks();
@@ -239,7 +240,8 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   r.predecessors = e->predecessors;
   if (const auto* heir = heir_of(domain)) r.heir = heir->domain;
   r.level = e->membership->level_of(self_);
-  r.may_write = e->membership->may_write();
+  r.awaits_history = e->awaits_history;
+  r.may_write = e->membership->may_write() && !e->awaits_history;
   r.members = e->membership->member_count();
   return r;
 }

@@ -9,20 +9,19 @@ namespace hanse {
 /// A request to store content. Without a flag, it is encrypted with a secret of this node.
 struct put_request {
   identity domain;
-  bool is_private = false;    ///< as in put_options
-  std::uint64_t lease_ms = 0; ///< from now; 0: forever here, and at others for as long as they allow
-  std::uint32_t replicas = 0; ///< how many other members also keep it
-  bool is_shared = false;     ///< as in put_options
-  bool is_event = false;      ///< the body of a large event, whose secret every member must know
+  bool is_private = false;                   ///< as in put_options
+  std::uint64_t lease_ms = 0;                ///< from now; 0: forever here, and at others for as long as they allow
+  std::optional<std::uint32_t> replicas = 0; ///< as in put_options
+  bool is_shared = false;                    ///< as in put_options
+  bool is_event = false;                     ///< the body of a large event, whose secret every member must know
 };
 
-/// Content that is durable here, and the members that also keep it. `last_refusal` may say why replicas are missing.
+/// Content that is durable here, and the members that also keep it.
 struct content_kept {
   eris_capability content;
   std::uint64_t bytes = 0;
   time_ms until = 0; ///< lease_forever: no end
   std::vector<content_replica> replicas;
-  error last_refusal;
 };
 
 /// Blocks that an eris_encoder in this process has encoded. Their names are not verified.
@@ -78,6 +77,7 @@ struct topic_tree {
 struct block_entry {
   block_info info;
   std::vector<block_lease> leases;
+  std::uint64_t position = 0; ///< see block_table::position_of
 };
 
 /// The puts of this node that have fewer replicas than they have asked for, although it has tried to copy them again.

@@ -250,10 +250,10 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
     caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
     caf::result<void>(enter_atom, enrolment), caf::result<void>(leave_atom, identity),
-    caf::result<void>(publish_atom, std::vector<bytes>),                    // signed DomainAdverts
-    caf::result<void>(expel_atom, identity, identity),                      // domain, member
-    caf::result<void>(expel_atom, identity, identity, identity),            // the same, and who replaces it
-    caf::result<void>(promote_atom, identity, identity, uint8_t),           //
+    caf::result<void>(publish_atom, std::vector<bytes>),          // signed DomainAdverts
+    caf::result<void>(expel_atom, identity, identity, bool),      // domain, member; true: its content is erased
+    caf::result<void>(expel_atom, identity, identity, identity),  // domain, member, and who replaces it
+    caf::result<void>(promote_atom, identity, identity, uint8_t), //
     caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
     caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here
     caf::result<std::vector<bytes>>(get_secret_atom, identity),             // domain_node::secrets
@@ -332,16 +332,19 @@ using block_actor = caf::typed_actor<
     caf::result<std::vector<bytes>>(load_atom, get_request),                   // whole content
     caf::result<std::vector<bytes>>(load_atom, digest),                        // one block, if it is here
     caf::result<void>(put_atom, block_batch),                                  // durable after the next flush
-    caf::result<void>(flush_atom),                                      // everything before it is durable when answered
-    caf::result<uint64_t>(put_atom, identity, uint64_t),                // begins a put with that lease: returns a token
-    caf::result<void>(flush_atom, uint64_t, digest),                    // finishes that put with its root block
-    caf::result<uint64_t>(remove_atom, get_request, bool),              // removes content; true: by force
-    caf::result<uint64_t>(keep_atom, replicate_request),                // copies to other members: returns a token
-    caf::result<spread_state>(keep_atom, uint64_t, uint32_t),           // answers when done, or after that many ms
-    caf::result<uint64_t>(find_atom, get_request),                      // fetches a stream: returns a token
-    caf::result<content_part>(find_atom, uint64_t, uint32_t),           // waits that many ms for bytes
-    caf::result<void>(remove_atom, uint64_t),                           // ends the operation of that token
-    caf::result<block_report>(list_atom),                               //
+    caf::result<void>(flush_atom),                            // everything before it is durable when answered
+    caf::result<uint64_t>(put_atom, identity, uint64_t),      // begins a put with that lease: returns a token
+    caf::result<void>(flush_atom, uint64_t, digest),          // finishes that put with its root block
+    caf::result<uint64_t>(remove_atom, get_request, bool),    // removes content; true: by force
+    caf::result<uint64_t>(remove_atom, identity, identity),   // erases all of a domain, or of a member in it
+    caf::result<uint64_t>(load_atom, std::string),            // copies the ledger there: returns the last position
+    caf::result<uint32_t>(keep_atom, identity),               // how many replicas a put has there by default
+    caf::result<uint64_t>(keep_atom, replicate_request),      // copies to other members: returns a token
+    caf::result<spread_state>(keep_atom, uint64_t, uint32_t), // answers when done, or after that many ms
+    caf::result<uint64_t>(find_atom, get_request),            // fetches a stream: returns a token
+    caf::result<content_part>(find_atom, uint64_t, uint32_t), // waits that many ms for bytes
+    caf::result<void>(remove_atom, uint64_t),                 // ends the operation of that token
+    caf::result<block_report>(list_atom),                     //
     caf::result<std::vector<block_entry>>(list_atom, digest, uint32_t), // the next ones after that name
     caf::result<uint64_t>(collect_atom),                                // ends expired leases
     caf::result<verify_result>(verify_atom, digest, uint32_t),          // the next ones after that name

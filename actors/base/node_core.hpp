@@ -86,9 +86,10 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::shared_ptr<internal::durable_engines> durable;
   transport_actor transport;
   signed_node_advert advert;
-  composite_table groups;                           ///< as node_options
-  std::string data_dir;                             ///< as node_options
-  bool allow_private = false;                       ///< as node_options
+  composite_table groups;          ///< as node_options
+  std::string data_dir;            ///< as node_options
+  std::uint64_t first_version = 0; ///< of the first advert since the data began or was restored; 0: unknown
+  bool allow_private = false;      ///< as node_options
   std::shared_ptr<internal::change_signal> changes; ///< of domains, topics and blocks, for calls that wait for a state
 
   /// Fails with `bad_config`, and logs that, if the node is bare. `what` is the thing that needs a whole node.

@@ -1,6 +1,7 @@
 #include "hanse/actors/base/services.hpp"
 
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/internal/expiry_clock.hpp"
 #include "hanse/actors/base/internal/limit_books.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
@@ -76,6 +77,7 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
       environment_.threads, system);
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
   if (!environment_.capacity.nodes) internal::open_books(environment_.capacity);
+  expiry = std::make_shared<internal::expiry_clock>(environment_.capacity.nodes);
 }
 
 std::uint64_t node_services::now_us() const {
@@ -90,6 +92,25 @@ std::int64_t node_services::boot_time_ms() const {
     return std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000;
   };
   return read_ms(CLOCK_REALTIME) - read_ms(CLOCK_BOOTTIME);
+}
+
+time_ms node_services::uptime_ms() const {
+  if (environment_.now_us) return static_cast<time_ms>(static_cast<std::int64_t>(now_ms()) - boot_time_ms());
+  timespec time{};
+  clock_gettime(CLOCK_BOOTTIME, &time);
+  return static_cast<time_ms>(std::int64_t{time.tv_sec} * 1000 + time.tv_nsec / 1'000'000);
+}
+
+time_ms node_services::clock_lead_ms() const {
+  const auto lead_ms = expiry->lead_ms({now_ms(), uptime_ms()});
+  auto changed = store_expiry_clock ? expiry->take_record() : std::nullopt;
+  if (changed) store_expiry_clock(*std::move(changed));
+  return lead_ms;
+}
+
+time_ms node_services::expiry_ms() const {
+  const auto now = now_ms(); // first, so that a jump between the two readings makes the result earlier
+  return now - std::min(now, clock_lead_ms());
 }
 
 caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const {

@@ -32,6 +32,7 @@ struct link_config;
 enum class link_role : std::uint8_t;
 
 namespace internal {
+class expiry_clock;
 class node_metrics;
 class own_threads;
 class supervisor;
@@ -118,6 +119,15 @@ public:
   /// Returns when the machine has booted, by its present clock. So the result moves when that clock is set, but not
   /// when the machine sleeps.
   std::int64_t boot_time_ms() const;
+
+  /// Returns for how long the machine has been up, including its sleep.
+  time_ms uptime_ms() const;
+
+  /// Returns by how much the clock may be ahead, because it has jumped or peers contradict it; see expiry_clock.
+  time_ms clock_lead_ms() const;
+
+  /// Returns the time that has certainly come. Use it instead of `now_ms` to delete what has expired.
+  time_ms expiry_ms() const;
 
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }
@@ -220,6 +230,8 @@ public:
   std::function<void(const error&)> on_fatal; ///< set before the actors start
   const std::shared_ptr<internal::supervisor> supervisor;
   internal::clock_watch jumps;
+  std::shared_ptr<internal::expiry_clock> expiry;
+  std::function<void(bytes)> store_expiry_clock; ///< set before the actors start
 
 private:
   struct log_window {

@@ -43,6 +43,24 @@ expected<eris_key> secret_for(const put_request& wish, const node_core& core, co
   return secret;
 }
 
+/// The content stays, because an earlier put may have been confirmed with the same blocks. So the error names it.
+expected<content_kept> with_all_replicas(content_kept kept, std::uint32_t wanted, const error& refusal) {
+  std::erase_if(kept.replicas, [](const content_replica& replica) { return !replica.complete; });
+  if (kept.replicas.size() >= wanted) return kept;
+  const auto why = refusal == errc::none ? "no more members are known" : to_string(refusal);
+  return error{errc::threshold_not_met,
+               "the content is stored here and at " + std::to_string(kept.replicas.size()) + " of " +
+                   std::to_string(wanted) + " other members: " + why +
+                   ". Put it again when more members can store it, ask for fewer replicas, or remove " +
+                   to_urn(kept.content)};
+}
+
+/// The content of a temporary node would be lost when that node stops.
+std::uint32_t block_shell::default_replicas(const identity& domain) const {
+  const auto e = entries_.find(domain);
+  return setup_->is_temporary && e != entries_.end() && !e->second.members.empty() ? 1 : 0;
+}
+
 std::uint64_t block_shell::quota_of(const identity& domain) const {
   const auto own = setup_->quotas.find(domain);
   return own == setup_->quotas.end() ? setup_->quota_bytes : own->second;
@@ -119,13 +137,15 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
     settle_commits(); // encode_whole has committed
     if (!made) return promise.deliver(to_caf(made.error()));
     kept.content = *made;
-    if (wish.replicas == 0) return promise.deliver(std::move(kept));
-    auto token = spread({wish.domain, kept.content, wish.replicas, kept.until});
-    if (!token) return promise.deliver(to_caf(token.error()));
-    spreads_.at(*token).then = [promise, kept](const spread_state& s) mutable {
+    const auto wanted = wish.replicas.value_or(default_replicas(wish.domain));
+    if (wanted == 0) return promise.deliver(std::move(kept));
+    auto token = spread({wish.domain, kept.content, wanted, kept.until});
+    if (!token) return promise.deliver(to_caf(with_all_replicas(kept, wanted, token.error()).error()));
+    spreads_.at(*token).then = [promise, kept, wanted](const spread_state& s) mutable {
       kept.replicas = s.replicas;
-      kept.last_refusal = s.last_refusal;
-      promise.deliver(kept);
+      auto whole = with_all_replicas(kept, wanted, s.last_refusal);
+      if (!whole) return promise.deliver(to_caf(whole.error()));
+      promise.deliver(*std::move(whole));
     };
     answer_spread(*token, false);
   };
@@ -377,9 +397,19 @@ caf::result<std::vector<block_entry>> block_shell::list(const digest& after, std
   for (const auto& info : *infos) {
     auto leases = checked(store().leases_of(info.name));
     if (!leases) return to_caf(leases.error());
-    entries.push_back({info, *std::move(leases)});
+    const auto position = checked(disk_->table->position_of(info.name));
+    if (!position) return to_caf(position.error());
+    entries.push_back({info, *std::move(leases), *position});
   }
   return entries;
+}
+
+/// The ledger and the blocks up to the returned position are what a crash at this moment would leave.
+expected<std::uint64_t> block_shell::begin_backup(const std::string& ledger_copy) {
+  if (failed_) return *failed_;
+  HANSE_CHECK(checked(disk_->own->commit()));
+  HANSE_CHECK(disk_->own->copy_ledger(ledger_copy)); // a lack of room for the copy does not harm the store
+  return checked(disk_->table->last_position());
 }
 
 /// Reads blocks. Damaged ones go into quarantine, and are fetched from other members at the next tick.

@@ -52,6 +52,8 @@ enum : std::size_t {
   add_holder,
   all_holders,
   unused_bytes,
+  block_position,
+  last_block_position,
   statement_count
 };
 
@@ -75,6 +77,8 @@ const std::vector<const char*> block_statements{
     "INSERT INTO domain(name) VALUES(?1)",
     "SELECT id, name FROM domain",
     "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size",
+    "SELECT ifnull(max(bytes), 0) FROM block WHERE name = ?1",
+    "SELECT ifnull(max(id), 0) FROM bytes",
 };
 
 /// Reads a domain, and the member behind it if there is one.
@@ -261,6 +265,20 @@ expected<std::map<lease_holder, domain_usage>> block_database::usage() {
     if (holder == holder_names_.end()) return file_.fail("damaged: lease");
     result[holder->second] = {q.number_at(1), q.number_at(2)};
   }
+}
+
+expected<std::uint64_t> block_database::position_of(const digest& name) {
+  HANSE_CHECK(file_.check());
+  query q{file_, block_position};
+  HANSE_CHECK(q.blob(1, name.view()).step());
+  return q.number_at(0);
+}
+
+expected<std::uint64_t> block_database::last_position() {
+  HANSE_CHECK(file_.check());
+  query q{file_, last_block_position};
+  HANSE_CHECK(q.step());
+  return q.number_at(0);
 }
 
 /// The file does not shrink, so the pages of removed blocks count as free.

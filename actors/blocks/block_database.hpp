@@ -24,6 +24,8 @@ public:
   expected<std::vector<block_lease>> leases_of(const digest& name) override;
   expected<std::vector<block_lease>> leases_until(time_ms until, std::size_t count) override;
   expected<std::map<lease_holder, domain_usage>> usage() override;
+  expected<std::uint64_t> position_of(const digest& name) override;
+  expected<std::uint64_t> last_position() override;
   expected<std::uint64_t> free_bytes() override;
 
 private:

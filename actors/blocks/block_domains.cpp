@@ -117,7 +117,7 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
   e.has_heir = !report.heir.is_none();
   for (const auto& domain : lineage_of(report.domain))
     for (const auto& who : store().holders(domain))
-      if (std::ranges::find(report.expelled_outright, who) != report.expelled_outright.end())
+      if (std::ranges::count(report.erased_members, who) != 0)
         if (!checked(store().drop({domain, who}, now()))) return;
   // Members take part once this node's trust in them is known.
   compat::request(self_, core_->router, caf::infinite, list_peers_atom_v)

@@ -74,6 +74,22 @@ expected<std::uint64_t> block_shell::remove_content(const get_request& request, 
   return released;
 }
 
+expected<std::uint64_t> block_shell::erase(const identity& domain, const identity& member) {
+  if (failed_) return *failed_;
+  const auto before = store().stats().removed;
+  for (const auto& part : member ? lineage_of(domain) : std::vector{domain})
+    for (const auto& holder : store().holders(part))
+      if (!member || holder == member) HANSE_CHECK(checked(store().drop({part, holder}, now())));
+  if (!member) {
+    std::erase_if(puts_, [&domain](const auto& unfinished) { return unfinished.second.domain == domain; });
+    HANSE_CHECK(checked(disk_->own->erase(domain, now())));
+  }
+  HANSE_CHECK(checked(disk_->own->commit()));
+  HANSE_CHECK(checked(store().collect(now())));
+  settle_commits();
+  return store().stats().removed - before;
+}
+
 /// A member must not drop the blocks of a new copy for the fragments of an earlier one.
 void block_shell::begin_copies(spread_under_way& s) {
   for (const auto& replica : s.machine->replicas())

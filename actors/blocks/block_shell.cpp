@@ -74,6 +74,9 @@ block_actor::behavior_type block_shell::make_behavior() {
       [this](put_atom, const identity& domain, std::uint64_t until) { return answer_of(begin_put(domain, until)); },
       [this](flush_atom, std::uint64_t token, const digest& root) { return answer_of(finish_put(token, root)); },
       [this](remove_atom, const get_request& wish, bool force) { return answer_of(remove_content(wish, force)); },
+      [this](remove_atom, const identity& domain, const identity& member) { return answer_of(erase(domain, member)); },
+      [this](load_atom, const std::string& ledger_copy) { return answer_of(begin_backup(ledger_copy)); },
+      [this](keep_atom, const identity& domain) { return default_replicas(domain); },
       [this](flush_atom) -> caf::result<void> {
         auto promise = self_->make_response_promise<void>();
         flush([promise](const expected<unit>& done) mutable {

@@ -48,11 +48,15 @@ struct block_setup {
   storage_registry storage;
   std::map<identity, std::uint64_t> quotas;
   std::uint64_t quota_bytes = 0; ///< for domains without a quota of their own
+  bool is_temporary = false;     ///< the node leaves its domains when it stops
 };
 
 /// Returns the convergence secret of a put. `of_domain` is a domain_actor's answer to `get_secret_atom`.
 /// Error: `bad_value` if the put is both private and shared.
 expected<eris_key> secret_for(const put_request& wish, const node_core& core, const std::vector<bytes>& of_domain);
+
+/// Returns the content of a put that has `wanted` complete replicas. Error: `threshold_not_met`, with `refusal`.
+expected<content_kept> with_all_replicas(content_kept kept, std::uint32_t wanted, const error& refusal);
 
 class block_shell {
 public:
@@ -178,6 +182,7 @@ private:
   std::vector<identity> lineage_of(const identity& domain) const;
   time_ms end_of_downloads(const identity& domain) const;
   expected<std::uint64_t> remove_content(const get_request& wish, bool force);
+  expected<std::uint64_t> erase(const identity& domain, const identity& member);
   void ask_for_removals(const identity& domain, const identity& member);
   void ask_holders_for_removals(const std::function<bool(const identity&)>& is_wanted);
   void begin_copies(spread_under_way& s);
@@ -195,6 +200,7 @@ private:
   static void note_shortfall(entry& e, const put_ledger::shortfall& s, std::size_t replicas);
 
   // block_content.cpp
+  std::uint32_t default_replicas(const identity& domain) const;
   expected<std::uint64_t> begin_put(const identity& domain, time_ms until);
   caf::result<void> put(const block_batch& b);
   expected<unit> finish_put(std::uint64_t token, const digest& root);
@@ -217,6 +223,7 @@ private:
   void remove(std::uint64_t token);
   std::uint64_t own(std::uint64_t token);
   block_report report();
+  expected<std::uint64_t> begin_backup(const std::string& ledger_copy);
   caf::result<std::vector<block_entry>> list(const digest& after, std::uint32_t count);
   caf::result<verify_result> verify(const digest& after, std::uint32_t count);
 

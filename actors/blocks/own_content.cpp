@@ -38,7 +38,8 @@ expected<unit> own_content::recover(time_ms now) {
 
 expected<own_content::put> own_content::begin(const identity& domain, time_ms until, time_ms now) {
   HANSE_CHECK(open());
-  HANSE_CHECK(ledger_->forget_until(now - std::min(now, ledger_grace_ms)));
+  const auto passed = store_.expiry_time(now);
+  HANSE_CHECK(ledger_->forget_until(passed - std::min(passed, ledger_grace_ms)));
   return ledger_->begin(domain, until);
 }
 
@@ -79,8 +80,9 @@ expected<bool> own_content::shorten_lease(const identity& domain, const digest& 
   HANSE_TRY(const auto leased, leased_until(domain, block));
   HANSE_TRY(const auto claimed, ledger_->claimed_until(domain, block));
   if (leased <= claimed) return false;
-  HANSE_CHECK(claimed <= now ? store_.release(domain, block) : table_.lease({block, domain, claimed}));
-  return claimed <= now;
+  const bool has_ended = claimed <= store_.expiry_time(now);
+  HANSE_CHECK(has_ended ? store_.release(domain, block) : table_.lease({block, domain, claimed}));
+  return has_ended;
 }
 
 expected<std::uint64_t> own_content::abandon(const put& p, time_ms now) {
@@ -213,10 +215,16 @@ expected<unit> own_content::keep(const identity& domain, const eris_capability& 
   return kept.error();
 }
 
+expected<unit> own_content::erase(const identity& domain, time_ms now) {
+  if (ledger_) HANSE_CHECK(ledger_->forget_domain(domain));
+  HANSE_CHECK(commit());
+  return store_.drop(domain, now);
+}
+
 expected<bool> own_content::drop_download(const block_lease& lease, time_ms until, time_ms now) {
   if (lease.holder.member || lease.until > until) return false;
   HANSE_TRY(const auto claimed, ledger_ ? ledger_->claimed_until(lease.holder.domain, lease.block) : std::uint64_t{0});
-  if (claimed > now) return false;
+  if (claimed > store_.expiry_time(now)) return false;
   HANSE_CHECK(store_.release(lease.holder, lease.block));
   return true;
 }

@@ -46,6 +46,8 @@ enum ledger_statement : std::size_t {
   ledger_refusers,
   ledger_forget_refusals,
   ledger_unreplicated,
+  ledger_drop_domain_requests,
+  ledger_drop_domain_puts,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -156,7 +158,9 @@ sqlite_format ledger_format() {
         " AND blocks <= (SELECT count(*) FROM claim WHERE put = ?2)"),
        "DELETE FROM refusal WHERE domain = ?1",
        ("SELECT root FROM put WHERE root > x'' AND domain = ?1 AND until > ?2"
-        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = put.root) ORDER BY root LIMIT ?3")},
+        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = put.root) ORDER BY root LIMIT ?3"),
+       "DELETE FROM wish WHERE domain = ?1",
+       "DELETE FROM put WHERE domain = ?1"},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -244,6 +248,13 @@ expected<unit> put_ledger::forget_until(std::uint64_t time) {
   HANSE_CHECK(file_.begin());
   HANSE_CHECK(sqlite_file::query(file_, ledger_forget_replica_requests).number(1, time).run());
   return sqlite_file::query(file_, ledger_forget).number(1, time).run();
+}
+
+expected<unit> put_ledger::forget_domain(const identity& domain) {
+  HANSE_CHECK(file_.begin());
+  for (const auto step : {ledger_drop_domain_requests, ledger_drop_domain_puts, ledger_forget_refusals})
+    HANSE_CHECK(sqlite_file::query(file_, step).blob(1, domain.wire()).run());
+  return ok();
 }
 
 expected<unit> put_ledger::note_removal(const put& p, const identity& domain, std::uint64_t now_ms) {

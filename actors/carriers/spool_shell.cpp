@@ -31,6 +31,13 @@ error with_advice(error why) {
   return why;
 }
 
+/// Whether a bundle has expired only by a clock that may be ahead.
+bool is_expiry_in_doubt(const std::string& file, const node_services& services) {
+  const auto name = parse_bundle_name(file);
+  const auto ends_ms = name ? name->expires_ms + clock_skew_max_ms : 0;
+  return ends_ms < services.now_ms() && ends_ms >= services.expiry_ms();
+}
+
 } // namespace
 
 expected<transport_listener> spool_shell::listen(const transport_address& address) {
@@ -109,14 +116,14 @@ bool spool_shell::scan() {
   std::vector<spool_effect> effects;
   inbox_->scanned(*names, now(), effects);
   const bool full = effects.size() >= bundles_open_max;
-  inbox_->tick(now(), effects);
+  inbox_->tick(services().expiry_ms(), effects);
   perform(std::move(effects));
   return full;
 }
 
 /// Removes this node's expired bundles, and forgets those that were taken away.
 void spool_shell::clear_away(const std::vector<std::string>& names) {
-  const auto [expired, carried] = outbox_.scanned(names, now());
+  const auto [expired, carried] = outbox_.scanned(names, services().expiry_ms());
   for (const auto& file : expired) {
     services().refuse("bundle_refused", {}, errc::expired);
     if (auto done = directory_->remove(file); !done) failed("bundle_not_removed", file, done.error());
@@ -138,6 +145,7 @@ void spool_shell::perform(std::vector<spool_effect> effects) {
     else if (auto* d = std::get_if<spool_deliver>(&effect))
       deliver(std::move(*d));
     else if (auto* gone = std::get_if<spool_remove>(&effect)) {
+      if (is_expiry_in_doubt(gone->name, services())) continue;
       if (auto done = directory_->remove(gone->name); !done) failed("bundle_not_removed", gone->name, done.error());
     } else {
       refused(std::get<spool_refused>(effect));

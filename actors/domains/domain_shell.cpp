@@ -157,10 +157,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
           return ok();
         });
       },
-      [this](expel_atom, const identity& domain, const identity& member) {
-        return act_when_ready([this, domain, member](auto& out) {
+      [this](expel_atom, const identity& domain, const identity& member, bool erases) {
+        return act_when_ready([this, domain, member, erases](auto& out) {
           return change_member(node(), domain, member, out,
-                               [&](const identity& in) { return node().expel(in, member, now(), out); });
+                               [&](const identity& in) { return node().expel(in, member, now(), out, erases); });
         });
       },
       [this](expel_atom, const identity& domain, const identity& member, const identity& successor) {
@@ -504,7 +504,8 @@ void domain_shell::tell(const std::function<void(const domain_listener_actor&)>&
 
 void domain_shell::log(const domain_event& e) {
   if (e.why.code != errc::none) core_->services->counters.drop(e.why.code);
-  const bool warns = e.name == "forked" || e.name == "domain_started_late" || e.name == "successor_unchanged";
+  const bool warns = e.name == "forked" || e.name == "domain_started_late" || e.name == "domain_awaits_history" ||
+                     e.name == "successor_unchanged";
   core_->services->log(warns ? log_level::warning : log_level::info, e.name,
                        {{"domain", to_short_string(e.domain)},
                         {"node", to_short_string(e.node)},

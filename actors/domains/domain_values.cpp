@@ -30,6 +30,7 @@ void domain_shell::note_value(const domain_change& change) {
 
 expected<const membership_protocol*> domain_shell::readable(const identity& domain) {
   const auto* membership = node().membership(domain);
+  HANSE_CHECK(node().check_history(domain));
   const bool is_entering = node().is_entering(domain);
   if (!membership && is_entering) return error{errc::in_doubt, "this node is still joining that domain; try again"};
   if (!membership || (membership->was_member(node().self()) && !is_entering))
@@ -60,10 +61,11 @@ caf::result<void> domain_shell::write_value(const identity& domain, value_change
   serve_values();
   if (writes.contains(number))
     self_->run_delayed(std::chrono::milliseconds{wait_ms}, [this, domain, number] {
-      const auto* why = node().is_entering(domain) ? "this node is still joining that domain; try again"
+      std::string why = node().is_entering(domain) ? "this node is still joining that domain; try again"
                                                    : "other members have not confirmed this node's newest block yet";
+      if (const auto known = node().check_history(domain); !known) why = known.error().detail;
       if (auto late = values_of(domain).writes.extract(number))
-        late.mapped().promise.deliver(to_caf(error{errc::timed_out, std::string{"nothing was written: "} + why}));
+        late.mapped().promise.deliver(to_caf(error{errc::timed_out, "nothing was written: " + why}));
     });
   return promise;
 }

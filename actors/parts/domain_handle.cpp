@@ -96,15 +96,6 @@ void continue_watch(const std::shared_ptr<value_watch>& watch) {
   });
 }
 
-expected<eris_capability> with_all_replicas(const content_kept& kept, const put_options& options) {
-  const auto have = static_cast<std::size_t>(std::ranges::count_if(kept.replicas, &content_replica::complete));
-  if (have >= options.replicas) return kept.content;
-  return error{errc::threshold_not_met,
-               std::to_string(have) + " of " + std::to_string(options.replicas) + " other members keep the content: " +
-                   (kept.last_refusal.code == errc::none ? "no more are known; see await_members"
-                                                         : to_string(kept.last_refusal))};
-}
-
 put_request request_of(const identity& domain, const put_options& options) {
   return {domain, options.is_private, options.lease_ms, options.replicas, options.is_shared};
 }
@@ -282,11 +273,7 @@ auto basic_domain<Mode>::put(bytes content, const put_options& options) const ->
         in_present_domain(op, domain, [op, options, whole, done](const identity& present) {
           op.ask<content_kept>(op.actors().blocks,
                                std::tuple{put_atom_v, request_of(present, options), std::move(*whole)},
-                               [op, options, done](const content_kept& kept) {
-                                 const auto capability = with_all_replicas(kept, options);
-                                 if (!capability) return op.fail(capability.error());
-                                 done(*capability);
-                               });
+                               [done](const content_kept& kept) { done(kept.content); });
         });
       });
 }
@@ -307,7 +294,7 @@ auto basic_domain<Mode>::put_file(std::filesystem::path file, const put_options&
       mode_, state_->parts, id(),
       [file = std::move(file), options](node_blocks& blocks, const identity& domain) -> expected<eris_capability> {
         HANSE_TRY(const auto kept, internal::put_file(blocks, request_of(domain, options), file));
-        return with_all_replicas(kept, options);
+        return kept.content;
       });
 }
 

@@ -366,6 +366,14 @@ expected<unit> sqlite_file::commit() {
   return ok();
 }
 
+expected<unit> sqlite_file::copy_to(const std::filesystem::path& path) {
+  HANSE_CHECK(check());
+  HANSE_TRY(const auto statement, compile("VACUUM INTO ?1"));
+  sqlite3_bind_text(statement.get(), 1, path.c_str(), -1, SQLITE_STATIC);
+  if (sqlite3_step(statement.get()) == SQLITE_DONE) return ok();
+  return error{errc::io_error, "cannot copy " + name() + " to " + path.string() + ": " + sqlite3_errmsg(db_.get())};
+}
+
 std::int64_t sqlite_file::last_row() const {
   return sqlite3_last_insert_rowid(db_.get());
 }

@@ -66,6 +66,9 @@ public:
   /// or moved.
   expected<unit> commit();
 
+  /// Writes what is committed to a new or empty file. No transaction may be open. A failure leaves this file usable.
+  expected<unit> copy_to(const std::filesystem::path& path);
+
   expected<unit> check() const { return failed_ ? expected<unit>{*failed_} : ok(); }
   std::int64_t last_row() const;
   std::string name() const;

@@ -293,7 +293,8 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [&machine, topic](const identity& publisher) { return machine.may_publish(topic, publisher); },
       [&machine, topic](const identity& node) { return machine.may_vouch(topic, node); },
       [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); },
-      [&machine, domain](time_ms since_ms) { return machine.agreement_on_keepers(domain, since_ms); }};
+      [&machine, domain](time_ms since_ms) { return machine.agreement_on_keepers(domain, since_ms); },
+      [this] { return shell_.core_->services->clock_lead_ms(); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
   std::erase_if(expiries_, [&topic](const auto& expiry) { return expiry.second == topic; });
@@ -429,7 +430,8 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
     const auto ended_ms = shell_.machine().ended_ms(topic);
     if (ended_ms == 0) return;
     internal::topic_log log{disk(), labels->second.front()};
-    if (shell_.now() < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
+    const auto passed_ms = shell_.core_->services->expiry_ms();
+    if (passed_ms < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
   }
   for (const auto& label : labels->second) erase(label);
   closed_.erase(labels);

@@ -1,6 +1,7 @@
 #include "hanse/actors/transport/link_shell.hpp"
 
 #include "hanse/actors/base/internal/adverts.hpp"
+#include "hanse/actors/base/internal/expiry_clock.hpp"
 #include "hanse/actors/base/internal/lone_steps.hpp"
 #include "hanse/actors/transport/internal/link_filter.hpp"
 #include "hanse/domains/storage/block_message.hpp"
@@ -770,6 +771,8 @@ void link_shell::tick() {
 
 void link_shell::compare_clocks() {
   const auto ahead_ms = link_.metrics().clock_ahead_ms.value_or(0);
+  if (!ended_ && link_.metrics().clock_ahead_ms && link_.metrics().clock_error_ms < std::int64_t{clock_skew_max_ms / 2})
+    services_->expiry->note_peer(peer_, ahead_ms, {services_->now_ms(), services_->uptime_ms()});
   if (std::abs(ahead_ms) - link_.metrics().clock_error_ms < clock_difference_min_ms || std::exchange(has_warned_, true))
     return;
   services_->log(log_level::warning, "clocks_differ",
@@ -816,6 +819,7 @@ void link_shell::measure() {
 void link_shell::end(const error& why) {
   if (ended_) return;
   ended_ = true;
+  if (up_) services_->expiry->forget_peer(peer_);
   pass_on_waiting();
   if (socket_ && socket_->is_drained()) socket_.reset();
   if (far_) compat::send(self_, caf::actor_cast<link_actor>(far_), closed_atom_v, std::string{});

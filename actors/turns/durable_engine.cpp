@@ -226,6 +226,7 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
   config.has_gone_back = internal::count_restore(core, id_);
   config.publish = [this](const internal::resharding_record& record) { publish(record); };
   config.follow = [this](const internal::trace_place& place) { return services_->follow(place); };
+  config.clock_lead_ms = [this] { return services_->clock_lead_ms(); };
   config.is_banned = [this](const identity& sender, std::span<const identity> hosts) {
     return services_->bans.covers(sender, hosts);
   };

@@ -185,6 +185,7 @@ void kept_topic::submit(time_ms now) {
   if (is_committing_) return;
   log_writes writes;
   const bool was_overdue = log_->is_overdue();
+  if (context_.host.clock_lead_ms) log_->set_clock_lead(context_.host.clock_lead_ms());
   survives(log_->trim(now));
   if (log_->is_overdue() && !was_overdue) look(now);
   if (const auto dropped = now >= warning_ms_ ? log_->take_forced_drops() : 0; dropped != 0) {

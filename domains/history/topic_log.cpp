@@ -433,6 +433,10 @@ void topic_log::suspend_expiry(bool is_suspended) {
   if (std::exchange(is_expiry_suspended_, is_suspended) && !is_suspended && is_overdue_) trim_soon();
 }
 
+void topic_log::set_clock_lead(time_ms lead_ms) {
+  if (std::exchange(clock_lead_ms_, lead_ms) > lead_ms + clock_skew_max_ms) trim_soon();
+}
+
 void topic_log::note_receipt(const topic_retention& of_giver, chain_mark watermark) {
   const auto c = chains_.find(watermark.chain);
   watermark.seq = c == chains_.end() ? 0 : std::min(watermark.seq, c->second.top.last);
@@ -504,7 +508,7 @@ expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
 }
 
 time_ms topic_log::owed_until(const chain_key& key, const entry_key& entry) const {
-  return entry.size == 0 ? 0 : drop_guard_.owed_until({key, entry.last}, entry.stored_ms);
+  return entry.size == 0 ? 0 : drop_guard_.owed_until({key, entry.last}, entry.stored_ms + clock_lead_ms_);
 }
 
 /// Precondition: `first_of` has read that entry.
@@ -565,7 +569,7 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
     if (c->second.floor >= c->second.stored) continue;
     HANSE_TRY(const auto may, may_drop(c->first, c->second));
     const auto& first = *c->second.first;
-    const auto expiry_ms = first.stored_ms + retention_.age_ms, owed_ms = owed_until(c->first, first);
+    const auto expiry_ms = first.stored_ms + retention_.age_ms + clock_lead_ms_, owed_ms = owed_until(c->first, first);
     if ((!is_full || !may) && expiry_ms > now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;

@@ -306,8 +306,7 @@ expected<unit> domain_lattice::close_old_branches(time_ms now, membership_effect
       continue;
     }
     if (!map_.is_member(m.member) && !map_.has_entries()) { // the old form can expel only members
-      const bool was_replaced = map_.is_expelled(m.member) && std::ranges::count(expelled_outright(), m.member) == 0;
-      HANSE_CHECK(admit(m.member, level_lowest, was_replaced ? to_bytes(replaced_mark) : bytes{}, now, out));
+      HANSE_CHECK(admit(m.member, level_lowest, to_bytes(map_.mark_of_expulsion(m.member)), now, out));
     }
     HANSE_CHECK(expel(m.member, now, out));
   }
@@ -366,10 +365,17 @@ expected<unit> domain_lattice::check_expulsion(const identity& member, time_ms n
 }
 
 /// The mark displaces the member's advert, so it is written only if the Revoke can follow.
-expected<unit> domain_lattice::expel_replaced(const identity& member, time_ms now, membership_effects& out) {
+expected<unit> domain_lattice::expel_marked(const identity& member, std::string_view mark, time_ms now,
+                                            membership_effects& out) {
   HANSE_CHECK(check_expulsion(member, now));
-  HANSE_CHECK(admit(member, map_.level_of(member), to_bytes(replaced_mark), now, out));
+  HANSE_CHECK(admit(member, map_.level_of(member), to_bytes(mark), now, out));
   return expel(member, now, out);
+}
+
+std::vector<identity> domain_lattice::erased_members() const {
+  auto all = map_.expelled();
+  std::erase_if(all, [this](const identity& who) { return map_.mark_of_expulsion(who) != erased_mark; });
+  return all;
 }
 
 expected<unit> domain_lattice::write(const map_op& op, time_ms now, membership_effects& out) {

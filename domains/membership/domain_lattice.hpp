@@ -69,7 +69,12 @@ public:
   expected<unit> expel(const identity& member, time_ms now, membership_effects& out) override {
     return write(revoke_op(member, now), now, out);
   }
-  expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) override;
+  expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) override {
+    return expel_marked(member, replaced_mark, now, out);
+  }
+  expected<unit> expel_erasing(const identity& member, time_ms now, membership_effects& out) override {
+    return expel_marked(member, erased_mark, now, out);
+  }
   expected<unit> check_expulsion(const identity& member, time_ms now) const override;
   expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override;
   expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override;
@@ -118,7 +123,7 @@ public:
   bool may_write() const override;
   membership_status status() const override;
   std::vector<identity> expelled() const override { return map_.expelled(); }
-  std::vector<identity> expelled_outright() const override { return map_.expelled_outright(); }
+  std::vector<identity> erased_members() const override;
   std::vector<identity> departed() const override { return map_.departed(); }
   std::vector<identity> departed_voluntarily() const override { return map_.departed_voluntarily(); }
   std::string lacks() const override;
@@ -135,6 +140,7 @@ public:
   digest root() { return sync_.root(); }
 
 private:
+  expected<unit> expel_marked(const identity& member, std::string_view mark, time_ms now, membership_effects& out);
   void perform(time_ms now, membership_effects& out, bool is_own_block = false);
   void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
   expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);

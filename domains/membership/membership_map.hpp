@@ -106,9 +106,9 @@ public:
   /// All expelled nodes.
   std::vector<identity> expelled() const;
 
-  /// The expelled nodes that were members here and were not replaced. Inherited expulsions are left out, because only
-  /// the predecessor knows their reason.
-  std::vector<identity> expelled_outright() const;
+  /// Returns `replaced_mark`, `erased_mark`, or nothing for a plain expulsion or none. An inherited expulsion counts as
+  /// a replacement, because only the predecessor knows its reason.
+  std::string_view mark_of_expulsion(const identity& who) const;
 
   /// All nodes that have left, or that were removed without being expelled.
   std::vector<identity> departed() const;

@@ -153,9 +153,14 @@ public:
   /// Removes a member that wants to leave, which may be this node itself.
   virtual expected<unit> withdraw(const identity& member, time_ms now, membership_effects& out) = 0;
   virtual expected<unit> expel(const identity& member, time_ms now, membership_effects& out) = 0;
-  /// Expels a member whose place another identity has taken. Optional, together with `expelled_outright`.
+  /// Expels a member whose place another identity has taken. Optional.
   virtual expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) {
     return expel(member, now, out);
+  }
+  /// Expels a member, and lets all nodes erase the replicas of its content. Optional, together with `erased_members`.
+  virtual expected<unit> expel_erasing(const identity& /*member*/, time_ms /*now*/, membership_effects& /*out*/) {
+    return error{errc::unsupported_protocol, "the domain's membership protocol cannot erase a member's content; expel "
+                                             "it, and run `hanse block erase` at each node"};
   }
   /// Checks whether `expel` would succeed now, and changes nothing. A protocol need not override it.
   virtual expected<unit> check_expulsion(const identity& /*member*/, time_ms /*now*/) const { return ok(); }
@@ -202,8 +207,8 @@ public:
   virtual membership_status status() const = 0;
   /// The same as in `status`. Override it if `status` takes longer with each value.
   virtual std::vector<identity> expelled() const { return status().expelled; }
-  /// The expelled nodes that were not replaced. The replicas of their content end.
-  virtual std::vector<identity> expelled_outright() const { return expelled(); }
+  /// The nodes that `expel_erasing` has expelled. The replicas of their content end.
+  virtual std::vector<identity> erased_members() const { return {}; }
   /// The nodes that were members and have been withdrawn. Their events stay valid. Optional.
   virtual std::vector<identity> departed() const { return {}; }
   /// The departed nodes that have withdrawn themselves. They no longer keep topics. Optional.

@@ -339,20 +339,20 @@ std::vector<identity> membership_map::expelled() const {
   return out;
 }
 
-std::vector<identity> membership_map::expelled_outright() const {
-  auto out = expelled();
-  std::erase_if(out, [this](const identity& who) {
-    const auto& k = keys_[find_key(who)];
-    auto adds = k.ops;
-    std::erase_if(adds, [this](block_index b) { return records_[b].kind != map_op_kind::add || !records_[b].applied; });
+std::string_view membership_map::mark_of_expulsion(const identity& who) const {
+  if (!is_expelled(who)) return {};
+  const auto& k = keys_[find_key(who)];
+  auto adds = k.ops;
+  std::erase_if(adds, [this](block_index b) { return records_[b].kind != map_op_kind::add || !records_[b].applied; });
+  if (adds.empty() && !k.is_named) return replaced_mark;
+  for (const auto mark : {replaced_mark, erased_mark}) { // of concurrent marks, the one that keeps content wins
     const auto is_last_mark = [&](block_index a) {
-      return !(*lace_)[a].bare && as_text(value_in(lace_->payload(a))) == replaced_mark &&
+      return !(*lace_)[a].bare && as_text(value_in(lace_->payload(a))) == mark &&
              std::ranges::none_of(adds, [&](block_index later) { return later != a && lace_->in_past(a, later); });
     };
-    const bool is_inherited = adds.empty() && !k.is_named;
-    return is_inherited || std::ranges::any_of(adds, is_last_mark);
-  });
-  return out;
+    if (std::ranges::any_of(adds, is_last_mark)) return mark;
+  }
+  return {};
 }
 
 std::vector<identity> membership_map::departed() const {

@@ -145,7 +145,7 @@ expected<unit> block_store::release(const lease_holder& holder, const digest& na
 }
 
 expected<unit> block_store::drop(const lease_holder& holder, time_ms now) {
-  HANSE_CHECK(table_->end_leases(holder, now > config_.lease_grace_ms ? now - config_.lease_grace_ms : 0));
+  HANSE_CHECK(table_->end_leases(holder, 0));
   wrote(0);
   gc_at_ = now;
   return ok();
@@ -254,8 +254,13 @@ expected<bool> block_store::scrub(std::size_t count) {
   return true;
 }
 
+time_ms block_store::expiry_time(time_ms now) const {
+  return now - std::min(now, clock_lead_ms ? clock_lead_ms() : 0);
+}
+
 expected<std::size_t> block_store::end_some_leases(time_ms now) {
-  const auto before = now > config_.lease_grace_ms ? now - config_.lease_grace_ms : 0;
+  const auto passed = expiry_time(now);
+  const auto before = passed - std::min(passed, config_.lease_grace_ms);
   HANSE_TRY(const auto ended, table_->leases_until(before, config_.gc_step_max));
   for (const auto& l : ended) HANSE_CHECK(end_lease(l));
   stats_.expired += ended.size();

@@ -64,6 +64,12 @@ public:
   /// Called when a domain's quota or the disk has no room for a block. It may release leases.
   std::function<expected<unit>(const identity& domain, time_ms now)> make_room = {};
 
+  /// Returns by how much the clock may be ahead. Leases last that much longer. Without it, the clock is trusted.
+  std::function<time_ms()> clock_lead_ms = {};
+
+  /// Returns the time that has certainly come. Whatever deletes because of a date uses it instead of `now`.
+  time_ms expiry_time(time_ms now) const;
+
   /// Keeps a block for `holder`, at least until `until`. An existing lease that is longer stays. Returns the end of the
   /// lease. Errors, with nothing kept: `bad_checksum` (not the block of this name), `too_long`, `expired` (`until` has
   /// passed), `table_full` (the quota, the member's share of it, domains_max, or the disk), `io_error`.
@@ -76,7 +82,7 @@ public:
   /// Ends a lease. The block is removed with its last lease.
   expected<unit> release(const lease_holder& holder, const digest& name);
 
-  /// Ends all leases of a holder, such as an expelled member. The next ticks remove the blocks.
+  /// Ends all leases of a holder, such as a former member. The next ticks remove the blocks.
   expected<unit> drop(const lease_holder& holder, time_ms now);
 
   /// The members that put blocks here for the domain.

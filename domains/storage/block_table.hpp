@@ -66,6 +66,11 @@ public:
   virtual expected<std::vector<block_lease>> leases_until(time_ms until, std::size_t count) = 0;
   virtual expected<std::map<lease_holder, domain_usage>> usage() = 0;
 
+  /// Blocks that are written later have higher positions than those that are here. So a backup can leave out what
+  /// arrives while it is made. A table that is never backed up may give all blocks the position 0.
+  virtual expected<std::uint64_t> position_of(const digest& /*name*/) { return std::uint64_t{0}; }
+  virtual expected<std::uint64_t> last_position() { return std::uint64_t{0}; }
+
   /// How many more bytes the medium can take, not counting writes that wait for their commit.
   virtual expected<std::uint64_t> free_bytes() { return UINT64_MAX; }
 };

@@ -1120,9 +1120,11 @@ void turn_machine::flush() {
 
 void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
-  static_cast<void>(keys_.sweep(now()));
-  static_cast<void>(sender_.given().trim(now())); // if the disk cannot be read, `survives` halts the engine
-  watermarks_.write(now());
+  // A wrong date must not make the engine forget what it has handled, or a repetition would take effect again.
+  const auto passed_ms = now() - std::min(now(), config_.clock_lead_ms ? config_.clock_lead_ms() : 0);
+  static_cast<void>(keys_.sweep(passed_ms));
+  static_cast<void>(sender_.given().trim(passed_ms)); // if the disk cannot be read, `survives` halts the engine
+  watermarks_.write(passed_ms);
   rows_.next[row_key(row_kind::header)] = encode(header_);
   ready_.effects.emplace_back(turn_commit{rows_.begin_commit()});
   ready_.wakes |= commits_.is_full(); // no turn could begin, and the host may have stopped asking

@@ -122,18 +122,21 @@ TEST_CASE_FIXTURE(block_fixture, "replicas keep content available after its node
   CHECK(fetched > 90);
 }
 
-TEST_CASE_FIXTURE(block_fixture, "the replicas of a replaced member stay, and those of an expelled member end") {
-  auto a = host(234), replaced = host(235), expelled = host(236);
-  const auto domain = domain_of(273, {a.get(), replaced.get(), expelled.get()});
+TEST_CASE_FIXTURE(block_fixture, "the replicas of a removed member stay, unless it is expelled with its content") {
+  auto a = host(234), replaced = host(235), expelled = host(236), thief = host(249);
+  const auto domain = domain_of(273, {a.get(), replaced.get(), expelled.get(), thief.get()});
   const auto content = content_of(13, 100'000);
-  const auto kept = replaced->blocks->put({.domain = domain, .replicas = 2}, content);
+  const auto kept = replaced->blocks->put({.domain = domain, .replicas = 3}, content);
   REQUIRE(kept);
-  REQUIRE(expelled->blocks->put({.domain = domain, .replicas = 2}, content_of(14, 100'000)));
-  REQUIRE(blocks_kept(*a, expelled->node->id()) == 5);
+  REQUIRE(expelled->blocks->put({.domain = domain, .replicas = 3}, content_of(14, 100'000)));
+  REQUIRE(thief->blocks->put({.domain = domain, .replicas = 3}, content_of(16, 100'000)));
+  REQUIRE(blocks_kept(*a, thief->node->id()) == 5);
   CHECK(a->domains->replace(domain, replaced->node->id(), replaced->node->id()).code() == errc::bad_value);
   REQUIRE(a->domains->replace(domain, replaced->node->id(), key_of(237).identity()));
   REQUIRE(a->domains->expel(domain, expelled->node->id()));
-  CHECK(eventually([&] { return blocks_kept(*a, expelled->node->id()) == 0; }));
+  REQUIRE(a->domains->expel(domain, thief->node->id(), true));
+  CHECK(eventually([&] { return blocks_kept(*a, thief->node->id()) == 0; }));
+  CHECK(blocks_kept(*a, expelled->node->id()) == 5);
   CHECK(blocks_kept(*a, replaced->node->id()) == 5);
   const auto got = a->blocks->get(domain, kept->content, content.size());
   REQUIRE(got);
@@ -384,10 +387,12 @@ TEST_CASE_FIXTURE(block_fixture, "a get fails if no member has the content, or i
   const auto elsewhere = key_of(999).identity();
   CHECK(a->blocks->get(elsewhere, c, 1024).code() == errc::not_found);
   CHECK(a->blocks->put({.domain = elsewhere}, to_bytes("x")).code() == errc::not_found);
-  // Replicas beyond the members: as many as there are, and it is said.
-  auto kept = a->blocks->put({.domain = domain, .replicas = 3}, to_bytes("alone"));
-  REQUIRE(kept);
-  CHECK(kept->replicas.empty());
+  // Replicas beyond the members: the put fails, and names the content that stays here.
+  const auto refused = a->blocks->put({.domain = domain, .replicas = 3}, to_bytes("alone"));
+  REQUIRE(refused.code() == errc::threshold_not_met);
+  const auto left = content_left_by(refused.error());
+  REQUIRE(left);
+  CHECK(a->blocks->remove(domain, *left).value() == 1);
 }
 
 TEST_CASE_FIXTURE(block_fixture, "a quota limits a domain's blocks, and blocks are removed when their lease ends") {

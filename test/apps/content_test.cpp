@@ -59,9 +59,10 @@ struct shelf final : control_backend {
       else
         HANSE_CHECK(store(read));
       CHECK(r.progress(json{{"bytes", size}}));
+      if (wanted > 1) return error{errc::threshold_not_met, "it is at 1 of 2 other members; remove " + urn};
       auto replicas = json::array();
-      for (std::uint32_t i = 0; i < std::min(wanted, 1u); ++i) replicas.push_back({{"node", "x"}});
-      return json{{"content", urn}, {"bytes", size}, {"replicas", replicas}, {"refusal", json{}}};
+      if (wanted == 1) replicas.push_back({{"node", "x"}});
+      return json{{"content", urn}, {"bytes", size}, {"replicas", replicas}};
     }};
     commands["content_get"] = {[this](control_request& r) -> control_result {
       std::lock_guard guard{mutex};

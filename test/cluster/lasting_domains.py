@@ -6,7 +6,6 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from scenario_kit import HANSE, Case, main, skip
@@ -18,7 +17,7 @@ class LastingDomains(Case):
     def run_as(self, program, name):
         return self.run_node(name, before=["sh", "-c", 'shift; exec "$0" "$@"', program])  # replaces today's program
 
-    def found_lab(self, program, *members, options=(), has_old_form=False):
+    def found_lab(self, program, *members, has_old_form=False):
         """Starts the introducer gate and the members, and sets a value at each."""
         self.nodes = {}
         for name in ("gate", *members):
@@ -28,7 +27,7 @@ class LastingDomains(Case):
             self.nodes[name] = self.run_as(program, name)
         self.call(program, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(program, "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",
-                  "--introducer", self.nodes["gate"].ready["ticket"], *options)
+                  "--introducer", self.nodes["gate"].ready["ticket"])
         if has_old_form:  # the file as an earlier release wrote it
             file = json.loads(Path("lab.json").read_text().replace("blocklace/2", "blocklace/1"))
             Path("lab.json").write_text(json.dumps({**file, "signatures": []}))
@@ -92,19 +91,32 @@ class LastingDomains(Case):
         self.on("gate", "domain", "publish", "lab.json")
         self.until(lambda: self.keys_at("gate") == ["ann"], seconds=30)  # members compare by themselves each minute
 
-    def test_an_introducer_with_an_empty_disk_and_its_newcomer_warn_and_name_the_way_out(self):
-        two_hours_ago_ms = int(time.time() - 7200) * 1000
-        self.found_lab(HANSE, "ann", options=("--version-number", str(two_hours_ago_ms)))
-        self.on("ann", "domain", "export", "lab", "--out", "ann.news")
-        self.stop("ann")
+    def lose_disk_of_gate(self):
         self.stop("gate")
         shutil.rmtree("gate/data")
         self.nodes["gate"] = self.run_as(HANSE, "gate")
-        self.assertRegex(self.on("gate", "domain", "publish", "lab.json"), "(?s)knows no earlier members.*domain import")
+        self.assertRegex(self.on("gate", "domain", "publish", "lab.json"), "(?s)has lost its data.*domain import")
+
+    def test_an_introducer_with_an_empty_disk_serves_nobody_until_it_has_the_history(self):
+        self.found_lab(HANSE, "ann")
+        self.on("ann", "domain", "export", "lab", "--out", "ann.news")
+        self.stop("ann")
+        self.lose_disk_of_gate()
+        self.restart_upgraded("gate")
+        self.assertIn("has lost its data", self.on("gate", "domain", "set", "lab", "ann", "never was", status=1))
+        self.assertIn("has lost its data", self.on("gate", "domain", "keys", "lab", status=1))
         self.node("bob")
-        self.assertRegex(self.on("bob", "domain", "join", "lab.json"), "(?s)may have lost its disk.*domain import")
+        self.assertIn("has lost its data", self.on("bob", "domain", "join", "lab.json", "--timeout", "4000", status=1))
         self.on("gate", "domain", "import", "ann.news")
-        self.until(lambda: self.keys_at("bob") == ["ann"], seconds=30)
+        self.until(lambda: self.keys_at("bob") == ["ann"])
+
+    def test_an_operator_can_let_an_introducer_with_an_empty_disk_begin_again(self):
+        self.found_lab(HANSE)
+        self.lose_disk_of_gate()
+        self.on("gate", "domain", "assume-current", "lab")
+        self.restart_upgraded("gate")
+        self.node("bob")
+        self.on("bob", "domain", "join", "lab.json")
 
 
 if not os.access(PREVIOUS, os.X_OK):

@@ -206,9 +206,12 @@ class Upgrade(Case):
         self.do_work()
         self.do_work()
         keeper = draw.choice(self.keepers)
-        self.call(draw.choice([HANSE, PREVIOUS]), "--socket", keeper.socket, "node", "backup", "running")
+        program = draw.choice([HANSE, PREVIOUS])
+        said = self.call(program, "--socket", keeper.socket, "node", "backup", "running", status=None)
+        if program == HANSE and keeper.own["contents"]:
+            self.assertIn("lacks the node's stored files", said)
         self.call(PREVIOUS, "node", "check", "running")
-        own = {**keeper.own, "contents": {}}  # a running node's backup has none
+        own = {**keeper.own, "contents": {}}  # the previous release leaves them out while it runs
         for node, mishap in zip(draw.sample(self.nodes, 3), draw.sample(["rollback", "old program", None, None, None], 3)):
             self.upgrade(node, mishap)
         self.end(keeper)

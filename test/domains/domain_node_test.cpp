@@ -518,7 +518,7 @@ TEST_CASE("an introducer closes the old branch of a member that was demoted, and
       std::ranges::sort(rest);
       for (const std::uint64_t n : {std::uint64_t{11}, dave, carl}) CHECK(w.members(n) == rest);
       CHECK(w.report(carl).level == level_default);
-      CHECK(std::ranges::count(w.report(11).expelled_outright, id(mia)) == 1);
+      CHECK(std::ranges::count(w.report(11).expelled, id(mia)) == 1);
       const auto blocks = w.report(11).blocks;
       w.run(60'000);
       CHECK(w.report(11).blocks == blocks);

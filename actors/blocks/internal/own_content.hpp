@@ -47,6 +47,12 @@ public:
   /// it. Errors: `not_found`, those of block_store::extend.
   expected<unit> keep(const identity& domain, const eris_capability& content, time_ms now);
 
+  /// Ends all puts and downloads of this node in a domain. The store's next collection removes their blocks.
+  expected<unit> erase(const identity& domain, time_ms now);
+
+  /// Writes the committed ledger to an empty file, which stays empty if there is no ledger. Its error is not final.
+  expected<unit> copy_ledger(const std::filesystem::path& to) { return ledger_ ? ledger_->copy_to(to) : ok(); }
+
   /// Releases some of the blocks that no put needs and whose leases end by `until`, the earliest first.
   expected<unit> drop_downloads(const identity& domain, time_ms until, time_ms now);
 

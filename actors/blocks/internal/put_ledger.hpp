@@ -49,6 +49,9 @@ public:
   /// Forgets the puts whose leases ended before `time`.
   expected<unit> forget_until(std::uint64_t time);
 
+  /// Forgets all puts in a domain, without listing their blocks as removed.
+  expected<unit> forget_domain(const identity& domain);
+
   // --- replicas ---
 
   struct removed_blocks {
@@ -106,6 +109,7 @@ public:
   expected<unit> forget_refusals(const identity& domain);
 
   expected<unit> commit() { return file_.commit(); }
+  expected<unit> copy_to(const std::filesystem::path& path) { return file_.copy_to(path); }
 
 private:
   explicit put_ledger(sqlite_file file) : file_(std::move(file)) {}

@@ -58,9 +58,6 @@ step_action content_put(step_reader& r) {
     for (const auto& replica : answer.at("replicas"))
       for (const auto& n : w.nodes.nodes())
         if (replica.at("node") == n.identity) c.keepers.push_back(n.name);
-    if (c.keepers.size() < replicas)
-      return error{errc::not_found,
-                   "only " + std::to_string(c.keepers.size()) + " other nodes keep it: " + answer.at("refusal").dump()};
     const auto also = c.keepers.empty() ? "" : ", also at " + joined(c.keepers);
     w.nodes.contents.put(content, std::move(c));
     return step_outcome{1, rate_text(hash.size, start) + also};

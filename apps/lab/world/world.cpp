@@ -280,7 +280,9 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   }
   auto& environment = tuning->environment;
   h.clock_steps_ms = 0;
-  environment.boot_time_ms = [&h] { return static_cast<std::int64_t>(h.clock_steps_ms); };
+  environment.boot_time_ms = [&h, ahead_ms = h.clock_ahead_ms] {
+    return ahead_ms + static_cast<std::int64_t>(h.clock_steps_ms);
+  };
   environment.now_us = [this, &h, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms),
                         &clock = clock_of(name)] {
     const auto now = system_.now_us();

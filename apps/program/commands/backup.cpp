@@ -7,6 +7,7 @@
 #include "hanse/common/config/node_config.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/domains/config/private_text.hpp"
+#include "hanse/program/commands/backup_content.hpp"
 #include "hanse/program/commands/later_bans.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -98,7 +99,9 @@ public:
   check_result run(bool is_backup) && {
     check_engines();
     check_database(is_backup);
-    if (has("blocks.db")) check_blocks();
+    // A node never serves a damaged block, and fetches it again. So one that was damaged before the backup was made
+    // does not prevent a restore, and the hash of the file finds all later damage.
+    if (has("blocks.db") && !(is_backup && has(backup_contents))) check_blocks();
     if (has("puts.db")) passes(sqlite_file::inspect(folder_ / "puts.db", "PRAGMA integrity_check(1)"));
     if (has(backup_contents)) check_hashes();
     return std::move(result_);
@@ -283,10 +286,12 @@ expected<unit> write_backup(const fs::path& folder, const backup_source& source)
   std::string origin; // a node of 0.9 names none
   return make_backup(folder, origin, [&](const fs::path& to) -> expected<database> {
     std::optional<database> db;
+    content_writer content{to};
     HANSE_CHECK(source([&](const json& piece) {
       if (origin.empty()) origin = text_member(piece, "origin");
-      return write_backup_piece(to, db, piece);
+      return content_writer::takes(piece) ? content.write(piece) : write_backup_piece(to, db, piece);
     }));
+    HANSE_CHECK(content.finish());
     if (!db) return error{errc::truncated, "the node has sent no database"};
     return *std::move(db);
   });
@@ -353,8 +358,8 @@ std::string what_a_backup_lacks(const fs::path& backup, const std::optional<erro
   std::error_code ignored;
   std::string text = "The backup lacks:\n";
   if (!fs::exists(backup / content_databases.front(), ignored))
-    text +=
-        "  - Stored content. Other members copy their replicas here again. Get and put again what this node had put.\n";
+    text += "  - Stored files, which releases up to 0.9 left out while the node ran. Other members copy their replicas "
+            "here again. Get and put again what this node had put.\n";
   if (without_bans)
     text += "  - Later bans, because the node's old data cannot be read (" + printable(to_string(*without_bans)) +
             "). If you still have that data or a later backup, remove this directory, and restore with --bans-from.\n";

@@ -1,5 +1,5 @@
-// Writes, checks and restores backups. A backup is a folder with a node's configuration, keys and database, and with
-// contents.json, which has the hashes of the other files, and the place of the node's configuration.
+// Writes, checks and restores backups. A backup is a folder with a node's configuration, keys, database and content,
+// and with contents.json, which has the hashes of the other files, and the place of the node's configuration.
 #pragma once
 
 #include "hanse/actors/store/database.hpp"
@@ -24,7 +24,7 @@ using backup_source = std::function<expected<unit>(const std::function<expected<
 /// `io_error`, those of `source`.
 expected<unit> write_backup(const std::filesystem::path& folder, const backup_source& source);
 
-/// Writes a backup of a node that does not run, with its content. `node` is its directory or its configuration. The
+/// Writes a backup of a node that does not run. `node` is its directory or its configuration. The
 /// data keeps its format, so the release that has written it can run the restored node. Errors: those of write_backup.
 expected<unit> back_up_stopped_node(const std::filesystem::path& node, const std::filesystem::path& folder);
 

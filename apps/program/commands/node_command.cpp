@@ -299,7 +299,8 @@ struct backup_options {
 
 /// Writes the pieces that the node sends, so that the user's rights and view of the file system count.
 control_result fetch_backup(const fs::path& socket, const fs::path& directory) {
-  HANSE_CHECK(write_backup(directory, [&socket](const auto& take) -> expected<unit> {
+  json answer;
+  HANSE_CHECK(write_backup(directory, [&](const auto& take) -> expected<unit> {
     stop_event failure;
     auto written = ok();
     const auto write = [&](const json& piece) {
@@ -307,9 +308,19 @@ control_result fetch_backup(const fs::path& socket, const fs::path& directory) {
       if (!written) failure.set();
     };
     const auto sent = ask_node(socket, {{"command", "backup"}, {"send", true}}, backup_timeout, &failure, -1, write);
+    if (sent) answer = *sent;
     return written && !sent ? sent.error() : written;
   }));
-  return json{{"directory", directory.string()}};
+  answer["directory"] = directory.string();
+  return answer;
+}
+
+/// Whether a node has stored files that it leaves out of its backups, as releases up to 0.9 do.
+bool leaves_out_content(const fs::path& socket, const json& answer) {
+  if (answer.contains("damaged_blocks")) return false;
+  const auto stat = ask_node(socket, {{"command", "block_stat"}}, backup_timeout);
+  const auto has_blocks = [](const json& domain) { return domain.value("blocks", std::uint64_t{0}) != 0; };
+  return !stat || std::ranges::any_of(stat->value("domains", json::array()), has_blocks);
 }
 
 void node_backup(command_context& c, const backup_options& o) {
@@ -325,7 +336,15 @@ void node_backup(command_context& c, const backup_options& o) {
       is_direct ? fetch_backup(c.socket(), directory)
                 : ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
   if (!done) return c.fail_to_ask("make a backup", done.error());
-  c.print(*done, [&] { print_members(c, *done); });
+  if (leaves_out_content(c.socket(), *done))
+    return c.fail("make a whole backup",
+                  {errc::unsupported_version, directory.string() +
+                                                  " lacks the node's stored files, because the node "
+                                                  "runs an earlier release; stop it, and use --stopped DIR"});
+  c.print(*done, [&] { print_members(c, {{"directory", field(*done, "directory")}}); });
+  if (const auto damaged = done->value("damaged_blocks", std::uint64_t{0}); damaged != 0)
+    c.err << "hanse: the backup lacks " << damaged
+          << " blocks that are damaged at the node; see `hanse block verify`\n";
 }
 
 void node_restore(command_context& c, const backup_options& o) {
@@ -456,11 +475,11 @@ void add_node_commands(CLI::App& program, command_context& context) {
   drain.add_option("--timeout", d.patience_ms, "Milliseconds that the engines may take to finish")
       ->capture_default_str();
 
-  auto [backup, b] = add_command(node, context, "backup", "Copy the keys, configuration and database of a node",
-                                 node_backup, "Example:\n  hanse node backup /mnt/backup/alice-monday");
+  auto [backup, b] =
+      add_command(node, context, "backup", "Copy the keys, configuration, database and stored files of a node",
+                  node_backup, "Example:\n  hanse node backup /mnt/backup/alice-monday");
   backup.add_option("DIR", b.backup, "A new directory, 0700. It holds the node's keys")->required();
-  backup.add_option("--stopped", b.directory, "Copy the stopped node that has this directory, with its content")
-      ->type_name("DIR");
+  backup.add_option("--stopped", b.directory, "Copy the stopped node that has this directory")->type_name("DIR");
 
   auto [restored, s] =
       add_command(node, context, "restore", "Restore a node from a backup after its data was lost", node_restore,

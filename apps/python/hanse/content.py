@@ -23,8 +23,9 @@ ACCESS_LIST = "system.posix_acl_access"
 Content = bytes | bytearray | memoryview | IO[bytes] | IO[str]
 
 
-def put_options(domain: str, replicas: int, shared: bool) -> Line:
-    return {"domain": domain, "replicas": replicas} | ({"shared": True} if shared else {})
+def put_options(domain: str, replicas: int | None, shared: bool) -> Line:
+    options: Line = {"domain": domain}
+    return options | ({} if replicas is None else {"replicas": replicas}) | ({"shared": True} if shared else {})
 
 
 async def put(link: Link, content: Content, options: Line) -> str:

@@ -106,7 +106,7 @@ class Domain:
                     known[key] = value
                 yield key, value
 
-    async def put_file(self, path: str | os.PathLike[str], *, replicas: int = 0, shared: bool = False) -> str:
+    async def put_file(self, path: str | os.PathLike[str], *, replicas: int | None = None, shared: bool = False) -> str:
         """Stores a file, with copies at `replicas` other members. Returns its capability. `shared` is as for `Node.put`."""
         return await content.put_file(self._node._link, path, content.put_options(self.identity, replicas, shared))
 

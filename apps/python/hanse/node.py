@@ -214,9 +214,10 @@ class Node:
         finally:
             subscription.close()
 
-    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int = 0, shared: bool = False) -> str:
+    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int | None = None, shared: bool = False) -> str:
         """Stores bytes, or what a file object reads, in a domain, with copies at `replicas` other members. Returns its
-        capability. With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it."""
+        capability. With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it.
+        By default, only a temporary node asks for a copy. Too few copies raise the error `threshold_not_met`."""
         return await transfers.put(self._link, content, transfers.put_options(domain, replicas, shared))
 
     async def get(self, capability: str, *, domain: str = "") -> bytes:

@@ -21,6 +21,7 @@ struct log_host {
   std::function<bool(const identity& node)> may_vouch;           ///< see topics::may_vouch
   std::function<std::uint64_t(const chain_key&)> live_watermark; ///< how far the multicast has delivered a chain
   std::function<keeper_agreement(time_ms since_ms)> agreement;   ///< see topics::agreement_on_keepers
+  std::function<time_ms()> clock_lead_ms = {};                   ///< by how much the clock may be ahead
 };
 
 /// What a replica has signed. Readers go by it while that replica is absent.

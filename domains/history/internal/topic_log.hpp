@@ -138,6 +138,9 @@ public:
   /// While expiry is suspended, only the size of the retention drops events.
   void suspend_expiry(bool is_suspended);
 
+  /// Lets events expire this much later, because the clock may be ahead by that.
+  void set_clock_lead(time_ms lead_ms);
+
   const retention_guard& drop_guard() const noexcept { return drop_guard_; }
   void note_receipt(const topic_retention& of_giver, chain_mark watermark);
   void forget_receipts() { drop_guard_.forget_receipts(); }
@@ -285,6 +288,7 @@ private:
   retention_guard drop_guard_;
   std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
+  time_ms clock_lead_ms_ = 0;
   bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;
   bool has_had_losses_ = false; ///< it has gone on without events, so a later entry may precede one of its causes
 

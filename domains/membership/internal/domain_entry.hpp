@@ -29,7 +29,8 @@ struct domain_node::entry {
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts
   bool started = false;
-  bool publishes = false; ///< the operator gave a newer advert: write it when possible
+  bool awaits_history = false; ///< an introducer that has lost its data admits nobody and writes nothing meanwhile
+  bool publishes = false;      ///< the operator gave a newer advert: write it when possible
   std::uint64_t token = 0, durable = 0;
   std::vector<waiting_answer> waiting;
   time_ms leaves_at = 0;

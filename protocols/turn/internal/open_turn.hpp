@@ -20,6 +20,7 @@ struct turn_config {
   std::function<trace_context(const trace_place&)> follow = {}; ///< none: a trace ends at this engine
   /// Whether the operator has banned a sender, or the nodes from which it sends.
   std::function<bool(const identity&, std::span<const identity>)> is_banned = {};
+  std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
 };
 
 struct open_turn {

@@ -71,7 +71,7 @@ says full-mesh on b domain status lab
 
 # Expelled: told so, may not come back by itself, only by hand. Leaving.
 on a domain expel lab c >/dev/null 2>warning.txt
-says 'ends all replicas' cat warning.txt
+says 'keep that node' cat warning.txt
 until_says expelled on c domain status lab
 refused permission_denied on c send gate --protocol calculator/1.0 --body '["add", 1, 1]' --expect-reply --within lab
 refused expelled on c domain join "$second" --psk-file lab.psk

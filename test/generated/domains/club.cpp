@@ -186,7 +186,8 @@ file club::put(const person& p, std::size_t size, std::uint32_t replicas) {
   file made{{}, hanse::bytes(size), &p};
   w.random().fill(made.content);
   const auto kept = at(p).blocks->put({.domain = domain(), .replicas = replicas}, made.content);
-  made.capability = done(kept, "downloads give way to a put").content;
+  const auto unreplicated = kept ? std::nullopt : hanse::content_left_by(kept.error()); // members may be away or full
+  made.capability = unreplicated ? *unreplicated : done(kept, "downloads give way to a put").content;
   return made;
 }
 

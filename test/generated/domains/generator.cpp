@@ -201,6 +201,10 @@ void lost_disk(step& s) {
   s.c.w.restart(p.name);
   s.c.w.run_for(s.one_in(2) ? 30'000 : 0);
   s.c.join(p);
+  const auto waits = [&] { return s.c.done(s.c.at(p).domains->report(s.c.domain()), "a report").awaits_history; };
+  // The members may know their history only from an archive that is lost. Then the operator has to end the wait.
+  for (int i = 0; i < 120 && waits(); ++i) s.c.w.run_for(1'000);
+  if (waits()) s.c.done(s.c.at(p).domains->assume_current(s.c.domain()), "an operator ends the wait for a history");
   std::erase_if(s.c.files, [&p](const file& f) { return f.owner == &p; });
 }
 

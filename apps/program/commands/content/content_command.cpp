@@ -1,5 +1,6 @@
 // hanse put, hanse get: content in and out of a domain, from files, directories and pipes. hanse block …, hanse spool
 // ls: what a node stores of it.
+#include "hanse/actors/blocks.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
@@ -25,7 +26,7 @@ constexpr double smoothing = 0.3; // weight of the newest rate; larger means tha
 
 struct put_options {
   std::string what, domain, lease;
-  std::uint32_t replicas = 0;
+  std::optional<std::uint32_t> replicas;
   bool is_private = false, is_shared = false;
 };
 
@@ -36,6 +37,11 @@ struct get_options {
 
 struct remove_options {
   std::string content, domain;
+  bool force = false;
+};
+
+struct erase_options {
+  std::string domain, member;
   bool force = false;
 };
 
@@ -125,26 +131,25 @@ std::string_view advice_for_refusal(const std::string& refusal) {
   return "See who is online: hanse domain members DOMAIN. Put it again when more members are online.";
 }
 
-/// Prints a warning if there are fewer replicas than requested.
-void check_replicas(command_context& c, std::uint32_t wished, std::uint64_t found, const std::string& refusal) {
-  if (found >= wished) return;
-  c.exit_code = exit_failed;
-  c.err << "hanse: the content is stored here and at " << found << " of " << wished << " other members"
-        << (refusal.empty() ? "" : ": " + refusal) << "\n       " << advice_for_refusal(refusal) << '\n';
+/// Content that lacks replicas stays at the node, so its capability is printed in spite of the error.
+void fail_to_put(command_context& c, const put_options& o, const error& why) {
+  const auto left = content_left_by(why);
+  if (!left) return c.fail_to_ask("put " + o.what, why);
+  if (!c.json) c.out << to_urn(*left) << std::endl;
+  c.fail("put " + o.what, {why.code, why.detail + "\n       " + std::string{advice_for_refusal(why.detail)}});
 }
 
 void put_directory(command_context& c, const put_options& o, transfer& t) {
   const auto& done = t.done;
   auto content = put_tree(t.client, o.what, t.done);
   t.meter.clear();
-  if (!content) return c.fail_to_ask("put " + o.what, content.error());
+  if (!content) return fail_to_put(c, o, content.error());
   for (const auto& path : done.left_out)
     c.err << "hanse: left out " << printable(path) << ": neither a file nor a directory\n";
   json answer{{"content", *content},       {"bytes", done.bytes},
               {"files", done.files},       {"directories", done.directories},
               {"left_out", done.left_out}, {"replicas_least", done.replicas}};
   c.print(answer, [&] { c.out << *content << std::endl; });
-  check_replicas(c, o.replicas, done.replicas, done.refusal);
 }
 
 void put(command_context& c, const put_options& o) {
@@ -173,9 +178,8 @@ void put(command_context& c, const put_options& o) {
   }
   auto answer = t.client.put(opened ? opened.get() : STDIN_FILENO);
   t.meter.clear();
-  if (!answer) return c.fail_to_ask("put " + o.what, answer.error());
+  if (!answer) return fail_to_put(c, o, answer.error());
   c.print(*answer, [&] { c.out << field(*answer, "content") << std::endl; });
-  check_replicas(c, o.replicas, answer->at("replicas").size(), field(*answer, "refusal"));
 }
 
 void get_directory(command_context& c, const get_options& o, transfer& t) {
@@ -354,6 +358,12 @@ void collect_blocks(command_context& c) {
   if (answer) c.print(*answer, [&] { c.out << "leases ended: " << answer->at("ended") << '\n'; });
 }
 
+void erase_blocks(command_context& c, const erase_options& o) {
+  const json request{{"command", "block_erase"}, {"domain", o.domain}, {"member", o.member}, {"force", o.force}};
+  const auto answer = c.ask("erase the content", request, std::chrono::hours{1});
+  if (answer) c.print(*answer, [&] { c.out << "erased " << answer->at("blocks") << " blocks\n"; });
+}
+
 void verify_blocks(command_context& c) {
   transfer t{c, ""};
   const auto answer = ask_node(
@@ -379,7 +389,9 @@ void add_content_commands(CLI::App& program, command_context& context) {
       "Example:\n  hanse put report.pdf --replicas 3\n  tar c photos | hanse put - --domain lab --lease 4w");
   p.add_option("WHAT", put_to.what, "A file, a directory, or - for standard input")->required();
   p.add_option("--domain", put_to.domain, "The domain to store it in; needed only if the node is in several");
-  p.add_option("--replicas", put_to.replicas, "How many other members store it, too")->check(CLI::Range(0, 64));
+  p.add_option("--replicas", put_to.replicas,
+               "How many other members must store it, too; by default none, or one at a temporary node")
+      ->check(CLI::Range(0, 64));
   p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
   auto* alone = p.add_flag("--private", put_to.is_private, "Share no block even with this node's other content");
   p.add_flag("--shared", put_to.is_shared,
@@ -421,6 +433,12 @@ void add_block_commands(CLI::App& program, command_context& context) {
               collect_blocks, "Example:\n  hanse block gc");
   add_command(b, context, "verify", "Read and check every block; fail if one is damaged", verify_blocks,
               "Example:\n  hanse block verify");
+  auto [erasing, e] = add_command(
+      b, context, "erase", "Erase what this node stores for a domain that it has left, or for a former member",
+      erase_blocks, "Other nodes keep their copies.\n\nExample:\n  hanse block erase lab --force");
+  erasing.add_option("DOMAIN", e.domain, "The domain's identity, or its name")->required();
+  erasing.add_option("--member", e.member, "Erase only the replicas of the former member with this identity");
+  erasing.add_flag("--force", e.force, "Erase the files although they may be the last copies");
 
   auto& s = add_group(program, "spool", "Show the bundles that wait in a node's spool directory", "hanse spool ls");
   add_command(s, context, "ls", "List every bundle with its receiver, size and expiry", list_spool,

@@ -62,8 +62,8 @@ json put_request_for(const content_client& client) {
   json request{{"command", "content_put"},
                {"domain", client.domain},
                {"private", client.is_private},
-               {"lease_ms", client.lease_ms},
-               {"replicas", client.replicas}};
+               {"lease_ms", client.lease_ms}};
+  if (client.replicas) request["replicas"] = *client.replicas;
   if (client.is_shared) request["shared"] = true;
   return request;
 }
@@ -428,7 +428,6 @@ expected<std::string> put_tree(const content_client& client, const fs::path& dir
   done.directories = *directories;
   done.bytes = answer->at("bytes").get<std::uint64_t>();
   done.replicas = static_cast<std::uint32_t>(answer->at("replicas").size());
-  done.refusal = field(*answer, "refusal");
   return answer->at("content").get<std::string>();
 }
 

@@ -18,8 +18,8 @@ struct content_client {
   std::string domain;                         ///< empty: the node's only domain
   bool is_private = false, is_shared = false; ///< as in put_options
   std::uint64_t lease_ms = 0;                 ///< 0: this node keeps it for ever
-  std::uint32_t replicas = 0;
-  progress_watch on_progress = {}; ///< receives progress lines, see docs/reference/control.md
+  std::optional<std::uint32_t> replicas;      ///< empty: the node chooses
+  progress_watch on_progress = {};            ///< receives progress lines, see docs/reference/control.md
   const stop_event* cancel = nullptr;
 
   /// Stores the file from its current position to its end. Returns the answer to `content_put`.
@@ -38,7 +38,6 @@ struct tree_summary {
   std::uint64_t files_in_all = 0, bytes_in_all = 0; ///< 0 until they are known
   std::vector<std::string> left_out;                ///< neither files nor directories
   std::uint32_t replicas = 0;                       ///< the lowest number of replicas that any part has
-  std::string refusal;                              ///< may say why replicas are missing
 };
 
 /// Stores everything below `directory` and returns the capability of its manifest. A manifest is stored after all that

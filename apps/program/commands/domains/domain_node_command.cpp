@@ -53,7 +53,8 @@ void print_status(command_context& c, const json& d) {
   for (const auto& old : d.value("predecessors", json::array())) line("inherited from", old.get<std::string>());
   if (d.contains("heir") && d["heir"].is_string()) line("succeeded by", field(d, "heir"));
   if (role.starts_with("member")) {
-    line("lacks", d.value("lacks", ""));
+    line("lacks",
+         d.value("awaits_history", false) ? "the history that it had before it lost its data" : d.value("lacks", ""));
     if (d.value("started_late", false))
       line("started", clock_text(d["founded_ms"]) + ", long after its configuration was signed");
     for (const auto* key : {"members", "blocks"}) line(key, field(d, key));
@@ -75,16 +76,19 @@ void print_status(command_context& c, const json& d) {
 }
 
 /// Prints the status of a domain that the node has just entered, and warns if the domain may have lost its history.
-/// An introducer cannot tell its first start from one after the loss of its disk, so it always says so.
 void print_entered(command_context& c, const json& d) {
   c.print(d, [&] { print_status(c, d); });
-  const bool is_empty = d.value("introduces", false) && field(d, "role") == "member" && d.value("blocks", 0U) <= 1;
-  if (c.json || (!is_empty && !d.value("started_late", false))) return;
-  c.err << (is_empty ? "hanse: this node knows no earlier members, which is right if the domain is new.\n"
-                     : "hanse: the domain was started long after its configuration was signed. Its introducer may "
-                       "have lost its disk.\n")
-        << "       If the domain has run before, a write now replaces the value that the absent members have.\n"
-           "       So first start one of them, or `hanse domain import` one of their files at the introducer.\n";
+  if (c.json) return;
+  if (d.value("awaits_history", false))
+    c.err << "hanse: this node has lost its data since the domain's configuration named it as an introducer.\n"
+             "       It admits nobody and serves no values until it has the domain's history.\n"
+             "       Start a member, or `hanse domain import` a member's file here.\n"
+             "       If the domain is new, run `hanse domain assume-current`.\n";
+  else if (d.value("started_late", false))
+    c.err << "hanse: the domain was started long after its configuration was signed. Its introducer may have lost its "
+             "disk.\n"
+             "       If the domain has run before, a write now replaces the value that the absent members have.\n"
+             "       So first start one of them, or `hanse domain import` one of their files at the introducer.\n";
 }
 
 void print_roles(command_context& c, const json& answer) {
@@ -219,7 +223,7 @@ request_command about_domain(CLI::App& domain, command_context& context, std::st
 
 struct removal_options {
   std::string domain, member, successor;
-  bool replaces = false;
+  bool replaces = false, erases_content = false, force = false;
 };
 
 /// Says what the domain loses with a member. Returns false if it is known to lose nothing.
@@ -228,9 +232,8 @@ bool print_losses(command_context& c, const removal_options& o, const json& answ
   for (const auto& topic : topics) c.err << "hanse: " << o.member << ' ' << field(topic, "says") << ".\n";
   if (const auto held = answer.value("replica_bytes", std::uint64_t{0}); held != 0)
     c.err << "hanse: this node holds " << size_text(held) << " of replicas for " << o.member
-          << (o.replaces ? ", which nobody repairs once it is replaced.\n" : ".\n");
-  if (!o.replaces) c.err << "hanse: expelling " << o.member << " ends all replicas of the content that it has put.\n";
-  return !topics.empty() || !o.replaces;
+          << (o.erases_content ? ", which are erased.\n" : ". They stay, but nobody repairs them any more.\n");
+  return !topics.empty();
 }
 
 /// Gives a person at a terminal time to stop a removal that loses something. Returns whether it has warned.
@@ -239,7 +242,6 @@ bool warn_of_removal(command_context& c, const removal_options& o, json request)
   request["preview"] = true;
   const auto preview = ask_node(c.socket(), request, removal_timeout); // the removal itself will report an error
   if (!preview || !print_losses(c, o, *preview)) return false;
-  if (!o.replaces) c.err << "       To keep that content, use `hanse domain replace` instead.\n";
   c.err << "Press Ctrl-C within " << expel_pause.count() << " seconds to keep " << o.member << ", and copy its data.\n"
         << std::flush;
   std::this_thread::sleep_for(expel_pause);
@@ -260,6 +262,7 @@ void forget_member(command_context& c, const std::string& member) {
 void remove_member(command_context& c, const removal_options& o) {
   json request{{"command", o.replaces ? "domain_replace" : "domain_expel"}, {"domain", o.domain}, {"member", o.member}};
   if (o.replaces) request["successor"] = o.successor;
+  if (o.erases_content) request.update({{"erase_content", true}, {"force", o.force}});
   const bool has_warned = warn_of_removal(c, o, request);
   const auto answer = c.ask(o.replaces ? "replace the member" : "expel the member", request, removal_timeout);
   if (!answer) return;
@@ -284,8 +287,12 @@ void add_operations(CLI::App& domain, command_context& context) {
     removal.first.add_option("MEMBER", removal.second.member, "The node's identity, or its name")->required();
     return removal;
   };
-  add_removal("expel", "Expel a member, which then cannot join again by itself",
-              "Example:\n  hanse domain expel lab node3");
+  auto [expelling, x] = add_removal("expel", "Expel a member, which then cannot join again by itself",
+                                    "The members keep the files that it has delivered.\n\n"
+                                    "Example:\n  hanse domain expel lab node3");
+  auto* erasing = expelling.add_flag("--erase-content", x.erases_content,
+                                     "Also erase the replicas of its files at all members; needs --force");
+  expelling.add_flag("--force", x.force, "Erase them although they may be the last copies")->needs(erasing);
   auto [replacing, r] =
       add_removal("replace", "Give a member's place to another identity, as its key was lost or stolen",
                   "Example:\n  hanse domain replace lab node3 hk1…");

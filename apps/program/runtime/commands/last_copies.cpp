@@ -103,7 +103,7 @@ expected<std::set<identity>> former_members_with_replicas(const node_parts& n, c
   HANSE_TRY(const auto members, n.domains->members(*present));
   for (const auto& [member, usage] : blocks.replicas) former.insert(member);
   for (const auto& m : members) former.erase(m.view.member);
-  for (const auto& member : domain->expelled_outright) former.erase(member); // their replicas are about to end
+  for (const auto& member : domain->erased_members) former.erase(member); // their replicas are about to end
   const auto is_put = [&](const block_lease& lease) {
     return lease.holder.domain == blocks.domain && lease.until == lease_forever &&
            !former.contains(lease.holder.member);

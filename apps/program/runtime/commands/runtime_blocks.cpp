@@ -76,6 +76,8 @@ json json_of(const block_domain_report& d, const std::string& name) {
   j.update(HANSE_MEMBERS(d.usage, blocks, bytes));
   j.update(HANSE_MEMBERS(d.stats, fetched, served, kept, refused, liars, searches));
   j["name"] = name;
+  j["replicas"] = json::array();
+  for (const auto& [member, held] : d.replicas) j["replicas"].push_back({{"member", member}, {"bytes", held.bytes}});
   return j;
 }
 
@@ -102,6 +104,16 @@ expected<identity> own_domain(const node_parts& n, const std::string& text) {
   return error{errc::bad_value, "this node is in several domains; choose one with --domain: " + names};
 }
 
+/// The same as own_domain, but it also finds a domain that this node has left and still stores content for.
+expected<identity> domain_with_content(const node_parts& n, const std::string& text) {
+  auto own = own_domain(n, text);
+  if (own.code() != errc::not_found) return own;
+  if (!text.empty()) return resolve_domain(n, text);
+  HANSE_TRY(const auto stored, n.blocks->report());
+  if (stored.domains.size() < 2) return stored.domains.empty() ? own : stored.domains.front().domain;
+  return error{errc::bad_value, "this node has left several domains; choose one of `hanse block stat` with --domain"};
+}
+
 /// Reads the domain of a transfer, and checks all arguments.
 expected<identity> read_transfer(const node_parts& n, control_request& r) {
   const auto domain = r.in.text("domain");
@@ -119,7 +131,7 @@ control_result content_put(const node_parts& n, const node_life& life, control_r
   wish.is_private = r.in.flag("private");
   wish.is_shared = r.in.flag("shared");
   wish.lease_ms = r.in.number("lease_ms", 0, lease_max_ms, 0);
-  wish.replicas = r.in.count("replicas", 0, 64, 0);
+  wish.replicas = r.in.has("replicas") ? std::optional{r.in.count("replicas", 0, 64, 0)} : std::nullopt;
   const auto has_parts = r.in.flag("parts");
   HANSE_TRY(wish.domain, read_transfer(n, r));
   auto tell = make_teller(r, life);
@@ -146,8 +158,11 @@ control_result content_put(const node_parts& n, const node_life& life, control_r
                         {"name", name_of(n, replica.node)},
                         {"until_ms", replica.root ? json(replica.root->until) : json{}},
                         {"receipt", replica.root ? json(to_hex(encode(*replica.root))) : json{}}});
-  return json{{"content", to_urn(kept.content)},    {"domain", wish.domain}, {"bytes", kept.bytes},
-              {"until_ms", until_json(kept.until)}, {"replicas", replicas},  {"refusal", kept.last_refusal}};
+  return json{{"content", to_urn(kept.content)},
+              {"domain", wish.domain},
+              {"bytes", kept.bytes},
+              {"until_ms", until_json(kept.until)},
+              {"replicas", replicas}};
 }
 
 /// Reads the argument "content". Adds a problem if it is no capability.
@@ -163,8 +178,38 @@ control_result content_remove(const node_parts& n, control_request& r) {
   const auto name = r.in.text("domain");
   const auto force = r.in.flag("force");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, own_domain(n, name));
+  HANSE_TRY(const auto domain, domain_with_content(n, name));
   HANSE_TRY(const auto blocks, n.blocks->remove(domain, content, force));
+  return json{{"domain", domain}, {"blocks", blocks}};
+}
+
+/// Refuses to erase what this node or another member still uses: all of a domain that this node is in, or the replicas
+/// of a present member, which would only be made again.
+expected<unit> check_is_given_up(const node_parts& n, const identity& domain, const identity& member) {
+  HANSE_TRY(const auto all, n.domains->summaries());
+  for (const auto& d : all) {
+    const bool is_inside = d.role != domain_role::outside && d.role != domain_role::expelled;
+    if (!is_inside || (d.domain != domain && std::ranges::count(d.predecessors, domain) == 0)) continue;
+    if (!member)
+      return error{errc::bad_value, "this node is still in that domain or its successor; run `hanse domain leave` "
+                                    "first, or `hanse remove` single files"};
+    HANSE_TRY(const auto members, n.domains->members(d.domain));
+    if (!d.heir && std::ranges::any_of(members, [&member](const domain_member& m) { return m.view.member == member; }))
+      return error{errc::bad_value, "that node is still a member; let it `hanse remove` its files, or expel it first"};
+  }
+  return ok();
+}
+
+control_result block_erase(const node_parts& n, control_request& r) {
+  const auto name = r.in.required_text("domain"), who = r.in.text("member");
+  const auto force = r.in.flag("force");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto domain, domain_with_content(n, name));
+  HANSE_TRY(const auto member, who.empty() ? identity{} : resolve_member(n, domain, who));
+  HANSE_CHECK(check_is_given_up(n, domain, member));
+  if (!force)
+    return error{errc::bad_value, "this node may have the last copy of these files; add --force to erase them"};
+  HANSE_TRY(const auto blocks, n.blocks->erase(domain, member));
   return json{{"domain", domain}, {"blocks", blocks}};
 }
 
@@ -262,10 +307,10 @@ control_result block_verify(const node_parts& n, const node_life& life, control_
 } // namespace
 
 command_table block_commands(const node_parts& n, const node_life& life) {
-  return {{"content_put", command_of(content_put, n, life)},  {"content_get", command_of(content_get, n, life)},
-          {"content_remove", command_of(content_remove, n)},  {"block_stat", command_of(block_stat, n)},
-          {"block_list", command_of(block_list, n)},          {"block_gc", command_of(block_gc, n)},
-          {"block_verify", command_of(block_verify, n, life)}};
+  return {{"content_put", command_of(content_put, n, life)},   {"content_get", command_of(content_get, n, life)},
+          {"content_remove", command_of(content_remove, n)},   {"block_stat", command_of(block_stat, n)},
+          {"block_list", command_of(block_list, n)},           {"block_gc", command_of(block_gc, n)},
+          {"block_verify", command_of(block_verify, n, life)}, {"block_erase", command_of(block_erase, n)}};
 }
 
 } // namespace hanse::app

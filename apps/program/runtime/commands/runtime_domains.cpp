@@ -27,7 +27,7 @@ json json_of(const join_report& j) {
 
 json json_of(const domain_report& r, time_ms now) {
   auto j = HANSE_MEMBERS(r, domain, name, version, instance, introduces, may_write, members, introducers, forked,
-                         blocks, pending, lacks, predecessors, early_values, founded_ms);
+                         blocks, pending, lacks, predecessors, early_values, founded_ms, awaits_history);
   j.update({{"role", to_string(r.role)},
             {"why", to_json(r.why)},
             {"origin", r.origin()},
@@ -231,12 +231,17 @@ control_result domain_leave(const node_parts& n, control_request& r) {
 control_result remove_member(const node_parts& n, control_request& r, const std::optional<std::string>& successor) {
   const auto name = r.in.required_text("member");
   const auto is_preview = r.in.flag("preview");
+  const auto erases = !successor && r.in.flag("erase_content"), is_forced = !successor && r.in.flag("force");
   HANSE_TRY(const auto domain, read_domain(n, r));
+  if (erases && !is_forced)
+    return error{errc::bad_value, "the replicas of that member may be the last copies of its files; add --force to "
+                                  "erase them"};
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
   HANSE_TRY(const auto next, successor ? identity::parse(*successor) : identity{});
   HANSE_TRY(auto topics, topics_with_last_copy_at(n, domain, member)); // an expelled member's records no longer count
   HANSE_TRY(const auto replica_bytes, bytes_held_for(n, domain, member));
-  if (!is_preview) HANSE_CHECK(next ? n.domains->replace(domain, member, next) : n.domains->expel(domain, member));
+  if (!is_preview)
+    HANSE_CHECK(next ? n.domains->replace(domain, member, next) : n.domains->expel(domain, member, erases));
   auto answer = is_preview ? json{{"domain", domain}} : domain_done(r, domain);
   answer.update({{"member", member}, {"last_copies", std::move(topics)}, {"replica_bytes", replica_bytes}});
   return answer;

@@ -8,6 +8,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/program/commands/backup.hpp"
+#include "hanse/program/commands/backup_content.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/runtime/commands/last_copies.hpp"
 #include "hanse/program/runtime/commands/runtime_commands.hpp"
@@ -142,8 +143,8 @@ expected<unit> add_backup_files(const fs::path& name, const fs::path& place, std
 }
 
 /// Reads the node's keys, configuration and database as they are at one moment, while the node goes on.
-expected<unit> read_backup(const node_parts& n, const node_config& config, const node_life& life,
-                           guarded_engines& engines, const std::function<expected<unit>(const json&)>& take) {
+expected<unit> read_backup(const node_parts& n, const node_config& config, guarded_engines& engines,
+                           const std::function<expected<unit>(const json&)>& take) {
   const auto& core = *n.node->core();
   auto lock = engines.lock(); // until the database's snapshot has begun, so that the files fit it
   std::vector<json> files;
@@ -153,27 +154,32 @@ expected<unit> read_backup(const node_parts& n, const node_config& config, const
   HANSE_TRY(const auto disk, core.durable->disk());
   HANSE_CHECK(disk.lock()->read_all([&](const std::vector<record>& batch) -> expected<unit> {
     lock.reset();
-    if (life.is_ending()) return error{errc::cancelled, "the node is stopping"};
     return take(backup_piece(batch, config.file));
   }));
   for (const auto& file : files) HANSE_CHECK(take(file));
   return ok();
 }
 
-/// Writes a backup to `directory`, or sends its pieces to the client. It lacks the content of domains, which other
-/// members have.
+/// Writes a backup to `directory`, or sends its pieces to the client. The content comes after the database, so that it
+/// includes each file whose capability an engine has stored.
 control_result backup(const node_parts& n, const node_config& config, const node_life& life, guarded_engines& engines,
                       control_request& r) {
   const fs::path directory = absolute_path(r.in, "directory");
   const auto is_sent = r.in.flag("send");
   if (is_sent != directory.empty()) r.in.problem("directory", "expected either \"directory\" or \"send\"");
   HANSE_CHECK(r.check());
-  if (is_sent)
-    HANSE_CHECK(read_backup(n, config, life, engines,
-                            [&r](const json& piece) { return r.progress(piece) ? ok() : errc::cancelled; }));
-  else
-    HANSE_CHECK(write_backup(directory, [&](const auto& take) { return read_backup(n, config, life, engines, take); }));
-  return json{{"directory", directory.string()}};
+  std::uint64_t damaged_blocks = 0;
+  const backup_source source = [&](const auto& take) -> expected<unit> {
+    const auto unless_ending = [&](const json& piece) {
+      return life.is_ending() ? error{errc::cancelled, "the node is stopping"} : take(piece);
+    };
+    HANSE_CHECK(read_backup(n, config, engines, unless_ending));
+    HANSE_TRY(damaged_blocks, read_content(*n.blocks, config.data_path(), unless_ending));
+    return ok();
+  };
+  const auto send = [&r](const json& piece) { return r.progress(piece) ? ok() : errc::cancelled; };
+  HANSE_CHECK(is_sent ? source(send) : write_backup(directory, source));
+  return json{{"directory", directory.string()}, {"damaged_blocks", damaged_blocks}};
 }
 
 /// `subject` is the name of the engine, topic or peer, if a node can have several findings `about` the same.
@@ -506,6 +512,10 @@ expected<unit> examine_domains(const node_parts& n, json& findings) {
     if (!d.has_key && d.auth == auth_mechanism::psk && d.introduces)
       report("this introducer admits nobody, because it lacks the pre-shared key",
              "Run `hanse domain publish` here with --psk-file.");
+    if (d.awaits_history)
+      report("this introducer has lost its data, and admits nobody until it has the domain's history",
+             "Start a member, or `hanse domain import` a member's file here. If the domain is new, run `hanse domain "
+             "assume-current`.");
     if (!d.lacks.empty())
       report("this node lacks " + d.lacks, "See `hanse peers`, and start the members that are away.");
     if (d.early_values > 0)
