@@ -60,7 +60,7 @@ def settings_of_unit() -> dict[str, str]:
 def enter_unit(settings: dict[str, str]) -> None:
     """Restricts this process as systemd would. Fails at a setting that it does not know, so that none goes untested."""
     left = dict(settings)
-    for without_effect in ("ExecStart", "ExecReload", "Restart", "RestartSec", "User"):
+    for without_effect in ("ExecStart", "ExecReload", "Restart", "RestartSec", "RestartPreventExitStatus", "TimeoutStopSec", "User"):
         del left[without_effect]
     assert LIBC.unshare(CLONE_NEWNS) == 0
     state = f"/var/lib/{left.pop('StateDirectory')}"

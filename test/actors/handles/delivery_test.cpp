@@ -106,13 +106,18 @@ TEST_CASE("a node that stops first delivers what was sent, even if it has no lin
 TEST_CASE("what an engine sends just before its end arrives, even if its node has no link yet") {
   two_sides s;
   const auto receiver = s.host();
+  remote_options options;
+  SUBCASE("unreliable") {}
+  SUBCASE("reliable") {
+    options.reliable = true;
+  }
   s.w.start("brief");
   const auto engine = s.spawn(std::make_shared<journal>());
   const auto hosted = s.w["brief"].host(engine, {});
   REQUIRE(hosted);
   auto* self = caf::actor_cast<subject_actor::pointer>(engine);
   internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(engine),
-                   [self, to = s.w["brief"].remote<subject_actor>(receiver, {}, hosted->id)] {
+                   [self, to = s.w["brief"].remote<subject_actor>(receiver, options, hosted->id)] {
                      compat::send(self, to, std::int32_t{1});
                      self->quit();
                    });
@@ -126,7 +131,7 @@ TEST_CASE("a node that stops says how many messages it could not deliver") {
   REQUIRE(s.w.ask<std::string>(far, std::int32_t{1}));
   s.w.cut_off("far");
   compat::anon_send(far, std::int32_t{2});
-  s.w["near"].stop();
+  CHECK_FALSE(s.w["near"].stop());
   CHECK(s.warned("stopped_with_undelivered_messages"));
 }
 

@@ -1,6 +1,7 @@
 """The ports, connects and limits of hanse::remoting, between processes of harbour.cpp. Usage: harbour.py HANSE HARBOUR"""
 import contextlib
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -148,6 +149,36 @@ class Harbour(Case):
         finally:
             subprocess.run(["nft", "delete table ip busy"], check=True)
         self.assertEqual([self.end(client) for client in clients.values()], ["", ""])
+
+    def test_a_stop_waits_for_a_receiver_that_is_paused(self):
+        server, clients = self.server("publish 7000 a"), {count: self.process() for count in (10, 3_000_000)}
+        for client in clients.values():
+            self.assertEqual(self.do(client, "visit 7000"), "a")
+        server.send_signal(signal.SIGSTOP)
+        try:
+            for count, client in clients.items():
+                self.do(client, f"post {count}")
+                client.stdin.close()
+            time.sleep(12)
+            self.assertEqual([client.poll() for client in clients.values()], [None, None])
+        finally:
+            server.send_signal(signal.SIGCONT)
+        self.assertEqual([self.end(client) for client in clients.values()], ["", ""])
+
+    def test_a_stop_does_not_wait_for_a_dead_link_and_logs_the_loss(self):
+        if not shutil.which("nft"):
+            self.skipTest("it needs nft")
+        clients = {10: self.client_of_a_pier(), 100_000: self.process()}
+        self.assertEqual(self.do(clients[100_000], "visit 7000"), "a")
+        subprocess.run(["nft", "table ip cut { chain all { type filter hook input priority 0; policy drop; }; }"], check=True)
+        self.addCleanup(subprocess.run, ["nft", "delete table ip cut"], check=True)
+        for count, client in clients.items():
+            self.do(client, f"post {count}")
+            client.stdin.close()
+        began = time.monotonic()
+        for client in clients.values():
+            self.assertIn("stopped_with_undelivered_messages", self.end(client))
+        self.assertLess(time.monotonic() - began, 15)  # the session would live for 40 s
 
     def test_the_restart_of_a_server_logs_no_errors(self):
         server, client = self.server("publish 7000 a"), self.process("--hanse.log=info")

@@ -5,6 +5,7 @@
 #include "hanse/actors/caf_module.hpp"
 #include "hanse/transport/pool/address.hpp"
 
+#include <caf/actor_registry.hpp>
 #include <caf/binary_deserializer.hpp>
 #include <caf/binary_serializer.hpp>
 #include <caf/scoped_actor.hpp>
@@ -201,6 +202,23 @@ TEST_CASE("a handle that CAF has serialized resolves to its actor or to none") {
   server.emplace(true, key);
   register_actors();
   CHECK(!server->read(written));
+}
+
+TEST_CASE("a server resolves the handle that an own peer has serialized, although it has never serialized it itself") {
+  process server, client;
+  const auto shelf = server.new_shelf(), door = server.new_door(shelf);
+  const auto door_there = client.fetch(server, door);
+  CHECK((server.read(client.bytes_of(door_there)) == door));
+  CHECK((server.read(client.bytes_of(client.get<caf::actor>(door_there))) == shelf));
+}
+
+TEST_CASE("an actor that only a stranger has got cannot be found by its id") {
+  process server, stranger{false};
+  const auto shelf = server.new_shelf();
+  const auto shelf_there = stranger.get<caf::actor>(stranger.connect(server.host(server.new_door(shelf))));
+  REQUIRE(shelf_there);
+  CHECK(!server.read(stranger.bytes_of(shelf_there)));
+  CHECK(!server.system.registry().get(shelf.id()));
 }
 
 TEST_CASE("an anonymous message of an own peer has no sender, and an engine still learns who has signed it") {

@@ -4,6 +4,8 @@
 #include "hanse/actors/remoting/internal/settings.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 
+#include <caf/actor_registry.hpp>
+
 namespace handles_test {
 namespace {
 
@@ -173,14 +175,58 @@ TEST_CASE("slow lines: a stop counts its time from the last progress of a connec
   CHECK_FALSE(c.has_logged_loss());
 }
 
-TEST_CASE("slow lines: a stop ends soon after its peer was paused in the middle of a message") {
-  line_crew c{true};
-  c.limit_line(200);
-  c.in("a", [](hand& self) { self.put(self.known["hub"], 200'000); });
-  c.w.after(2000, [&c] { c.w.pause("hub", true); });
-  CHECK(c.stop_worker() <= 7200);
-  CHECK(c.has_logged_loss());
-  c.w.pause("hub", false);
+TEST_CASE("slow lines: a stop waits for a paused peer as long as its link lives") {
+  for (const bool has_sessions : {true, false})
+    for (const bool resumes : {true, false}) {
+      INFO("sessions: ", has_sessions, ", resumes: ", resumes);
+      line_crew c{has_sessions};
+      c.limit_line(200);
+      c.in("a", [](hand& self) { self.put(self.known["hub"], 200'000); });
+      c.w.after(2000, [&c] { c.w.pause("hub", true); });
+      if (resumes) c.w.after(11'000, [&c] { c.w.pause("hub", false); });
+      const auto took_ms = c.stop_worker();
+      CHECK(took_ms >= 11'000);
+      CHECK(took_ms <= 2000 + link_config{}.dead_ms + 6000);
+      CHECK(c.count("hub from a", ":200000") == (resumes ? 1 : 0));
+      CHECK(c.has_logged_loss() != resumes);
+      c.w.pause("hub", false);
+    }
+}
+
+TEST_CASE("slow lines: a stop does not take a busy engine for a paused peer") {
+  line_crew c{false};
+  c.in("a", [](hand& self) {
+    compat::send(&self, self.known["hub"], caf::idle_atom_v, 20'000);
+    self.put(self.known["hub"], 10);
+  });
+  CHECK(c.stop_worker() <= 3000);
+}
+
+TEST_CASE("slow lines: a stop delivers the answers that exceed a stream's window") {
+  line_crew c{false};
+  c.limit_line(16'000);
+  c.in("a", [](hand& self) {
+    for (int i = 0; i < 20; ++i) self.ask("hub", 900'000);
+  });
+  c.w.run_for(500);
+  CHECK(c.w["hub"].stop());
+  c.w.run_for(1000);
+  CHECK(c.count("a from hub", ":900000") == 20);
+}
+
+TEST_CASE("an actor that an own peer has got leaves CAF's registry when nobody has its handle any more") {
+  crew c{test::seed(), {.adjust = share_secret}};
+  caf::actor_addr child;
+  c.in("a", [&child](hand& self) {
+    compat::request(&self, self.known["hub"], caf::infinite, caf::spawn_atom_v).then([&child](const caf::actor& got) {
+      child = got.address();
+    });
+  });
+  c.w.run_for(1000);
+  const auto id = std::exchange(child, nullptr).id();
+  CHECK(c.w.actors().registry().get(id));
+  c.w.run_for(45'000);
+  CHECK(!c.w.actors().registry().get(id));
 }
 
 TEST_CASE("slow lines: an actor that goes on sending does not keep its node from stopping") {
