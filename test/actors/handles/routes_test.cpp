@@ -67,7 +67,10 @@ struct introduced_workers : crew {
     return proxy->own_channel().connected()->is_forwarded;
   }
 
-  void end_hub() { random.below(2) == 0 ? w.crash("hub") : w["hub"].stop(); }
+  void end_hub() {
+    if (random.below(2) == 0) return w.crash("hub");
+    w["hub"].stop();
+  }
 
   seeded_random random;
   std::size_t sent = 0; ///< by each worker

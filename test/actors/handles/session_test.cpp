@@ -190,16 +190,15 @@ TEST_CASE("a node that stops delivers what waits, and its peers hear of it at on
   CHECK(c.saw("hub from a", "has stopped"));
 }
 
-TEST_CASE("a stop takes five seconds at most, also if the peer stands still") {
+TEST_CASE("a stop takes five seconds at most if the peer is cut off") {
   crew c{test::seed(), {}};
-  c.w.pause("hub", true);
+  c.w.cut_off("hub");
   c.in("a", [](hand& self) { self.put(self.known["hub"], megabyte); });
   c.w.run_for(1);
   const auto began_ms = c.w.now_ms();
   c.w["a"].stop();
   CHECK(c.w.now_ms() - began_ms >= 5000);
   CHECK(c.w.now_ms() - began_ms <= 5200);
-  c.w.pause("hub", false);
 }
 
 TEST_CASE("the peers of an own system talk through their server, without a limit, until it loses one of them") {
