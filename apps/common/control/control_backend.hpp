@@ -54,6 +54,7 @@ public:
     bool for_programs = false; ///< programs at the client socket may use it, too
   };
   std::map<std::string, command, std::less<>> commands; ///< complete before the first request
+  std::size_t memory_bytes = 0; ///< the node's bound, which limits the lines of clients; 0: none
 
   virtual ~control_backend() = default;
 

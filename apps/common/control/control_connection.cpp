@@ -25,6 +25,16 @@ bool may_concern_connection(const std::string& line) {
   return line.find("channel") != line.npos || line.find("host_engine") != line.npos || line.find("\\u") != line.npos;
 }
 
+/// The rest of a node's memory is for its other work.
+std::size_t line_cost_max(const control_backend& backend) {
+  return backend.memory_bytes == 0 ? SIZE_MAX : backend.memory_bytes / 2;
+}
+
+/// A longer line would cost too much whatever it contains, so it is not even read to its end.
+std::size_t line_size_max(const control_backend& backend) {
+  return std::min(control_line_max, line_cost_max(backend) / parsing_cost(" "));
+}
+
 std::string encode_progress(json line, std::uint64_t channel) {
   line["done"] = false;
   if (channel != 0) line["channel"] = channel;
@@ -39,7 +49,7 @@ error too_many_clients(const control_service& service) {
 }
 
 control_connection::control_connection(unique_fd socket, control_service& service)
-    : service_(service), lines_(std::move(socket), control_line_max, &service.stop) {
+    : service_(service), lines_(std::move(socket), line_size_max(service.backend), &service.stop) {
   lines_.accept_files();
 }
 
@@ -85,8 +95,17 @@ void control_connection::serve_once() {
   write(encode_reply(too_many_clients(service_)));
 }
 
-expected<std::string> control_connection::read(steady_time deadline) {
+/// A parsed line can take thirty times the memory of its text.
+expected<std::string> control_connection::read_within_memory(steady_time deadline) {
   auto line = lines_.read_line(deadline);
+  const auto most = line_cost_max(service_.backend);
+  if (!line || most == SIZE_MAX || parsing_cost(*line) <= most) return line;
+  return error{errc::too_long, "the line has more values than fit into half of the node's memory; send a large body as "
+                               "\"msgpack\", split the line, or raise limits.memory_bytes"};
+}
+
+expected<std::string> control_connection::read(steady_time deadline) {
+  auto line = read_within_memory(deadline);
   if (!line && line.error() == errc::too_long) write(encode_reply(line.error()));
   return line;
 }
@@ -102,7 +121,7 @@ bool control_connection::answer_in_order(const std::string& line) {
   const auto file = lines_.take_file(); // closed when its request is answered
   const auto progress = [this](json note) { return write(encode_progress(std::move(note), 0)); };
   const auto input = [this](steady_time deadline) -> expected<json> {
-    HANSE_TRY(const auto next, lines_.read_line(deadline));
+    HANSE_TRY(const auto next, read_within_memory(deadline));
     auto parsed = parse_json(next, request_depth_max);
     if (parsed) return parsed;
     return json(json::value_t::discarded);

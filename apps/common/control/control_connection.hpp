@@ -49,6 +49,7 @@ private:
     bool is_finished = false;
   };
 
+  expected<std::string> read_within_memory(steady_time deadline);
   expected<std::string> read(steady_time deadline);
   bool write(std::string line);
   bool answer_in_order(const std::string& line);

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <sys/un.h>
+#include <utility>
 
 namespace hanse::app {
 namespace {
@@ -64,6 +65,20 @@ ssize_t send_with_file(int socket, std::string_view data, int file) {
   c->cmsg_len = CMSG_LEN(sizeof file);
   std::memcpy(CMSG_DATA(c), &file, sizeof file);
   return ::sendmsg(socket, &part.message, MSG_NOSIGNAL);
+}
+
+/// Removes the line that ends at `end` from `buffer`. A long line takes the buffer's memory along, so that it is not
+/// copied, and that memory is freed with it.
+std::string take_line(std::string& buffer, std::size_t end) {
+  constexpr std::size_t copied_size_max = 1 << 20;
+  if (end <= copied_size_max) {
+    auto line = buffer.substr(0, end);
+    buffer.erase(0, end + 1);
+    return line;
+  }
+  auto line = std::exchange(buffer, buffer.substr(end + 1));
+  line.resize(end);
+  return line;
 }
 
 } // namespace
@@ -149,8 +164,7 @@ expected<unit> line_channel::wait(short events, steady_time deadline) const {
 expected<std::string> line_channel::read_line(steady_time deadline) {
   while (true) {
     if (auto end = buffer_.find('\n', scanned_); end != std::string::npos && end <= line_max_) {
-      auto line = buffer_.substr(0, end);
-      buffer_.erase(0, end + 1);
+      auto line = take_line(buffer_, end);
       scanned_ = 0;
       auto file = files_ahead_.extract(lines_read_++);
       file_ = file ? std::move(file.mapped()) : unique_fd{};

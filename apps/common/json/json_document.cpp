@@ -10,7 +10,6 @@
 #include <functional>
 #include <istream>
 #include <nlohmann/json.hpp>
-#include <optional>
 #include <streambuf>
 
 namespace hanse::app {
@@ -25,15 +24,13 @@ constexpr std::size_t problems_max = 100; ///< of one document; each may be far 
 /// Lets a stream read a text in place, and tells how far it has come.
 class text_buffer final : public std::streambuf {
 public:
-  explicit text_buffer(std::string text) : text_(std::move(text)) {
-    setg(text_.data(), text_.data(), text_.data() + text_.size());
+  explicit text_buffer(std::string_view text) {
+    auto* const begin = const_cast<char*>(text.data()); // a stream buffer never writes to its input
+    setg(begin, begin, begin + text.size());
   }
 
   std::string_view taken() const { return {eback(), static_cast<std::size_t>(gptr() - eback())}; }
   std::string_view rest() const { return {gptr(), static_cast<std::size_t>(egptr() - gptr())}; }
-
-private:
-  std::string text_;
 };
 
 /// Says what is wrong with a text that nlohmann's parser has refused.
@@ -52,7 +49,7 @@ std::string explain_json_error(const json::exception& e) {
 /// it. A callback of nlohmann's own builder would take quadratic time for a list of objects.
 class line_scanner final : public json::json_sax_t {
 public:
-  explicit line_scanner(std::string_view text) : input_(std::string{text}) {}
+  explicit line_scanner(std::string_view text) : input_(text) {}
 
   /// Throws std::runtime_error for text that is not JSON, duplicate keys and deep nesting.
   json parse() {
@@ -74,7 +71,7 @@ public:
   bool number_integer(number_integer_t value) override { return add(value); }
   bool number_unsigned(number_unsigned_t value) override { return add(value); }
   bool number_float(number_float_t value, const string_t&) override { return add(value); }
-  bool string(string_t& value) override { return add(value); }
+  bool string(string_t& value) override { return add(std::move(value)); }
   bool binary(binary_t&) override { return false; } // JSON has none
   bool start_object(std::size_t) override { return add(json::value_t::object); }
   bool start_array(std::size_t) override { return add(json::value_t::array); }
@@ -255,16 +252,23 @@ expected<json_document> json_document::parse(std::string_view text, const std::f
                                              std::size_t size_max) {
   if (text.size() > size_max)
     return error{errc::bad_config, place(file, 0) + "larger than " + std::to_string(size_max) + " bytes"};
-  std::optional<line_scanner> scanner;
-  const auto scan = [&](std::string_view plain) { return scanner.emplace(plain).parse(); };
   json_document document;
+  const auto scan = [&](std::string_view plain) {
+    line_scanner scanner{plain};
+    try {
+      auto root = scanner.parse();
+      document.lines_ = std::move(scanner.lines);
+      return root;
+    } catch (const std::runtime_error& e) {
+      throw std::runtime_error{place(file, scanner.line()) + e.what()};
+    }
+  };
   try {
     document.root_ = std::make_shared<const json>(file.empty() ? parse_with_bytes(text, scan) : scan(plain_json(text)));
   } catch (const std::runtime_error& e) {
-    return error{errc::bad_config, place(file, scanner->line()) + e.what()};
+    return error{errc::bad_config, e.what()};
   }
   document.file_ = file;
-  document.lines_ = std::move(scanner->lines);
   return document;
 }
 
@@ -333,6 +337,29 @@ expected<json> parse_json(std::string_view text, std::size_t depth_max) {
   } catch (const json::exception& e) {
     return error{errc::bad_value, explain_json_error(e)};
   }
+}
+
+std::size_t parsing_cost(std::string_view text) {
+  constexpr std::size_t copies = 3;      // the text, and two buffers of the lexer
+  constexpr std::size_t item_bytes = 48; // a list doubles its capacity, and is copied when it is destroyed
+  constexpr std::size_t list_bytes = 80, member_bytes = 48, string_bytes = 48;
+  constexpr std::size_t mark_bytes = 100; // see `parse_with_bytes`
+  auto cost = copies * text.size();
+  bool in_string = false, is_escaped = false;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '"' && !is_escaped) {
+      in_string = !in_string;
+      if (in_string) cost += string_bytes;
+    }
+    is_escaped = c == '\\' && !is_escaped;
+    if (is_escaped && text.substr(at).starts_with("\\udc")) cost += mark_bytes;
+    if (in_string) continue;
+    if (c == ',') cost += item_bytes;
+    if (c == ':') cost += member_bytes;
+    if (c == '[' || c == '{') cost += list_bytes;
+  }
+  return cost;
 }
 
 std::string plain_json(std::string_view text) {

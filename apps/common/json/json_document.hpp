@@ -70,6 +70,9 @@ std::string to_line(const nlohmann::json& value, int indent = -1);
 /// Parses JSON, including what to_line() writes. Errors: `too_deep`, `bad_value`.
 expected<nlohmann::json> parse_json(std::string_view text, std::size_t depth_max = json_depth_max);
 
+/// Estimates the bytes of memory that parsing `text` takes at its peak, without parsing it.
+std::size_t parsing_cost(std::string_view text);
+
 /// Replaces comments, and commas after a last item, by spaces. Every line keeps its number.
 std::string plain_json(std::string_view text);
 

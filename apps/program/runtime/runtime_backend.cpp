@@ -144,6 +144,7 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
     node_->services().log(log_level::warning, "setting_outdated", {{"reason", note}});
   HANSE_TRY(parts_, node_->parts());
   if (agent_) HANSE_CHECK(agent_->start(*node_));
+  memory_bytes = config_.limits.memory_bytes;
   if (!simulate) HANSE_CHECK(open_sockets());
   if (const auto bound = config_.limits.memory_bytes; !simulate && bound != 0) {
     node_->services().log(log_level::info, "memory_bound", {{"bytes", std::to_string(bound)}});
