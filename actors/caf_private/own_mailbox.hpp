@@ -32,8 +32,20 @@ public:
     return true;
   }
 
+  /// Whether the handler of a message has put it into a `caf::mail_cache`. That marks the message as answered, and
+  /// copies its sender. An answer, a promise and a delegation take the sender away.
+  static bool was_stashed([[maybe_unused]] const caf::mailbox_element& element) {
+#ifdef HANSE_HAS_ANON_MAIL
+    return element.mid.is_answered() && element.sender != nullptr;
+#else
+    return false;
+#endif
+  }
+
   /// Runs what CAF 1.x has planned for the end of a handler: the steps of its flows.
-  void run_planned_actions() { run_actions_of(actor_); }
+  void run_planned_actions() {
+    run_actions_of(actor_);
+  }
 
   /// Ends the actor. A `reason` replaces the one with which it may have quit already.
   void finalize(const caf::error& reason) {

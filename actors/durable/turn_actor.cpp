@@ -40,12 +40,9 @@ public:
     return true;
   }
 
-  /// CAF tells an actor nothing when a handler stashes a message, so this is the first chance to warn.
+  /// If the message has a sender, the turn that stashed it has failed, so the message must not be handled after all.
   void push_front(caf::mailbox_element_ptr what) override {
-    if (!std::exchange(has_unstashed_, true))
-      engine_->warn("stash_not_durable", "a stashed message counts as handled, so a crash loses it; "
-                                         "use caf::skip, or let an object postpone the message");
-    put_first(std::move(what));
+    if (!what->sender) put_first(std::move(what));
   }
 
   caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) override {
@@ -225,7 +222,10 @@ private:
   void consume(caf::mailbox_element_ptr element) {
     current_ = std::move(element);
     if (engine_watcher::current) engine_watcher::current->handles(actor_, *current_);
-    if (!driver_.consume(*current_)) skip();
+    if (!driver_.consume(*current_)) return skip();
+    if (actor_driver::was_stashed(*current_))
+      throw store_error{{errc::constraint, "a durable engine cannot stash a message, because a crash would lose it; "
+                                           "let an object postpone the message, or return caf::skip"}};
   }
 
   /// The engine stores a message that must not get lost, and the actor keeps any other in memory.
@@ -277,7 +277,6 @@ private:
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
-  bool has_unstashed_ = false;
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 
   std::mutex mutex_; ///< guards the members below

@@ -187,18 +187,17 @@ TEST_CASE("skip, become, delegate, promises, children, quit and monitors work as
 }
 
 #ifdef HANSE_HAS_ANON_MAIL
-TEST_CASE("the node warns that a stash is not durable") {
+TEST_CASE("a turn that stashes its message fails, and names postpone") {
   world w{test::seed()};
   w.start("client");
   host_script(w, "a", [](scripted& e, const std::string& word) -> caf::result<std::string> {
     if (word != "stash") return word;
     caf::mail_cache cache{e.self, 1};
     cache.stash(caf::make_message(run_atom_v, std::string{"unstashed"}));
-    cache.unstash();
     return caf::delegated<std::string>{};
   });
-  CHECK(run(w, "a", "stash") == "unstashed");
-  CHECK(std::ranges::any_of(w.trace(), [](const auto& line) { return mentions(line, "stash_not_durable"); }));
+  CHECK(mentions(run(w, "a", "stash"), "postpone"));
+  CHECK(run(w, "a", "next") == "next");
 }
 #endif
 
