@@ -4,6 +4,8 @@
 #include "hanse/protocols/turn/turn_ready.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+#include <utility>
+
 namespace hanse::internal {
 namespace {
 
@@ -59,7 +61,7 @@ expected<engine_state::timer> engine_state::read_timer(std::string_view name) co
   return decode_timer(row);
 }
 
-expected<unit> engine_state::check_quota_for_timer(std::string_view name, std::size_t size) const {
+expected<unit> engine_state::check_quota_for_timer(std::string_view name, std::size_t size) {
   const auto row = row_key(row_kind::timer, name);
   HANSE_TRY(const auto old_size, rows_.size_of(row));
   return check_growth(name, row_growth(row, old_size, size + timer_row_overhead_bytes));
@@ -88,6 +90,7 @@ std::string engine_state::timer_name(const std::string& row) {
 void engine_state::end_turn(bool is_kept) {
   if (is_kept) header_.used_bytes += static_cast<std::uint64_t>(added_bytes_);
   added_bytes_ = 0;
+  has_refused_for_good_ = false;
   last_read_ = {};
 }
 
@@ -124,9 +127,10 @@ void engine_state::replace(std::string row, std::size_t old_size, bytes value) {
   rows_.turn.insert_or_assign(std::move(row), std::move(value));
 }
 
-expected<unit> engine_state::check_growth(std::string_view what, std::int64_t growth) const {
+expected<unit> engine_state::check_growth(std::string_view what, std::int64_t growth) {
   if (growth <= 0 || header_.used_bytes + static_cast<std::uint64_t>(added_bytes_ + growth) <= quota_bytes_)
     return ok();
+  has_refused_for_good_ |= std::cmp_greater(added_bytes_ + growth, quota_bytes_);
   return beyond_quota('"' + std::string{what} + '"');
 }
 

@@ -287,6 +287,7 @@ bool turn_machine::begin() {
   if (turn_ || phase_ != run_phase::open) return false;
   turn_ = open_turn{};
   turn_->is_start = !is_actor_ || !is_started_;
+  turn_->is_for_host = true;
   return true;
 }
 
@@ -531,6 +532,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
     abort(in.error(), false);
   }
   if (!in || !is_first_with_its_key()) return std::nullopt;
+  turn_->is_for_host = true;
   return *std::move(in);
 }
 
@@ -655,6 +657,18 @@ expected<unit> turn_machine::check_turn() const {
   return ok();
 }
 
+/// Fails once the open turn can never commit. The turn must then take no more memory.
+expected<unit> turn_machine::check_turn_size(std::size_t more_bytes) {
+  if (!turn_->is_for_host) return ok();
+  if (const auto most = turn_bytes_max(config_.limits);
+      turn_->excess.code == errc::none && turn_->sent_bytes + state_.added_bytes() + more_bytes > most)
+    turn_->excess = {errc::too_long, "the turn stores and sends more than the " + std::to_string(most) +
+                                         " bytes that the node's memory allows; do a part and set a timer for the "
+                                         "rest, or raise limits.memory_bytes"};
+  if (turn_->excess.code != errc::none) return turn_->excess;
+  return ok();
+}
+
 expected<const turn_rows*> turn_machine::rows() const {
   HANSE_CHECK(check_turn());
   return &rows_;
@@ -667,6 +681,7 @@ expected<bytes> turn_machine::get(std::string_view key) {
 
 expected<unit> turn_machine::put(std::string_view key, bytes value) {
   HANSE_CHECK(check_turn());
+  HANSE_CHECK(check_turn_size(value.size()));
   return state_.put(key, std::move(value));
 }
 
@@ -674,6 +689,7 @@ expected<unit> turn_machine::set_timer(std::string_view name, time_ms delay_ms, 
   HANSE_CHECK(check_turn());
   HANSE_CHECK(engine_state::check_entry(name, body.size(), body_size_max));
   HANSE_CHECK(state_.check_quota_for_timer(name, body.size()));
+  HANSE_CHECK(check_turn_size(body.size()));
   return timers_.set(name, delay_ms, body);
 }
 
@@ -740,13 +756,16 @@ expected<bool> turn_machine::skip() {
 void turn_machine::send(post message) {
   if (!check_turn()) return sender_.discard({std::move(message)});
   if (const auto fine = sender_.prepare(message); !fine) turn_->spoiled = fine.error();
+  if (turn_->is_for_host && turn_->excess.code == errc::none)
+    if (const auto fits = sender_.count(*turn_, message); !fits) turn_->excess = fits.error();
+  if (!check_turn_size(0)) return sender_.discard({std::move(message)});
   traces_.add_to_trace(message, *turn_);
   turn_->outputs.emplace_back(std::move(message));
 }
 
 void turn_machine::send_first(post message, std::string_view key) {
   send(std::move(message));
-  if (!check_turn()) return;
+  if (!check_turn() || turn_->excess.code != errc::none) return;
   std::rotate(turn_->outputs.begin(), turn_->outputs.end() - 1, turn_->outputs.end());
   turn_->key = key;
 }
@@ -811,8 +830,9 @@ expected<unit> turn_machine::commit() {
   if (turn_->spoiled.code != errc::none) return turn_->spoiled;
   if (turn_->dead_letter_fault) HANSE_CHECK(check_quota_for_dead_letter());
   HANSE_CHECK(finish_handling());
+  if (turn_->excess.code != errc::none) return turn_->excess;
   const auto quota = sender_.check_quota(*turn_);
-  turn_->lacks_quota = !quota;
+  turn_->lacks_quota = quota.code() == errc::table_full;
   HANSE_CHECK(quota);
   turn_->is_handled = true;
   if (turn_->input) failures_ = 0;
@@ -914,7 +934,7 @@ turn_result turn_machine::result_of_turn(const error& why, bool may_retry) const
   const bool may_wait = kind == input_kind::event ? since_ms == 0 || now() < since_ms + outbox_patience_ms
                                                   : kind != input_kind::postponed_request || !turn_->is_asker_full;
   if (may_wait && (turn_->lacks_quota || moves_.is_too_early())) return turn_result::outbox_full;
-  if (may_wait && why.code == errc::table_full) return turn_result::quota_full;
+  if (may_wait && why.code == errc::table_full && !state_.exceeds_whole_quota()) return turn_result::quota_full;
   if (may_retry && inputs_.tries(input) + (input.is_counted ? 0 : 1) < turn_tries_max) return turn_result::threw;
   const auto result = !may_retry && turn_->is_declined_with(why) ? turn_result::declined : turn_result::failed;
   const bool needs_quota = may_wait && fate_of(kind, result) == fate::dead_letter;

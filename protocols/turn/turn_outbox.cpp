@@ -89,6 +89,12 @@ std::size_t unsent_size_max(const capacity& limits) {
                                         : std::max({quota / 8, body_size_max, limits.unsent_size_min});
 }
 
+/// Until its commit is durable, the data of a turn is in memory several times.
+std::size_t turn_bytes_max(const capacity& limits) {
+  const auto quota = limits.piece_bytes.size();
+  return quota >= kept_pieces_bytes_max ? SIZE_MAX : std::max(quota, 2 * unsent_size_max(limits));
+}
+
 expected<unit> turn_outbox::load() {
   for (std::string from;;) {
     HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent), from, rows_loaded_at_once));
@@ -190,6 +196,15 @@ expected<unit> turn_outbox::check_quota(const std::vector<const post*>& messages
   return error{errc::table_full, "too many reliable messages wait for " +
                                      to_short_string(holder ? holder : refused->destination) +
                                      "; try again when it is back, or see `hanse node holders`"};
+}
+
+bool turn_outbox::charge_on_trial(const post& message, const turn_cause& cause) {
+  const bool is_call = !is_any_answer(message.message);
+  const bool may_use_reserve = cause.payer || (!is_call && outbox_shares_.used() != 0);
+  const auto holder = holder_of(message.message.destination, is_call);
+  const auto cost = find_quota(message, holder, is_call, cause, may_use_reserve);
+  take(cost);
+  return cost.to != nullptr;
 }
 
 void turn_outbox::insert(post&& message, const turn_cause& cause) {

@@ -21,6 +21,18 @@ bool is_promised_answer(const post& p, const open_turn& turn) {
   return is_any_answer(p.message) && !turn.is_answered_by(p);
 }
 
+/// Whether the turn fails if the outbox has no quota for this message.
+bool needs_outbox_quota(const post& p, const open_turn& turn) {
+  return p.reliable && !is_promised_answer(p, turn) && !is_notice(p.message);
+}
+
+error beyond_empty_outbox(const capacity& limits) {
+  return {errc::too_long, "the turn sends more than even an empty outbox takes, which is about " +
+                              std::to_string(limits.unsent_bytes.size() / 2) +
+                              " bytes for one receiver, with 1 KiB extra for each message; send a part, and set a "
+                              "timer for the rest"};
+}
+
 } // namespace
 
 expected<unit> turn_sender::load() {
@@ -72,12 +84,29 @@ expected<unit> turn_sender::prepare(post& p) const {
   return check(head_of(e));
 }
 
+expected<unit> turn_sender::count(open_turn& turn, const post& p) {
+  if (!needs_outbox_quota(p, turn)) return ok();
+  const auto& limits = m_.config.limits;
+  turn.sent_bytes += unsent_overhead_bytes + p.message.body.size();
+  if (turn.sent_bytes <= limits.unsent_bytes.size() / 8) return ok(); // each share of an empty outbox is larger
+  const auto caused_by = cause_of(turn);
+  if (!turn.trial) {
+    trial_limits_ = capacity{.unsent_bytes = limits.unsent_bytes.size(),
+                             .unsent_reserve_bytes = limits.unsent_reserve_bytes.size()};
+    turn.trial = std::make_unique<turn_outbox>(m_.rows, m_.header, now(), *trial_limits_,
+                                               [this](const identity& asker) { return account_of_asker(asker); });
+    for (const auto& output : turn.outputs)
+      if (const auto* earlier = std::get_if<post>(&output); earlier && needs_outbox_quota(*earlier, turn))
+        turn.trial->charge_on_trial(*earlier, caused_by);
+  }
+  if (!turn.trial->charge_on_trial(p, caused_by)) return beyond_empty_outbox(limits);
+  return ok();
+}
+
 expected<unit> turn_sender::check_quota(open_turn& turn) {
   std::vector<const post*> stored;
   for (const auto& output : turn.outputs)
-    if (const auto* p = std::get_if<post>(&output);
-        p && p->reliable && !is_promised_answer(*p, turn) && !is_notice(p->message))
-      stored.push_back(p);
+    if (const auto* p = std::get_if<post>(&output); p && needs_outbox_quota(*p, turn)) stored.push_back(p);
   const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
   const auto caused_by = cause_of(turn);
   if (std::ranges::any_of(stored, is_call)) HANSE_CHECK(dead_.check_quota_for_calls(caused_by.node));
@@ -96,6 +125,9 @@ expected<unit> turn_sender::check_quota(open_turn& turn) {
     else
       turn.is_asker_full = !outbox_->check_quota(stored, caused_by);
   }
+  // A trial does not see the limit on the number of messages, which all outboxes of the node share.
+  if (!quota && outbox_->is_empty() && m_.config.limits.unsent_messages.used() == 0)
+    return beyond_empty_outbox(m_.config.limits);
   if (quota) fit_promised_answers(turn, std::move(stored));
   return quota;
 }
@@ -189,7 +221,7 @@ bool turn_sender::is_relayed(const envelope& e) const {
 void turn_sender::answer_repetitions(const post& answer, const turn_cause& caused_by) {
   const auto repetitions = m_.keys.answered(answer.message); // if the disk cannot be read, the machine halts
   if (!repetitions || !*repetitions) return;
-  m_.commits.require(m_.now_us, std::min(answer.message.body.size(), idempotent_answer_max));
+  m_.commits.require(m_.now_us, answer.message.body.size());
   for (const auto request : **repetitions) {
     auto again = answer;
     again.message.source = m_.config.engine;

@@ -36,7 +36,7 @@ public:
   static expected<unit> check_entry(std::string_view key, std::size_t size, std::size_t size_max);
 
   /// Checks that a timer of the engine fits into the quota. Errors: `table_full`, those of the disk.
-  expected<unit> check_quota_for_timer(std::string_view name, std::size_t size) const;
+  expected<unit> check_quota_for_timer(std::string_view name, std::size_t size);
 
   /// Convert between the name of a timer and its row of the kind `due`.
   static std::string due_row(time_ms due_ms, std::string_view name);
@@ -53,6 +53,9 @@ public:
 
   /// Whether the open turn has taken the engine beyond its quota, or further beyond it.
   bool has_outgrown_quota() const { return added_bytes_ > 0 && exceeds_quota(); }
+  /// Whether the open turn has added, or tried to add, more than even an empty store would take.
+  bool exceeds_whole_quota() const { return has_refused_for_good_ || added_bytes() > quota_bytes_; }
+  std::uint64_t added_bytes() const { return added_bytes_ > 0 ? static_cast<std::uint64_t>(added_bytes_) : 0; }
   error beyond_quota(const std::string& what) const; ///< `table_full`
   std::uint64_t quota_bytes() const noexcept { return quota_bytes_; }
   void set_quota(std::uint64_t bytes) noexcept { quota_bytes_ = bytes; }
@@ -84,13 +87,14 @@ public:
 
 private:
   expected<unit> replace_timer(std::string_view name, bytes value);
-  expected<unit> check_growth(std::string_view what, std::int64_t growth) const;
+  expected<unit> check_growth(std::string_view what, std::int64_t growth);
 
   turn_rows& rows_;
   engine_header& header_;
   std::uint64_t quota_bytes_;
   const identity host_;
   std::int64_t added_bytes_ = 0;                  ///< by the open turn
+  bool has_refused_for_good_ = false;             ///< a write of the open turn
   std::pair<std::string, std::size_t> last_read_; ///< saves `put` a second read of the size that it replaces
 };
 

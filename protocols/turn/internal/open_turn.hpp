@@ -37,8 +37,12 @@ struct open_turn {
   bool lacks_quota = false;                    ///< in the outbox
   bool is_asker_full = false;                  ///< the answer to its stored request alone exceeds the quota
   bool is_skipped = false;
-  bool is_handled = false;     ///< the host has committed it
-  bool is_maintenance = false; ///< it has no input, and runs a task of an operator or of the machine
+  bool is_handled = false;                 ///< the host has committed it
+  bool is_maintenance = false;             ///< it has no input, and runs a task of an operator or of the machine
+  bool is_for_host = false;                ///< the host runs it, and ends it with `commit` or `abort`
+  std::size_t sent_bytes = 0;              ///< what its reliable messages count as in the outbox
+  std::unique_ptr<turn_outbox> trial = {}; ///< an empty outbox that is charged for them, if they are many
+  error excess = {};                       ///< why it can never commit, however long its input waits
 
   /// Whether the host has undone the turn on purpose: a handler has raised this error, or none fits the message. A lack
   /// of quota is no such error, and neither is a stored state that does not fit its type.

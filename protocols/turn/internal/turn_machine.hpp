@@ -191,6 +191,7 @@ private:
   void answer_turn(post p);
 
   void send_first(post message, std::string_view key);
+  expected<unit> check_turn_size(std::size_t more_bytes);
   expected<dead_letter> read_dead_letter(std::uint64_t number, bool sends_again);
   void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
   void submit();

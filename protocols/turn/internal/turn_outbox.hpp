@@ -41,6 +41,9 @@ bool is_any_answer(const envelope& e);
 /// The largest body of a reliable message, which is smaller under a small bound on memory.
 std::size_t unsent_size_max(const capacity& limits);
 
+/// What one turn may add to the store and send, in bytes. Only a bound on memory limits that.
+std::size_t turn_bytes_max(const capacity& limits);
+
 /// Who has caused the messages of a turn.
 struct turn_cause {
   identity payer = {};                 ///< the sender whose share of the reserve they may use, if any
@@ -86,6 +89,10 @@ public:
 
   /// Error: `table_full`.
   expected<unit> check_quota(const std::vector<const post*>& messages, const turn_cause& cause);
+
+  /// Charges the next message of a turn as `check_quota` would, but never gives the charge back. Returns false if the
+  /// message does not fit. Precondition: this outbox is only a trial, and stores no message.
+  bool charge_on_trial(const post& message, const turn_cause& cause);
 
   /// Stores a message, and returns its number for `release`.
   std::uint64_t add(post&& message, const turn_cause& cause, time_us now);

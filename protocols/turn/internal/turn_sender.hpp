@@ -55,7 +55,11 @@ public:
   turn_cause cause_of(const open_turn& turn) const;
   expected<unit> prepare(post& p) const; ///< checks that a reliable message can be stored
 
-  /// Error: `table_full` if the outbox has no quota for the turn's messages.
+  /// Counts a message before it joins the outputs of a turn. Error: `too_long` if even an empty outbox would not take
+  /// the turn's messages.
+  expected<unit> count(open_turn& turn, const post& p);
+
+  /// Errors: `table_full` if the outbox has no quota for the turn's messages now, `too_long` if it never will have.
   expected<unit> check_quota(open_turn& turn);
 
   /// The turn of one caller must not fail because another one takes no answers. The asker had quota when it got its
@@ -102,6 +106,7 @@ private:
   parts m_;
   audited_outbox outbox_{m_.rows, m_.header, now(), m_.config.limits,
                          [this](const identity& asker) { return account_of_asker(asker); }};
+  std::optional<capacity> trial_limits_; ///< without the node's books, so that a trial leaves no trace in them
   turn_causes causes_{m_.config.engine, m_.rows, m_.header, m_.watermarks, *outbox_};
   waiting_callers callers_{m_.rows, m_.config.limits.waiting_callers};
   delivered_answers given_{m_.rows, m_.config.quota_bytes};

@@ -370,8 +370,11 @@ TEST_CASE("a turn is undone if too much waits for its receiver") {
     for (std::size_t i = 0; i < word.size(); ++i) compat::send(e.self, away, std::string(900'000, 'x'));
     return e.note(word);
   });
-  CHECK(mentions(run(w, "a", std::string(80, 'x')), "too many reliable messages wait"));
-  CHECK(run(w, "a", "x") == "x");
+  CHECK(mentions(run(w, "a", std::string(80, 'x')), "more than even an empty outbox takes"));
+  const std::string half(40, 'x');
+  CHECK(run(w, "a", half) == half);
+  CHECK(mentions(run(w, "a", half), "too many reliable messages wait"));
+  CHECK(mentions(run(w, "a", "x"), half));
 }
 
 TEST_CASE("a timer fires once, also if it came due while its node was down") {

@@ -29,6 +29,21 @@ class Camera:
         self.context.send(self.context.peers["door"], "door/1.0", "kick", "front")
 
 
+class Billing:
+    def __init__(self, context):
+        self.context = context
+
+    def plan(self, caller, count):
+        self.context.set_timer("month", 0, "bill", count)
+
+    def bill(self, caller, count):
+        for _ in range(count):
+            self.context.send(self.context.identity, "billing/1.0", "mail", bytes(900_000))
+
+    def mail(self, caller, letter):
+        pass
+
+
 class Door:
     def __init__(self, context):
         pass
@@ -100,6 +115,24 @@ class RoomTest(NodeTest):
         await wait_for(lambda: len(pictures) == 1 + 4 * 16)
         self.assertEqual(sorted(pictures), list(range(1 + 4 * 16)))
         self.assertFalse(has_ended((await a.status())["pid"]))
+
+    async def test_a_turn_that_can_never_fit_fails_before_it_has_used_the_memory(self):
+        a = await self.start(limits={"memory_bytes": 64 * MIB})
+        billing = a.remote(await a.durable_engine("billing/1.0", name="billing")(Billing), timeout=120)
+        await billing.plan(80)
+        self.assertEqual((await self.error_of(billing.bill(80))).code, "too_long")  # its turn follows that of the timer
+        self.assertRegex(await self.shell("engine", "failed", "billing"), "too_long")
+        self.assertLess(memory_of((await a.status())["pid"], "RssAnon"), 64 * MIB)
+
+    async def test_no_line_at_a_socket_exceeds_the_bound(self):
+        a = await self.start(limits={"memory_bytes": 256 * MIB})
+        pid, start = (await a.status())["pid"], b'{"command": "send", "destination": "a", "protocol": "p/1.0", "body": ['
+        for item in b"0,", b"{},", b'"\\udc80",', b'"' + b"x" * (15 * MIB - 9) + b'",':
+            reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/control.sock")
+            writer.write(start + item * (15 * MIB // len(item)) + b"0]}\n")
+            self.assertEqual(json.loads(await reader.readline())["error"]["code"], "too_long")
+            writer.close()
+        self.assertLess(memory_of(pid, "VmHWM") - memory_of(pid, "RssFile"), 128 * MIB)
 
     async def test_messages_for_a_dropped_receiver_are_given_up(self):
         _, cameras, _ = await self.cameras_without_album()

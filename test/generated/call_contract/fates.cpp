@@ -42,6 +42,7 @@ struct planned {
   planned(planned_actor::pointer self, hanse::durable_context context) : self(self), context(std::move(context)) {}
 
   planned_actor::behavior_type make_behavior() {
+    context.store().put("ballast", std::string(large_size, ' '));
     return hanse::object_behavior<planned_actor>(
         [this](job& o, work_atom, const std::string& plan) { return work(o, plan); },
         [this](later_atom, const std::string& key, const std::string& plan) {

@@ -24,7 +24,7 @@ from kit import NodeTest
 PLUGIN = os.path.abspath(sys.argv.pop(1))
 PROTOCOL = "fates/1.0"
 LARGE = " " * 900_000
-QUOTA_BYTES = 400_000
+QUOTA_BYTES = 1_300_000  # an empty store takes LARGE, but none that has its ballast
 STEPS = {"declined": "d", "an exception": "x", "failed": "xxxxx", "a full outbox": "o", "a full quota": "q"}
 KINDS = {"an unreliable message": "unreliable", "a reliable message from a caller that is not durable": "reliable",
          "a one-way message from a durable engine": "numbered", "a durable call": "question", "a reliable event": "event",
@@ -49,6 +49,7 @@ class Planned:
 
     def __init__(self, context):
         self._context, self._tries = context, collections.Counter()
+        context.store["ballast"] = LARGE
 
     def work(self, caller, job: hanse.Object[str], plan: str) -> None:
         step = plan[self._tries[job.key]:][:1]
