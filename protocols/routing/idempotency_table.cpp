@@ -2,6 +2,7 @@
 // until there is an answer.
 #include "hanse/protocols/routing/idempotency_table.hpp"
 
+#include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {
@@ -9,6 +10,11 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t idempotency_version = 1;
+constexpr time_ms make_room_pause_ms = 1000; ///< between two searches of the whole table
+
+std::size_t size_if_large(const idempotency_table::outcome& end) {
+  return end.body.size() > idempotent_answer_max ? end.body.size() : 0;
+}
 
 shared_bytes doubt(std::string detail) {
   return shared_bytes{encode(fault_body{errc::in_doubt, std::move(detail), 0, {}})};
@@ -32,8 +38,7 @@ expected<internal::idempotency_record> internal::decode_idempotency_record(byte_
   idempotency_record r;
   msgpack_reader in{value};
   read_head(in, 5, idempotency_version);
-  read_values(in, r.request, r.forget_ms, field(r.end.kind, message_kind::fault),
-              field(r.end.body, idempotent_answer_max));
+  read_values(in, r.request, r.forget_ms, field(r.end.kind, message_kind::fault), field(r.end.body, body_size_max));
   HANSE_CHECK(in.finish());
   return r;
 }
@@ -50,8 +55,17 @@ expected<unit> internal::check_same_request(const digest& first, const envelope&
 std::optional<idempotency_table::outcome> internal::outcome_to_remember(const envelope& answer) {
   using outcome = idempotency_table::outcome;
   if (!was_handled(answer)) return std::nullopt;
-  if (answer.body.size() <= idempotent_answer_max) return outcome{answer.kind, answer.body};
-  return outcome{message_kind::fault, doubt("it was handled; the answer was too large to be remembered")};
+  const auto call = read_call(answer.body.view());
+  const bool came_in_pieces = call && call->header.transfer; // these are gone when the request is repeated
+  if (came_in_pieces || answer.body.size() > body_size_max) return answer_too_large();
+  return outcome{answer.kind, answer.body};
+}
+
+/// Stored records are compared with this body, so its text must not change.
+const idempotency_table::outcome& internal::answer_too_large() {
+  static const idempotency_table::outcome lost{message_kind::fault,
+                                               doubt("it was handled; the answer was too large to be remembered")};
+  return lost;
 }
 
 record idempotency_table::record_of(const key& k, const entry* e) {
@@ -83,7 +97,9 @@ expected<unit> idempotency_table::restore(const record& r) {
   entry e{stored.request, stored.forget_ms, {}, stored.end};
   if (e.end.kind == message_kind::ask)
     e.end = {message_kind::fault, doubt("its node stopped while the engine handled it")};
-  if (!entries_.insert_or_assign(k, std::move(e)).second) return ok();
+  const auto large_size = size_if_large(e.end);
+  if (!entries_.try_emplace(k, std::move(e)).second) return ok();
+  if (large_size != 0) large_answers_.restore({}, large_size);
   ++per_caller_[std::get<0>(k)];
   key_shares_.restore({});
   return ok();
@@ -91,8 +107,12 @@ expected<unit> idempotency_table::restore(const record& r) {
 
 std::vector<record> idempotency_table::records_of(const identity& engine) const {
   std::vector<record> all;
-  for (const auto& [k, e] : entries_)
-    if (std::get<1>(k) == engine) all.push_back(record_of(k, &e));
+  for (const auto& [k, e] : entries_) {
+    if (std::get<1>(k) != engine) continue;
+    auto moving = e;
+    if (size_if_large(e.end) != 0) moving.end = internal::answer_too_large(); // a node of 0.9 would refuse the record
+    all.push_back(record_of(k, &moving));
+  }
   return all;
 }
 
@@ -145,8 +165,16 @@ std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::ans
     erase(i);
     return {std::move(others), std::move(gone)};
   }
-  e.end = *end;
+  keep_answer(e, *end);
   return {std::move(others), record_of(i->first, &e)};
+}
+
+void idempotency_table::keep_answer(entry& e, outcome end) {
+  if (const auto size = size_if_large(e.end); size != 0) large_answers_.give_back(e.node, size);
+  const auto size = size_if_large(end);
+  const bool fits = size == 0 || large_answers_.take(e.node, size);
+  lacks_answer_space_ |= !fits;
+  e.end = fits ? std::move(end) : internal::answer_too_large();
 }
 
 void idempotency_table::undo(const envelope& request) {
@@ -166,6 +194,7 @@ idempotency_table::table::iterator idempotency_table::erase(table::iterator gone
   const auto count = per_caller_.find(std::get<0>(gone->first));
   if (--count->second == 0) per_caller_.erase(count);
   key_shares_.give_back(gone->second.node);
+  keep_answer(gone->second, {});
   return entries_.erase(gone);
 }
 
@@ -173,25 +202,37 @@ void idempotency_table::engine_removed(const identity& engine) {
   for (auto& [k, e] : entries_) {
     if (std::get<1>(k) != engine || e.waiting.empty()) continue;
     for (const auto id : std::exchange(e.waiting, {})) open_.erase(std::pair{std::get<0>(k), id});
-    e.end = {message_kind::fault, doubt("the engine ended while it handled it")};
+    keep_answer(e, {message_kind::fault, doubt("the engine ended while it handled it")});
   }
 }
 
 std::vector<record> idempotency_table::drop(const identity& node) {
   for (auto& [k, e] : entries_)
     if (e.node == node && e.waiting.empty()) e.forget_ms = 0;
-  return sweep(0);
+  return forget_due(0);
 }
 
 std::vector<record> idempotency_table::sweep(time_ms now) {
+  return forget_due(std::exchange(lacks_answer_space_, false) ? now : now - std::min(now, idempotency_grace_ms));
+}
+
+std::vector<record> idempotency_table::make_room(const identity& caller, time_ms now) {
+  const auto count = per_caller_.find(caller);
+  if (count != per_caller_.end() && count->second >= per_caller_max_.size()) return forget_due(now, caller);
+  if (now < made_room_ms_ + make_room_pause_ms) return {};
+  made_room_ms_ = now;
+  return forget_due(now);
+}
+
+std::vector<record> idempotency_table::forget_due(time_ms until, const identity& caller) {
   std::vector<record> gone;
-  for (auto i = entries_.begin(); i != entries_.end();) {
-    if (i->second.forget_ms > now) {
+  auto i = caller ? entries_.lower_bound({caller, identity{}, 0}) : entries_.begin();
+  while (i != entries_.end() && (!caller || std::get<0>(i->first) == caller)) {
+    if (i->second.forget_ms > until) {
       ++i;
       continue;
     }
-    const auto& caller = std::get<0>(i->first);
-    for (const auto id : i->second.waiting) open_.erase(std::pair{caller, id});
+    for (const auto id : i->second.waiting) open_.erase(std::pair{std::get<0>(i->first), id});
     gone.push_back(record_of(i->first, nullptr));
     i = erase(i);
   }

@@ -15,8 +15,14 @@
 namespace hanse {
 
 inline constexpr std::string_view idempotency_records = "idempotency"; ///< the table where they are stored
-inline constexpr std::uint32_t idempotency_ms = ttl_max_ms;            ///< how long an answer is remembered
-inline constexpr std::size_t idempotent_answer_max = 4096; ///< bytes; larger answers are repeated as `in_doubt`
+inline constexpr std::uint32_t idempotency_ms = ttl_max_ms;            ///< a key is remembered for at least so long
+
+/// After `idempotency_ms`, a key stays for so much longer, unless new keys need its place. Both add up to seven days.
+inline constexpr time_ms idempotency_grace_ms = 7 * 24 * 3'600'000ULL - idempotency_ms;
+
+/// The largest answer that every key has a place for, and that travels with its key to other nodes. Larger answers
+/// share a quota of their own, so that they never keep a new key out.
+inline constexpr std::size_t idempotent_answer_max = 4096;
 
 class idempotency_table {
 public:
@@ -33,7 +39,8 @@ public:
 
   idempotency_table() : idempotency_table(internal::capacity{}) {}
   explicit idempotency_table(const internal::capacity& limits)
-      : per_caller_max_(limits.idempotency_keys_per_caller), key_shares_(limits.idempotency_keys) {}
+      : per_caller_max_(limits.idempotency_keys_per_caller), key_shares_(limits.idempotency_keys),
+        large_answers_(limits.idempotency_keys.size() * large_answer_bytes_per_key) {}
 
   /// Restores a record, which takes room but no node's share. Unanswered requests are in doubt. Errors: those of
   /// msgpack_reader, `bad_version`.
@@ -70,12 +77,18 @@ public:
   /// Forgets old entries, and returns the records to erase.
   std::vector<record> sweep(time_ms now);
 
+  /// Forgets entries that are older than `idempotency_ms`, after `take` has found no place for a key of this caller.
+  /// Returns the records to erase.
+  std::vector<record> make_room(const identity& caller, time_ms now);
+
   /// Forgets the answered requests of a node, and returns the records to erase.
   std::vector<record> drop(const identity& node);
 
   bool empty() const noexcept { return entries_.empty(); }
 
 private:
+  static constexpr std::size_t large_answer_bytes_per_key = 1024;
+
   using key = std::tuple<identity, identity, std::uint64_t>; ///< caller, engine, idempotency key
   struct entry {
     digest request; ///< of its protocol and body
@@ -89,9 +102,13 @@ private:
   static record record_of(const key& k, const entry* e); ///< null: erases it
   static expected<key> key_in(const record& r);
   table::iterator erase(table::iterator gone);
+  std::vector<record> forget_due(time_ms until, const identity& caller = {}); ///< none: of all callers
+  void keep_answer(entry& e, outcome end);
 
   internal::limit per_caller_max_;
-  quota<> key_shares_;
+  quota<> key_shares_, large_answers_;
+  time_ms made_room_ms_ = 0;
+  bool lacks_answer_space_ = false; ///< since the last sweep
   table entries_;
   std::map<identity, std::size_t> per_caller_;
   std::map<std::pair<identity, message_id>, key> open_; ///< by caller and request
@@ -113,6 +130,9 @@ expected<unit> check_same_request(const digest& first, const envelope& repetitio
 
 /// Returns none if the engine has not handled the request, so that it may get a repetition.
 std::optional<idempotency_table::outcome> outcome_to_remember(const envelope& answer);
+
+/// Stands for an answer that is larger than `idempotent_answer_max`, where that answer has no place.
+const idempotency_table::outcome& answer_too_large();
 
 } // namespace internal
 } // namespace hanse

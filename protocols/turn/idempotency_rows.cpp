@@ -11,12 +11,15 @@ namespace {
 
 constexpr std::uint64_t idempotency_bytes_min = 64 << 20; ///< under a small quota
 constexpr std::size_t idempotency_overhead_bytes = 384;   ///< about what the rows of a key take beside its answer
+/// Keys get their grace period only while all of them take less than this. More: an engine takes longer to start. It
+/// is below the least share of a node, so old keys never keep a new one out.
+constexpr std::uint64_t idempotency_grace_bytes = 16 << 20;
 constexpr std::size_t idempotency_page_size = 256;
 constexpr std::size_t old_page_bytes = 256 * 1024;
 constexpr std::size_t idempotency_name_size = identity::size_bytes + 8;
 constexpr std::size_t waiting_repetitions_max = 1024; ///< later ones are in doubt
 constexpr time_ms idempotency_sweep_ms = 60'000;
-constexpr std::string_view by_expiry = "\xfe", by_object = "\xfd";
+constexpr std::string_view by_expiry = "\xfe", by_object = "\xfd", large_answers = "\xfb";
 
 struct moving_record {
   byte_view name, value;
@@ -39,6 +42,14 @@ std::string expiry_row(time_ms forget_ms, std::string_view name) {
   return row_key(row_kind::index, by_expiry, sortable(forget_ms), name);
 }
 
+std::string large_answer_row(std::string_view name) {
+  return row_key(row_kind::index, large_answers, name);
+}
+
+bool stands_for_large_answer(const idempotency_record& r) {
+  return r.end.body == answer_too_large().body;
+}
+
 std::string keys_of_object(std::string_view object) {
   return row_key(row_kind::index, by_object, object) + '\0';
 }
@@ -55,9 +66,10 @@ bool lacks_answer(const idempotency_record& r) {
 }
 
 expected<unit> for_each_key_row(const turn_rows& rows, const std::string& prefix,
-                                const std::function<expected<unit>(const std::string&, bytes&)>& visit) {
+                                const std::function<expected<unit>(const std::string&, bytes&)>& visit,
+                                std::size_t page_size = idempotency_page_size) {
   for (std::string from;;) {
-    HANSE_TRY(auto page, rows.scan(prefix, from, idempotency_page_size));
+    HANSE_TRY(auto page, rows.scan(prefix, from, page_size));
     if (page.empty()) return ok();
     for (auto& [row, value] : page) HANSE_CHECK(visit(row, value));
     from = page.back().first + '\0';
@@ -67,7 +79,8 @@ expected<unit> for_each_key_row(const turn_rows& rows, const std::string& prefix
 } // namespace
 
 idempotency_rows::idempotency_rows(turn_rows& rows, const identity& engine, std::uint64_t quota_bytes)
-    : rows_(rows), engine_(engine), bytes_max_(std::max(quota_bytes / 4, idempotency_bytes_min)) {}
+    : rows_(rows), engine_(engine), bytes_max_(std::max(quota_bytes / 4, idempotency_bytes_min)),
+      large_answers_(static_cast<std::size_t>(bytes_max_)) {}
 
 // --- rows ---
 
@@ -96,9 +109,41 @@ void idempotency_rows::charge(const entry& e, std::int64_t sign) {
   if ((bytes_by_node_[node] += growth) == 0) bytes_by_node_.erase(node);
 }
 
+expected<std::size_t> idempotency_rows::large_answer_size(std::string_view name, const entry& e) const {
+  if (!stands_for_large_answer(e.record)) return std::size_t{0};
+  return rows_.size_of(large_answer_row(name));
+}
+
+expected<unit> idempotency_rows::write_answer(const std::string& name, entry e, const idempotency_table::outcome& end) {
+  const bool is_large = end.body.size() > idempotent_answer_max;
+  e.record.end = is_large ? answer_too_large() : end;
+  HANSE_CHECK(write(name, e));
+  if (!is_large) return ok();
+  auto whole = encode_idempotency_record({e.record.request, e.record.forget_ms, end});
+  if (large_answers_.take(e.node.value_or(identity{}), whole.size()))
+    rows_.next[large_answer_row(name)] = std::move(whole);
+  return ok();
+}
+
+expected<idempotency_table::outcome> idempotency_rows::read_answer(std::string_view name, const entry& e) const {
+  if (!stands_for_large_answer(e.record)) return e.record.end;
+  HANSE_TRY(const auto stored, rows_.get(large_answer_row(name)));
+  if (stored.empty()) return e.record.end;
+  HANSE_TRY(const auto whole, decode_idempotency_record(stored));
+  return whole.request == e.record.request ? whole.end : e.record.end;
+}
+
 expected<unit> idempotency_rows::write(const std::string& name, const std::optional<entry>& next) {
   HANSE_TRY(const auto earlier, read(name));
   if (earlier) {
+    HANSE_TRY(const auto large_size, large_answer_size(name, *earlier));
+    if (large_size != 0) {
+      large_answers_.give_back(earlier->node.value_or(identity{}), large_size);
+      if (next && stands_for_large_answer(next->record))
+        large_answers_.restore(next->node.value_or(identity{}), large_size);
+      else
+        rows_.next[large_answer_row(name)] = {};
+    }
     charge(*earlier, -1);
     rows_.next[expiry_row(earlier->record.forget_ms, name)] = {};
     if (earlier->object) rows_.next[keys_of_object(*earlier->object) + name] = {};
@@ -136,8 +181,18 @@ expected<unit> idempotency_rows::load() {
       rows_.next[row] = {};
     return ok();
   };
+  // A node of 0.9 erases a record without its large answer.
+  const auto count_answer = [this](const std::string& row, bytes& value) -> expected<unit> {
+    HANSE_TRY(const auto e, read(name_in_index(row)));
+    if (e && stands_for_large_answer(e->record))
+      large_answers_.restore(e->node.value_or(identity{}), value.size());
+    else
+      rows_.next[row] = {};
+    return ok();
+  };
   HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::idempotency), complete));
   HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::index, by_expiry), count));
+  HANSE_CHECK(for_each_key_row(rows_, row_key(row_kind::index, large_answers), count_answer, 8));
   return unanswered.empty() ? ok() : note_old_runs(std::move(unanswered));
 }
 
@@ -172,7 +227,7 @@ expected<idempotency_rows::verdict> idempotency_rows::check(const inbound& reque
   const auto name = name_of_key(request.message);
   HANSE_CHECK(sweep(now));
   HANSE_TRY(const auto known, read(name));
-  if (!known || known->record.forget_ms <= now) {
+  if (!known || known->record.forget_ms + idempotency_grace_ms <= now) {
     if (known) HANSE_CHECK(forget(name));
     const auto& from = request.sender_node; // none if the engine has stored the request
     const auto held = bytes_by_node_.find(request.peer);
@@ -180,11 +235,15 @@ expected<idempotency_rows::verdict> idempotency_rows::check(const inbound& reque
         fits_share(bytes_max_, bytes_, held == bytes_by_node_.end() ? 0 : held->second, idempotency_overhead_bytes,
                    !from.node || from.established))
       return verdict{true};
-    return error{errc::queue_full, "the idempotency keys of this node fill their share at the engine; each is for an "
-                                   "hour, so wait, or raise store_quota_bytes"};
+    return error{errc::queue_full,
+                 "the idempotency keys of this node fill their share at the engine; each stays for an "
+                 "hour, so wait, or raise store_quota_bytes"};
   }
   HANSE_CHECK(check_same_request(known->record.request, request.message));
-  if (!lacks_answer(known->record)) return verdict{false, known->record.end};
+  if (!lacks_answer(known->record)) {
+    HANSE_TRY(auto end, read_answer(name, *known));
+    return verdict{false, std::move(end)};
+  }
   if (request.was_kept && known->record.end.kind == message_kind::ask) return verdict{true};
   const auto open = request.was_kept ? open_.end() : open_.find(name);
   auto* repetitions = open == open_.end() ? nullptr : &open->second.begin()->second.repetitions;
@@ -238,8 +297,7 @@ expected<std::optional<std::vector<message_id>>> idempotency_rows::answered(cons
   if (all.empty()) open_.erase(name);
   HANSE_TRY(auto e, read(name));
   if (const auto end = outcome_to_remember(answer); e && end && lacks_answer(e->record)) {
-    e->record.end = *end;
-    HANSE_CHECK(write(name, e));
+    HANSE_CHECK(write_answer(name, *e, *end));
   } else if (e && !end && (request.has_run || e->record.end.kind == message_kind::ask)) {
     HANSE_CHECK(write(name, std::nullopt));
   }
@@ -256,12 +314,19 @@ expected<unit> idempotency_rows::forget(const std::string& name) {
   return write(name, std::nullopt);
 }
 
+bool idempotency_rows::has_space_for_grace() const {
+  return bytes_ + large_answers_.used() <= idempotency_grace_bytes;
+}
+
 /// One call erases a page, so that no turn waits for long.
 expected<unit> idempotency_rows::sweep(time_ms now) {
+  if (gave_grace_ && !has_space_for_grace()) sweep_ms_ = 0;
   if (bytes_ == 0 || now < sweep_ms_) return ok();
+  gave_grace_ = has_space_for_grace();
+  const auto until = gave_grace_ ? now - std::min(now, idempotency_grace_ms) : now;
   HANSE_TRY(const auto oldest, rows_.scan(row_key(row_kind::index, by_expiry), {}, 16 * idempotency_page_size));
   for (const auto& [row, value] : oldest) {
-    if (row >= expiry_row(now + 1, {})) {
+    if (row >= expiry_row(until + 1, {})) {
       sweep_ms_ = now + idempotency_sweep_ms;
       break;
     }

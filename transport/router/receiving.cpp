@@ -358,7 +358,12 @@ static verdict check_access(const router_parts& r, const engine_entry& engine, c
 /// Repetitions get the same answer.
 static void to_engine_once(router_parts& r, inbound in, const admission& pass) {
   const auto& m = in.message;
-  auto known = r.idempotent.take(m, r.now(), r.known.account_of(in.peer));
+  const auto take = [&] { return r.idempotent.take(m, r.now(), r.known.account_of(in.peer)); };
+  auto known = take();
+  if (known.code() == errc::queue_full) {
+    for (auto& old : r.idempotent.make_room(m.source, r.now())) r.scope.write(std::move(old));
+    known = take();
+  }
   if (known && known->is_first) {
     std::vector<record> change;
     change.push_back(std::move(*known->change));

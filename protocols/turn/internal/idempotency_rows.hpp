@@ -3,6 +3,8 @@
 //   row_kind::idempotency, caller, engine, number      an idempotency_record
 //   row_kind::index, 0xfe, forget_ms, caller, number   [node, object]: whose share it takes, in the order of expiry
 //   row_kind::index, 0xfd, object, 0, caller, number   [], if its request has run at that object
+//   row_kind::index, 0xfb, caller, number              an idempotency_record with the answer, if the first one has
+//                                                      `answer_too_large`; siblings of 0.9 would refuse a larger one
 //
 // Several requests with one key can wait at once, because siblings forward them. So each try of a request looks at the
 // record. Its kind is `ask` until one of them has run.
@@ -72,6 +74,10 @@ private:
   expected<unit> write(const std::string& name, const std::optional<entry>& next); ///< none erases it
   expected<unit> note_old_runs(std::set<std::string> names);
   void charge(const entry& e, std::int64_t sign);
+  expected<std::size_t> large_answer_size(std::string_view name, const entry& e) const; ///< 0: it has no such row
+  expected<unit> write_answer(const std::string& name, entry e, const idempotency_table::outcome& end);
+  expected<idempotency_table::outcome> read_answer(std::string_view name, const entry& e) const;
+  bool has_space_for_grace() const;
   expected<unit> forget(const std::string& name);
 
   turn_rows& rows_;
@@ -79,9 +85,11 @@ private:
   const std::uint64_t bytes_max_;
   std::uint64_t bytes_ = 0;
   std::map<identity, std::uint64_t> bytes_by_node_;
+  quota<> large_answers_;
   std::map<std::string, std::map<message_id, open_request>> open_; ///< by name
   std::map<std::pair<identity, message_id>, std::string> names_;   ///< of the open requests
   time_ms sweep_ms_ = 0;
+  bool gave_grace_ = false; ///< in the last sweep
 };
 
 } // namespace hanse::internal

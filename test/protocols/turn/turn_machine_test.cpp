@@ -549,7 +549,7 @@ TEST_CASE("turns: a request that repeats the key of an open one waits for the sa
   CHECK(a.sent[0].message.in_reply_to + a.sent[1].message.in_reply_to == first.id + second.id);
 }
 
-TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and each is forgotten after an hour") {
+TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and each is forgotten after seven days") {
   rig a{1}, caller{2};
   message_id last = 0;
   const auto runs = [&](std::uint64_t key) {
@@ -564,8 +564,11 @@ TEST_CASE("turns: a caller has more idempotency keys than fit into memory, and e
   for (std::uint64_t key = 1; key <= idempotent_per_caller_max + 1; ++key) REQUIRE(runs(key));
   a.boot();
   CHECK_FALSE(runs(1));
-  a.pass(idempotency_ms);
+  a.pass(6 * day_ms);
+  CHECK_FALSE(runs(1));
+  a.pass(day_ms);
   CHECK(runs(1));
+  a.pass(idempotency_ms); // a sweep erases a page at a time
   CHECK(a.count(row_kind::idempotency) == 1);
   CHECK(a.count(row_kind::index) == 1);
 }
@@ -588,6 +591,31 @@ void boot_with_key_of_0_6(rig& a, const envelope& request, idempotency_table::ou
 }
 
 } // namespace
+
+TEST_CASE("turns: a large answer is repeated after a restart, and gives way to new keys after an hour") {
+  rig a{1}, caller{2};
+  message_id last = 0;
+  const auto ask_with = [&](std::uint64_t key) {
+    auto request = plain_message(caller, a, message_kind::ask);
+    request.id = ++last;
+    request.set_idempotency_key(key);
+    a.machine->push({inbound{request}});
+    const bool runs = a.machine->begin_next().has_value();
+    if (runs) a.machine->send(reply_to(a.id, request, shared_bytes{bytes(900'000)}));
+    if (runs) REQUIRE(a.end_turn());
+    a.perform();
+    CHECK(a.sent.back().message.body.size() == 900'000);
+    return runs;
+  };
+  CHECK(ask_with(1));
+  a.boot();
+  a.pass(2 * idempotency_ms);
+  CHECK_FALSE(ask_with(1));
+  for (std::uint64_t key = 2; key <= 21; ++key) CHECK(ask_with(key));
+  CHECK(a.count(row_kind::idempotency) == 20);
+  CHECK(a.count(row_kind::index) == 2 * 20); // the expiry and the answer of each
+  CHECK_FALSE(ask_with(2));
+}
 
 TEST_CASE("turns: an idempotency key of 0.6 reaches the next engine, where its unanswered request does not run again") {
   rig a{1}, b{2}, caller{3};
@@ -672,6 +700,11 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
       rig a{1}, from{2}, absent{4};
       a.limits.unsent_bytes = a.limits.unsent_reserve_bytes = 100'000;
       a.boot();
+      if (result == turn_result::outbox_full) {
+        REQUIRE(a.machine->begin());
+        a.send(absent.id, 45'000);
+        REQUIRE(a.end_turn());
+      }
       bring(a, from, static_cast<input_kind>(kind));
       if (result == turn_result::succeeded) {
         REQUIRE(a.end_turn());
@@ -680,7 +713,7 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
         continue;
       }
       if (result == turn_result::outbox_full) {
-        for (int i = 0; i < 3; ++i) a.send(absent.id, 60'000);
+        a.send(absent.id, 60'000);
         REQUIRE_FALSE(a.end_turn());
       }
       if (result == turn_result::declined) a.machine->set_outcome(request_outcome::failed);
@@ -688,6 +721,58 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
                        result == turn_result::threw);
       CHECK(seen_at(a) == fate_of(static_cast<input_kind>(kind), result));
     }
+}
+
+TEST_CASE("turns: an input whose turn can never fit fails at once, and does not wait") {
+  for (int number = 0; number <= static_cast<int>(input_kind::forwarded); ++number)
+    for (const bool is_sent : {true, false}) {
+      INFO("kind ", number, ", is sent ", is_sent);
+      const auto kind = static_cast<input_kind>(number);
+      rig a{1}, from{2}, absent{4}, other{5};
+      a.limits.unsent_bytes = a.limits.unsent_reserve_bytes = a.quota_bytes = 100'000;
+      a.boot();
+      REQUIRE(a.machine->begin());
+      a.send(other.id, 1); // so the outbox is never empty
+      REQUIRE(a.end_turn());
+      bring(a, from, kind);
+      for (int i = 0; i < 100 && is_sent; ++i) a.send(absent.id, 1000);
+      const auto why = is_sent ? a.machine->commit() : a.machine->put("all", bytes(100'000));
+      REQUIRE(why.code() == (is_sent ? errc::too_long : errc::table_full));
+      a.machine->abort(why.error(), false);
+      a.pass(outbox_retry_max_ms);
+      CHECK_FALSE(a.next());
+      CHECK(a.count(row_kind::set_aside) == (kind == input_kind::unreliable ? 0 : 1));
+      CHECK(a.count(row_kind::dead_letter) == (fates_of(kind).failed == fate::dead_letter ? 1 : 0));
+    }
+}
+
+TEST_CASE("turns: a turn keeps no message beyond the first one that an empty outbox would refuse") {
+  rig a{1}, b{2};
+  a.limits.unsent_bytes = 200 * unsent_overhead_bytes;
+  a.boot();
+  for (const std::size_t count : {1000, 100}) {
+    a.machine->push({inbound{plain_message(b, a)}});
+    REQUIRE(a.machine->begin_next());
+    for (std::size_t i = 0; i < count; ++i) a.send(b.id, 0);
+    CHECK(a.machine->take_ready().discarded.size() == count - 100);
+    CHECK(a.end_turn() == (count == 100));
+  }
+}
+
+TEST_CASE("turns: a turn stores and sends no more than the node's memory allows") {
+  rig a{1}, b{2};
+  a.limits.fit_into(64 << 20);
+  a.boot();
+  REQUIRE(a.machine->begin());
+  for (int i = 0; i < 10; ++i) REQUIRE(a.machine->put(std::to_string(i), bytes(900'000)));
+  SUBCASE("the rest is sent") {
+    for (int i = 0; i < 10; ++i) a.send(b.id, 900'000);
+  }
+  SUBCASE("the rest is stored") {
+    for (int i = 10; i < 18; ++i) REQUIRE(a.machine->put(std::to_string(i), bytes(900'000)));
+    CHECK(a.machine->put("last", bytes(900'000)).code() == errc::too_long);
+  }
+  CHECK(a.machine->commit().code() == errc::too_long);
 }
 
 TEST_CASE("turns: failed events take their topic's share as dead letters, and a further one waits for a retry") {

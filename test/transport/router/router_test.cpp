@@ -1305,8 +1305,63 @@ TEST_CASE("after a restart, unanswered requests with an idempotency key are in d
   REQUIRE((answered && answered->answer && lost && lost->answer));
   CHECK(as_text(answered->answer->body.view()) == "answer");
   CHECK(decode_fault(lost->answer->body.view())->code == errc::in_doubt);
-  CHECK(after.sweep(clock / 1000 + idempotency_ms).size() == 2);
+  CHECK(after.sweep(clock / 1000 + idempotency_ms + idempotency_grace_ms).size() == 2);
   CHECK(after.empty());
+}
+
+namespace {
+
+constexpr time_ms keys_begin_ms = 1'700'000'000'000;
+
+envelope request_with_key(std::uint64_t key, message_id id) {
+  seeded_random random{1};
+  const auto caller = key_pair::generate(random).identity();
+  auto e = note_to(caller, caller, protocol, {}).message;
+  e.id = id;
+  e.kind = message_kind::ask;
+  e.set_idempotency_key(key);
+  return e;
+}
+
+/// Lets the first request with a key have an answer of this size, and returns the record of that.
+record answer_key(idempotency_table& table, std::uint64_t key, std::size_t size, time_ms now = keys_begin_ms) {
+  const auto request = request_with_key(key, key);
+  REQUIRE(table.take(request, now).value().is_first);
+  return table.answered(reply_to(request.source, request, shared_bytes{bytes(size)}).message).second.value();
+}
+
+idempotency_table::outcome repeat_key(idempotency_table& table, std::uint64_t key) {
+  return table.take(request_with_key(key, 1000 + key), keys_begin_ms).value().answer.value();
+}
+
+} // namespace
+
+TEST_CASE("an idempotency key stays for seven days, unless a new key needs its place after an hour") {
+  internal::capacity limits;
+  limits.idempotency_keys_per_caller = 2;
+  idempotency_table table{limits};
+  answer_key(table, 1, 1);
+  answer_key(table, 2, 1, keys_begin_ms + 6 * 86'400'000);
+  const auto now = keys_begin_ms + 6 * 86'400'000 + idempotency_ms - 1;
+  CHECK(table.sweep(now).empty());
+  const auto third = request_with_key(3, 3);
+  CHECK(table.take(third, now).code() == errc::queue_full);
+  CHECK(table.make_room(third.source, now).size() == 1);
+  CHECK(table.take(third, now));
+  CHECK(table.knows(request_with_key(2, 4)));
+}
+
+TEST_CASE("a large answer is repeated with its idempotency key after a restart, and keeps no other key out") {
+  internal::capacity limits;
+  limits.idempotency_keys = 1000;
+  idempotency_table table{limits}, restarted{limits};
+  REQUIRE(restarted.restore(answer_key(table, 1, 400'000)));
+  CHECK(repeat_key(table, 1).body.size() == 400'000);
+  CHECK(repeat_key(restarted, 1).body.size() == 400'000);
+  answer_key(table, 2, 400'000); // beyond the caller's share
+  CHECK(decode_fault(repeat_key(table, 2).body.view())->code == errc::in_doubt);
+  for (const auto& moving : table.records_of(request_with_key(1, 1).destination))
+    CHECK(moving.value.size() < idempotent_answer_max);
 }
 
 } // namespace router_test
