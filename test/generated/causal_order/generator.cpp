@@ -1,6 +1,6 @@
 // Generates errands that engines pass on to each other, and checks causal order with the engines' own vector clocks.
 // It draws the kinds of engine, handle and acquaintance, and cuts ways, stops engines, restarts nodes and moves
-// engines.
+// engines. With --clean, all engines are durable, no option is set, and each round restarts a node cleanly.
 #include "generated/generator.hpp"
 #include "generated/causal_order/couriers.hpp"
 
@@ -20,7 +20,7 @@ enum class cast : std::uint8_t { plain, durable, mixed };
 
 class story {
 public:
-  explicit story(hanse::test::world& world) : w_(world) {
+  story(hanse::test::world& world, bool is_clean) : w_(world), is_clean_(is_clean) {
     for (const auto* name : nodes) w_.start(name);
     if (below(2) == 0) w_.domain("lab", {nodes.begin(), nodes.end()});
     for (std::size_t i = 0; i < courier_count; ++i) {
@@ -29,7 +29,7 @@ public:
           {w_.key("courier " + std::to_string(i)).identity(), nodes.at(i < 3 ? i : below(4)), is_durable});
       spawn(i);
     }
-    if (below(8) == 0 && w_.number_fault("stranger")) {
+    if (below(8) == 0 && !is_clean_ && w_.number_fault("stranger")) {
       has_stranger_ = true;
       done(w_["b"].set_trust(w_["a"].id(), hanse::trust_default - 1), "b distrusts a");
     }
@@ -52,7 +52,7 @@ public:
       for (auto count = 1 + below(3); count > 0; --count) begin_errand(from, to);
       w_.run_for(1'500);
       const auto victim = other_than(to);
-      if (cast_ != cast::mixed && below(3) == 0 && !(stopped && node_of(victim) == node_of(to)) &&
+      if (cast_ != cast::mixed && (below(3) == 0 || is_clean_) && !(stopped && node_of(victim) == node_of(to)) &&
           w_.number_fault("restart"))
         restart(node_of(victim));
       if (const std::string next = nodes.at(below(4));
@@ -100,6 +100,7 @@ private:
 
   void restart(const std::string& node) {
     note_given_up_orders();
+    if (is_clean_) w_[node].stop();
     w_.crash(node);
     w_.run_for(below(2'000));
     w_.restart(node);
@@ -232,8 +233,9 @@ private:
   }
 
   hanse::test::world& w_;
+  const bool is_clean_;
   hanse::seeded_random random_{w_.random().next_u64()};
-  const cast cast_ = static_cast<cast>(below(3));
+  const cast cast_ = is_clean_ ? cast::durable : static_cast<cast>(below(3));
   plan plan_{w_};
   bool has_stranger_ = false, has_given_up_ = false;
   std::map<std::size_t, std::vector<std::uint64_t>> forgot_at_; ///< by plain engine: the counts at its restarts
@@ -243,8 +245,12 @@ private:
 } // namespace
 } // namespace order
 
-generated::generator generated::make_generator(const flag_set&) {
+generated::generator generated::make_generator(const flag_set& flags) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::order_types>();
-  return {.run = [](hanse::test::world& w) { order::story{w}.tell(); }};
+  return {.run =
+              [is_clean = flags.contains("--clean")](hanse::test::world& w) {
+                order::story{w, is_clean}.tell();
+              },
+          .known_flags = {"--clean"}};
 }

@@ -5,6 +5,8 @@
 
 #include <caf/event_based_actor.hpp>
 
+#include <algorithm>
+
 namespace swarm {
 namespace {
 
@@ -192,6 +194,44 @@ void news(step& s) {
   s.b.publish();
 }
 
+void stop_cleanly(bank& b, const std::string& node) {
+  b.repair(node).stop();
+  b.w.crash(node); // it only ends the process
+}
+
+void clean_restart(step& s) {
+  const auto& node = s.any_node();
+  stop_cleanly(s.b, node);
+  repair_later(s, node);
+}
+
+/// The teller restarts, too, and repeats a deposit whose answer it may have lost.
+void clean_restart_of_all(step& s) {
+  auto& b = s.b;
+  const auto& account = s.any_account();
+  const auto number = b.deposit(account, 0);
+  b.w.run_for(s.random.below(200));
+  auto nodes = b.w.node_names();
+  std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(s.random.below(nodes.size())), nodes.end());
+  for (const auto& node : nodes) stop_cleanly(b, node);
+  b.repair("teller");
+  b.repair_all();
+  auto& repeated = b.orders.at(number);
+  repeated.answer = b.w.call<void>(b.handle(account, number + 1), deposit_atom_v, number, caf::byte_buffer{});
+  repeated.teller_incarnation = b.teller_incarnation;
+}
+
+constexpr std::array<feature, 8> good_day_features{{
+    {"clean_restart", 900, clean_restart},
+    {"clean_restart_of_all", 600, clean_restart_of_all},
+    {"slow_peer", 400, slow_peer},
+    {"partition", 200, partition},
+    {"timer", 500, timer},
+    {"move", 300, move_account},
+    {"repeated_deposit", 400, repeated_deposit},
+    {"conversations", 700, conversations},
+}};
+
 constexpr std::array<feature, 21> features{{
     {"crash", 500, crash},
     {"partition", 400, partition},
@@ -220,6 +260,10 @@ constexpr std::array<feature, 21> features{{
 
 std::span<const feature> all_features() {
   return features;
+}
+
+std::span<const feature> features_of_good_days() {
+  return good_day_features;
 }
 
 } // namespace swarm

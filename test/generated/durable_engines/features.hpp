@@ -25,4 +25,7 @@ struct feature {
 
 std::span<const feature> all_features();
 
+/// What happens to a bank whose operator sets no option, and whose machines never fail.
+std::span<const feature> features_of_good_days();
+
 } // namespace swarm

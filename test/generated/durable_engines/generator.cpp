@@ -1,6 +1,7 @@
 // Swarm testing of durable engines (Groce et al. 2012). Each seed draws a subset of the features and faults, and
 // performs these between payments. A seed without a feature lets the others meet more often.
-// With the flag --tiny, it runs only the seeds that draw tiny limits.
+// With the flag --tiny, it runs only the seeds that draw tiny limits. With --clean, it sets no option, and nodes stop
+// cleanly instead of crashing. Then even a dead letter counts as a loss.
 #include "generated/generator.hpp"
 #include "generated/durable_engines/checker.hpp"
 #include "generated/durable_engines/features.hpp"
@@ -10,17 +11,17 @@ namespace {
 
 constexpr int steps_per_seed = 12;
 
-void promises_hold(hanse::test::world& w, bool only_if_tiny) {
+void promises_hold(hanse::test::world& w, bool only_if_tiny, bool is_clean) {
   hanse::seeded_random plan{w.random().next_u64()};
   std::vector<feature> chosen;
   bool has_news = false;
   while (chosen.empty())
-    for (const auto& f : all_features())
+    for (const auto& f : is_clean ? features_of_good_days() : all_features())
       if (plan.below(1000) < f.permille) {
         chosen.push_back(f);
         has_news = has_news || std::string_view{f.name} == "news";
       }
-  const bool draws_tiny_limits = plan.below(2) == 0;
+  const bool draws_tiny_limits = plan.below(2) == 0 && !is_clean;
   if (only_if_tiny && !draws_tiny_limits) return;
   bank b{w, has_news, draws_tiny_limits && w.number_fault("tiny_limits")};
   std::vector<std::function<void()>> pending;
@@ -43,6 +44,8 @@ void promises_hold(hanse::test::world& w, bool only_if_tiny) {
   }
   for (const auto& finish : std::exchange(pending, {})) finish();
   check_promises(b, has_news);
+  if (!is_clean) return;
+  for (const auto& account : account_names) w.expect(b.reported_by(account).empty(), "each payment arrives");
 }
 
 } // namespace
@@ -50,7 +53,7 @@ void promises_hold(hanse::test::world& w, bool only_if_tiny) {
 
 generated::generator generated::make_generator(const flag_set& flags) {
   const hanse::system_config<caf::id_block::swarm_types> registers_the_types;
-  const bool only_if_tiny = flags.contains("--tiny");
-  return {.run = [only_if_tiny](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny); },
-          .known_flags = {"--tiny"}};
+  const bool only_if_tiny = flags.contains("--tiny"), is_clean = flags.contains("--clean");
+  return {.run = [=](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny, is_clean); },
+          .known_flags = {"--tiny", "--clean"}};
 }

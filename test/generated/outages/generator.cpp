@@ -11,7 +11,7 @@ constexpr time_ms recovery_max_ms = 15'000;
 
 class story {
 public:
-  explicit story(hanse::test::world& world) : w_(world) {}
+  story(hanse::test::world& world, bool is_clean) : w_(world), is_clean_(is_clean) {}
 
   void tell() {
     market_.trade(2'000, deals_per_s_);
@@ -37,10 +37,12 @@ private:
     const auto victim = below(4) == 0 ? 2 : exchange::ledger;
     const auto& node = nodes_[victim];
     const auto length_ms = 3'000 + below(60'000);
-    const auto kind = below(5);
-    const std::string what = std::array{"crash", "isolation", "cut", "pause", "stop of the engine"}.at(kind);
+    const auto kind = is_clean_ ? 0 : below(5);
+    const std::string what =
+        is_clean_ ? "clean stop" : std::array{"crash", "isolation", "cut", "pause", "stop of the engine"}.at(kind);
     if (!w_.number_fault(what + " at " + node + " for " + std::to_string(length_ms) + " ms")) return;
     w_.work_for(node);
+    if (is_clean_) w_[node].stop();
     if (kind == 0) w_.crash(node);
     if (kind == 1) w_.cut_off(node);
     if (kind == 2) w_.network().partition({"a"}, {node}, false, w_.now_ms());
@@ -74,6 +76,7 @@ private:
   }
 
   hanse::test::world& w_;
+  const bool is_clean_; ///< each outage is a clean restart
   hanse::seeded_random random_{w_.random().next_u64()};
   const std::vector<std::string> nodes_ = draw_nodes();
   const std::uint64_t deals_per_s_ = 5 + below(20), steps_per_deal_ = 2 + below(3);
@@ -83,8 +86,12 @@ private:
 } // namespace
 } // namespace market
 
-generated::generator generated::make_generator(const flag_set&) {
+generated::generator generated::make_generator(const flag_set& flags) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::market_types>();
-  return {.run = [](hanse::test::world& w) { market::story{w}.tell(); }};
+  return {.run =
+              [is_clean = flags.contains("--clean")](hanse::test::world& w) {
+                market::story{w, is_clean}.tell();
+              },
+          .known_flags = {"--clean"}};
 }
