@@ -33,8 +33,8 @@ says "port $port of 127.0.0.1 is in use" cat out
 mv n/n.log n/old.log
 config 50 400
 kill -HUP $node
-until_says 'in effect now:   ["trust"]' cat ready
-until_says 'after a restart: ["limits"]' cat ready
+until_says 'in effect now: ["trust"]' cat err
+until_says 'after a restart: ["limits"]' cat err
 [ -e n/n.log ] || fail "the log file was not opened anew"
 
 # A node whose data directory is gone must not go on as if it kept anything.

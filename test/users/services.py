@@ -76,7 +76,7 @@ class Services(Lab):
         self.addCleanup(node.stop)
         config = Path("b/config.json")
         config.write_text(config.read_text().replace("{", '{ // edited\n"blocks": {"quota_bytes": "1GiB",},', 1))
-        self.assertEqual(answer("--socket", node.socket, "node", "reload")["needs_restart"], ["blocks"])
+        self.assert_refused(r'after a restart: \["blocks"\]', "--socket", node.socket, "node", "reload")
 
     def test_a_higher_limit_lets_more_handshakes_run_at_once(self):
         node = Node("d", limits={"handshakes": 400})

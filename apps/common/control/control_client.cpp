@@ -2,6 +2,7 @@
 #include "hanse/common/control/control_client.hpp"
 
 #include <cstdlib>
+#include <map>
 
 namespace hanse::app {
 namespace {
@@ -25,6 +26,20 @@ control_result with_age_explained(const nlohmann::json& request, control_result 
   for (const auto& [key, value] : request.items())
     if (lines.find('\n' + key + ": unknown key") != lines.npos) return older(key);
   return answer;
+}
+
+/// A node of 0.9 reports in a field of its result that it has fulfilled only a part of these requests.
+control_result with_rest_as_error(const nlohmann::json& request, control_result answer,
+                                  const progress_watch& on_progress) {
+  static const std::map<std::string, const char*> fields{
+      {"topic_publish", "refused"}, {"domain_import", "problems"}, {"reload", "needs_restart"}};
+  const auto command = request.value("command", nlohmann::json{});
+  const auto field = command.is_string() ? fields.find(command.get<std::string>()) : fields.end();
+  if (!answer || !answer->is_object() || field == fields.end() ||
+      answer->value(field->second, nlohmann::json{}).empty())
+    return answer;
+  if (on_progress) on_progress(*answer);
+  return error{errc::truncated, "the node has fulfilled only a part of the request: " + to_line(*answer)};
 }
 
 } // namespace
@@ -72,7 +87,7 @@ control_result control_session::ask(const nlohmann::json& request, std::chrono::
       else
         list = std::move(value);
   }
-  return with_age_explained(request, std::move(result));
+  return with_rest_as_error(request, with_age_explained(request, std::move(result)), on_progress);
 }
 
 control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,

@@ -104,14 +104,6 @@ void print_error_as_json(const command_context& c, const error& e, std::string_v
   c.out << to_line({{"error", why}}, 2) << std::endl;
 }
 
-/// Returns the error with which an engine has answered the request `send`, if it has.
-std::optional<error> engine_error_in(const control_result& result) {
-  if (!result) return result.error() == errc::engine_error ? std::optional{result.error()} : std::nullopt;
-  const auto failure = result->find("failure");
-  if (failure == result->end()) return std::nullopt;
-  return error{errc_of(field(*failure, "code")), failure->value("detail", "")};
-}
-
 } // namespace
 
 void command_context::print(const nlohmann::json& result, const std::function<void()>& human) {
@@ -163,18 +155,22 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
   const auto path = split_node_address(place).first;
   std::error_code ignored;
   const auto give_up = steady_now() + starting_max;
-  auto result = ask_node(place, request, timeout);
+  const bool is_call = request.contains("report_failure");
+  bool has_handler_failed = false;
+  progress_watch watch;
+  if (is_call) watch = [&](const json_value& line) { has_handler_failed = field(line, "outcome") == "failed"; };
+  auto result = ask_node(place, request, timeout, nullptr, -1, watch);
   // A script may have just run `hanse node run … &`.
   while (!result && is_not_up(result.error(), place) &&
          fs::exists(fs::absolute(path).parent_path().parent_path(), ignored) && steady_now() < give_up) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
-    result = ask_node(place, request, timeout);
+    result = ask_node(place, request, timeout, nullptr, -1, watch);
   }
-  if (const auto answered = request.contains("report_failure") ? engine_error_in(result) : std::nullopt) {
+  if (!result && is_call && (has_handler_failed || result.error() == errc::engine_error)) {
     // The handler has chosen the code, so Hanse's advice for that code does not apply.
     exit_code = exit_failed;
-    err << "hanse: the engine has answered with an error: " << to_string(*answered) << '\n';
-    print_error_as_json(*this, *answered, "");
+    err << "hanse: the engine has answered with an error: " << to_string(result.error()) << '\n';
+    print_error_as_json(*this, result.error(), "");
     return std::nullopt;
   }
   if (result) return *std::move(result);

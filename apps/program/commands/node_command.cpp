@@ -140,13 +140,10 @@ void announce(command_context& c, json status, const node_config& config) {
 }
 
 void show_reload(command_context& c, const json& changes) {
-  const auto list = [&](const char* key, const char* what) {
-    if (!changes.at(key).empty()) c.out << what << changes.at(key).dump() << '\n';
-  };
-  if (changes.at("applied").empty() && changes.at("needs_restart").empty())
+  if (changes.at("applied").empty())
     c.out << "nothing has changed in the configuration; the log file was opened anew\n";
-  list("applied", "in effect now:   ");
-  list("needs_restart", "after a restart: ");
+  else
+    c.out << "in effect now: " << changes.at("applied").dump() << '\n';
   c.out << std::flush;
 }
 
@@ -164,7 +161,7 @@ void run_until_stopped(command_context& c, control_backend& backend, stop_signal
   while (signals.wait(end) == SIGHUP && !has_terminal) {
     const auto changes = backend.answer(R"({"command": "reload"})");
     if (!changes && takes_output(STDERR_FILENO))
-      c.err << "hanse: the configuration was not read again: " << to_string(changes.error()) << std::endl;
+      c.err << "hanse: cannot reload the configuration: " << to_string(changes.error()) << std::endl;
     if (changes && !c.json && takes_output(STDOUT_FILENO)) show_reload(c, *changes);
   }
 }

@@ -46,5 +46,5 @@ done
 says 'moved/lab.psk' grep psk_file_unreadable moved/log
 
 sed -i 's/^{/{"log": {"level": "debug"}, /' b/config.json
-says 'after a restart' on b node reload
-says 'after a restart' on b node reload
+refused 'after a restart' on b node reload
+refused 'after a restart' on b node reload

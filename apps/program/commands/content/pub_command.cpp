@@ -97,7 +97,8 @@ private:
     const auto first = sent_.numbers.front(), last = sent_.numbers.back();
     c_.fail_to_ask("publish", why);
     stop_at(first);
-    if (why == errc::in_doubt || why == errc::timed_out || why == errc::link_closed || why == errc::cancelled)
+    if (why == errc::in_doubt || why == errc::timed_out || why == errc::link_closed || why == errc::cancelled ||
+        why == errc::truncated)
       c_.err << "       Lines " << first << " to " << last << " may be published, too.\n";
     return false;
   }
@@ -122,14 +123,14 @@ private:
       request["batch"] = bodies;
     else
       request["msgpack"] = bodies.front();
-    const auto answer = ask_node(c_.socket(), request, pub_timeout);
-    if (!answer) return answer.error();
-    const auto count = static_cast<std::ptrdiff_t>(std::min(answer->value("published", std::size_t{1}), bodies.size()));
+    std::size_t published = 0;
+    const auto answer = ask_node(c_.socket(), request, pub_timeout, nullptr, -1,
+                                 [&published](const json& line) { published = line.value("published", published); });
+    if (!answer && published == 0) return answer.error();
+    const auto count = static_cast<std::ptrdiff_t>(answer ? bodies.size() : std::min(published, bodies.size()));
     bodies.erase(bodies.begin(), bodies.begin() + count);
     sent_.numbers.erase(sent_.numbers.begin(), sent_.numbers.begin() + count);
-    if (bodies.empty() || !answer->contains("refused")) return ok();
-    const auto& why = answer->at("refused");
-    return error{errc_of(why.value("code", "")), why.value("detail", "")};
+    return ok(); // the next request begins with the refused event, and gets the reason
   }
 
   bool stop_at(std::size_t number) {

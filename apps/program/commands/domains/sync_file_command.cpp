@@ -50,11 +50,6 @@ void import_sync_file(command_context& c, const std::string& file) {
     c.out << "took " << field(*answer, "changes") << " changes of members and values, " << field(*answer, "events")
           << " events and " << field(*answer, "blocks") << " blocks of content\n";
   });
-  std::string problems;
-  for (const auto& problem : answer->at("problems")) problems += "\n  " + printable(problem.get<std::string>(), 1000);
-  if (!problems.empty()) c.exit_code = exit_failed;
-  if (!problems.empty() && !c.json)
-    c.err << "hanse: this node has taken only a part of " << printable(file) << ':' << problems << '\n';
 }
 
 } // namespace

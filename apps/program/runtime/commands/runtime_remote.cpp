@@ -14,6 +14,7 @@ using std::chrono::milliseconds;
 namespace {
 
 const protocol_id remote_protocol{"hanse.control", 1, 0};
+constexpr std::size_t passed_progress_max = 1024; ///< bytes; longer lines carry data, such as a backup
 
 /// Passes the operators' commands to the control socket. Each runs in a thread of its own, because it may take long.
 class operator_service {
@@ -46,7 +47,7 @@ private:
                                                         "in its configuration; add " +
                                                             to_string(m.source)})});
     internal::run_in_background(self_->home_system(), [core = core_, socket = config_.socket, m] {
-      auto body = encode_body(encode_reply(answer(socket, m)));
+      auto body = encode_body(reply_line(socket, m));
       if (body && body->size() > body_size_max)
         body = encode_body(encode_reply(error{errc::too_long, "the answer is too long for a message"}));
       compat::anon_send(core->router,
@@ -54,11 +55,22 @@ private:
     });
   }
 
-  static control_result answer(const std::filesystem::path& socket, const envelope& m) {
+  /// The last progress line before an error says how far the request has come, so it travels with that error.
+  static std::string reply_line(const std::filesystem::path& socket, const envelope& m) {
+    json last;
+    const auto result = answer(socket, m, [&last](const json& progress) { last = progress; });
+    auto line = encode_reply(result);
+    if (const auto text = to_line(last); !result && last.is_object() && text.size() <= passed_progress_max)
+      line.insert(line.size() - 1, R"(,"progress":)" + text);
+    return line;
+  }
+
+  static control_result answer(const std::filesystem::path& socket, const envelope& m,
+                               const progress_watch& on_progress) {
     HANSE_TRY(const auto text, decode_body<std::string>(m.body.view()));
     const auto request = parse_json(std::get<0>(text), request_depth_max);
     if (!request || !request->is_object()) return error{errc::bad_value, "expected a request as at the control socket"};
-    return ask_node(socket, *request, milliseconds{m.ttl_ms});
+    return ask_node(socket, *request, milliseconds{m.ttl_ms}, nullptr, -1, on_progress);
   }
 
   service_actor::pointer self_;
@@ -83,7 +95,11 @@ control_result ask_remote(const node_parts& n, const node_life& life, control_re
   p.message.kind = message_kind::ask;
   HANSE_TRY(const auto a, wait_for(*n.node, life, std::move(p), timeout));
   HANSE_TRY(const auto line, decode_body<std::string>(a.body.view()));
-  return decode_reply(std::get<0>(line)).value_or(error{errc::schema_mismatch, "the node's answer is no reply"});
+  auto result = decode_reply(std::get<0>(line)).value_or(error{errc::schema_mismatch, "the node's answer is no reply"});
+  if (result) return result;
+  if (const auto reply = parse_json(std::get<0>(line)); reply && reply->contains("progress"))
+    if (const auto& progress = reply->at("progress"); progress.is_object()) r.progress(progress);
+  return result;
 }
 
 } // namespace hanse::app

@@ -59,7 +59,11 @@ control_result domain_import(const node_parts& n, const node_life& life, control
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto source, open_sync_file(path, life));
   HANSE_TRY(const auto read, read_news(n, source));
-  return HANSE_MEMBERS(read, domain, writer, changes, events, blocks, problems);
+  if (read.problems.empty()) return HANSE_MEMBERS(read, domain, writer, changes, events, blocks, problems);
+  auto what = "this node has taken only a part of the file, with " + std::to_string(read.changes) + " changes, " +
+              std::to_string(read.events) + " events and " + std::to_string(read.blocks) + " blocks";
+  for (const auto& problem : read.problems) what += "; " + problem;
+  return error{errc::truncated, what};
 }
 
 } // namespace

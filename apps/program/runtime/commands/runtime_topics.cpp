@@ -198,8 +198,8 @@ expected<shared_bytes> body_of_batch_item(const std::string& hex) {
   return shared_bytes{std::move(body)};
 }
 
-/// Publishes events in their order. A refusal is an error only at the first event. Otherwise, the answer says how many
-/// are published and why the next one is not.
+/// Publishes events in their order. A refusal after the first event has a code of its own, so that no client repeats
+/// the whole batch. A progress line then says how many events are published.
 control_result topic_publish_batch(const node_parts& n, control_request& r) {
   const auto batch = r.in.texts("batch");
   const auto from = r.in.text("from");
@@ -223,9 +223,11 @@ control_result topic_publish_batch(const node_parts& n, control_request& r) {
     return outcome;
   });
   if (!done && (published == 0 || published == bodies.size() || done.code() == errc::in_doubt)) return done.error();
-  json answer{{"topic", topic}, {"done", "publish"}, {"published", published}};
-  if (!done) answer["refused"] = app::to_json(done.error());
-  return answer;
+  if (done) return json{{"topic", topic}, {"done", "publish"}, {"published", published}};
+  r.progress({{"published", published}});
+  return error{errc::truncated, "only the first " + std::to_string(published) + " of " + std::to_string(bodies.size()) +
+                                    " events are published, because the next one was refused (" +
+                                    to_string(done.error()) + "); send the rest again"};
 }
 
 control_result topic_publish(const node_parts& n, control_request& r) {

@@ -61,7 +61,10 @@ control_result config_reloader::reload(node& n) {
   peers_ = next.peers;
   trust_ = next.trust;
   text_ = std::move(text);
-  return json{{"applied", applied}, {"needs_restart", restart}};
+  if (restart.empty()) return json{{"applied", applied}, {"needs_restart", restart}};
+  const auto done = applied.empty() ? "" : "in effect now: " + json(applied).dump() + ", but ";
+  return error{errc::constraint,
+               done + "in effect only after a restart: " + json(restart).dump() + "; restart the node"};
 }
 
 } // namespace hanse::app
