@@ -107,7 +107,7 @@ expected<unit> set_default_rule(node_core& core, const node_options& options,
 /// Gives a core what engines and their handles need, and nothing else; see node_tuning::stand_in_router.
 expected<unit> start_bare(node_core& core, node_options options, node_tuning tuning) {
   core.is_bare = true;
-  core.key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
+  core.key = options.key ? *options.key : core.make_passing_key(*tuning.environment.random);
   core.advert.value.node = core.key->identity();
   core.advert.value.name = std::move(options.name);
   core.services = std::make_shared<node_services>(core.system, core.key->identity(), options.log,
@@ -149,7 +149,21 @@ void node_core::set_local(const identity& engine, const caf::strong_actor_ptr& h
 void node_core::forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const {
   std::lock_guard guard{mutex_};
   const auto i = locals_.find(engine);
-  if (i != locals_.end() && i->second.get() == handle.get()) locals_.erase(i);
+  if (i == locals_.end() || i->second.get() != handle.get()) return;
+  locals_.erase(i);
+  passing_.erase(engine);
+}
+
+key_pair node_core::make_passing_key(random_source& random) const {
+  auto made = key_pair::generate(random);
+  std::lock_guard guard{mutex_};
+  passing_.insert(made.identity());
+  return made;
+}
+
+bool node_core::is_passing(const identity& id) const {
+  std::lock_guard guard{mutex_};
+  return passing_.contains(id);
 }
 
 std::vector<caf::strong_actor_ptr> node_core::locals() const {
@@ -217,7 +231,7 @@ caf::actor_system& internal::system_of(const node_core& core) noexcept {
 }
 
 key_pair internal::new_key(const node_core& core) {
-  return key_pair::generate(core.services->random());
+  return core.make_passing_key(core.services->random());
 }
 
 expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_options options) {
@@ -239,7 +253,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
             internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
   auto parts = internal::part_owner::make(core, options, transports);
-  core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
+  core->key = options.key ? *options.key : core->make_passing_key(*tuning.environment.random);
   auto self = core->key->identity();
   auto* const loaded = remoting::of(system);
   if (loaded) HANSE_CHECK(loaded->prepare(tuning));

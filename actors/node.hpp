@@ -119,7 +119,8 @@ struct remote_options {
   bool reliable = false;                    ///< in order, handled once, and its outcome is known or `in_doubt`
   std::uint32_t ttl_ms = ttl_default_ms;    ///< for a message on its way; an engine may work longer
   /// If not 0, a request whose outcome is unknown can be sent again with the same key: the engine handles it once, and
-  /// each copy gets the same answer. The engine's node remembers a key for an hour, even if it restarts.
+  /// each copy gets the same answer. A key belongs to its caller, which must be the same after a restart: an engine
+  /// with a `key`, or a node with a `data_dir` or a `key`. The request of any other caller fails with `bad_config`.
   std::uint64_t idempotency_key = 0;
   routing_preferences routing = {};
   transport_preferences transport = {};

@@ -101,6 +101,10 @@ struct node_core : std::enable_shared_from_this<node_core> {
   void forget_local(const identity& engine, const caf::strong_actor_ptr& handle) const; ///< only if it is this handle
   std::vector<caf::strong_actor_ptr> locals() const;
 
+  /// Makes a key for this node or one of its engines that nothing stores. The program's next run has another one.
+  key_pair make_passing_key(random_source& random) const;
+  bool is_passing(const identity& id) const; ///< whether it has such a key; an engine that has ended has none
+
   /// What a node may do in a domain of this node: 0 for its owner, 254 the least, 255 if it is no member.
   std::uint8_t level_of(const identity& domain, const identity& node) const;
   void set_levels(const identity& domain, std::map<identity, std::uint8_t> levels) const;
@@ -117,6 +121,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
 private:
   mutable std::mutex mutex_;
   mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_;
+  mutable std::set<identity> passing_;
   mutable std::map<identity, std::map<identity, std::uint8_t>> levels_; ///< of members, by domain
   mutable std::map<identity, std::vector<identity>> hosts_; ///< of the engines that topics list as publishers
   mutable std::vector<caf::weak_actor_ptr> owned_;

@@ -71,7 +71,10 @@ caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interfac
                                     const identity& destination, const remote_options& options) {
   auto handle = core.handles->handle_of({destination}, &interface, source, options);
   if (handle) {
-    if (auto* proxy = remote_actor::of(*handle)) proxy->choose();
+    if (auto* proxy = remote_actor::of(*handle)) {
+      proxy->choose();
+      if (options.idempotency_key != 0 && core.is_passing(source)) proxy->refuse_idempotency_key();
+    }
     return std::move(*handle);
   }
   // The caller cannot be given an error, so it gets a handle that is down with that error.

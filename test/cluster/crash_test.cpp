@@ -44,6 +44,8 @@ struct sender_and_victim : test::node_process {
   explicit sender_and_victim(node_tuning tuning = {}) {
     node_options options;
     options.name = "sender";
+    system_random random;
+    options.key = key_pair::generate(random); // its idempotency keys belong to this identity
     options.listen = {"tls://127.0.0.1:0"};
     options.log = log_level::quiet;
     options.tuning = std::make_shared<const node_tuning>(std::move(tuning));

@@ -282,7 +282,7 @@ class EngineData(Case):
 
         def add(key, *numbers):
             return a.ask("send", destination=sums, protocol="calculator/1.0", body=["add", *numbers], expect_reply=True,
-                         idempotency_key=key)["reply"]
+                         caller="till", idempotency_key=key)["reply"]
 
         def assert_remembers(*keys):
             for key in keys:

@@ -90,6 +90,12 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
 }
 
 bool remote_actor::send(outgoing&& message, compat::host_type* host) {
+  if (options.idempotency_key != 0 && message.request && refuses_key_) {
+    const error why{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; give the "
+                                      "calling engine a `key`, or the calling node a `data_dir` or a `key`"};
+    fail(std::move(message), to_caf(why), host);
+    return false;
+  }
   auto& through = context_->channel_for(*this);
   if (!context_->is_draining.load(std::memory_order_relaxed) || &through != channel_.get())
     return through.send(*this, std::move(message), host);

@@ -74,6 +74,9 @@ public:
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.
   void choose() noexcept { is_chosen_ = true; }
 
+  /// Notes that `source` ends with its program, so an idempotency key would not protect a request after a restart.
+  void refuse_idempotency_key() noexcept { refuses_key_ = true; }
+
   /// Notes that a message has brought this handle, as its sender or among its arguments.
   void note_arrival() noexcept {
     if (named) --surplus_;
@@ -173,7 +176,7 @@ private:
   std::unique_ptr<channel> channel_;
   std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
   std::atomic<bool> logs_next_drop_{false}; ///< see `note_dropped`
-  std::atomic<bool> is_probing_loss_ = false, hides_responders_ = false;
+  std::atomic<bool> is_probing_loss_ = false, hides_responders_ = false, refuses_key_ = false;
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 

@@ -241,9 +241,10 @@ void add_send(CLI::App& program, command_context& context) {
   s.add("--key", "key", "Messages to a group or domain with the same key go to the same member");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
   auto* expect_reply = s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
-  s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
-                       "A number from 1; for an hour, the engine handles only one of the sender's requests with it")
-      ->needs(expect_reply);
+  auto* key = s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
+                                   "A number from 1; the engine handles only one of the caller's requests with it")
+                  ->needs(expect_reply);
+  s.add("--caller", "caller", "A name for your script, to which its idempotency keys belong")->needs(key);
   add_way_options(s);
   s->get_option("--unreliable")->excludes(reliable);
 }

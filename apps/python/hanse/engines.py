@@ -52,7 +52,7 @@ class Engine:
         key = {"name": name} if name else {"seed": secrets.token_hex(32)}
         described = (DESCRIPTION_PROTOCOL,) if 0 < len(self.protocols) < PROTOCOLS_MAX else ()
         request = {"command": "host_engine", "protocols": self.protocols + described, "msgpack": True, **key, **options}
-        self._seed = request.get("seed")
+        self._is_lasting = bool(name or "seed" in options)  # the program's next run has the same identity
         is_successor = bool(earlier and (earlier._is_stopped or earlier._announcement and earlier._failure))
         self._hosting = link.loop.create_task(self._host(request, is_successor))
         self._hosting.add_done_callback(lambda _: self._end())
@@ -78,7 +78,10 @@ class Engine:
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
                idempotency_key: int | None = None) -> Remote:
-        """Like `Node.remote`, but this engine is the caller."""
+        """Like `Node.remote`, but this engine is the caller.
+
+        The receiver handles only one of this engine's calls with the same `idempotency_key`, and gives them all the same answer.
+        That holds after the program's restart, too, so this engine needs a name or a key."""
         return Remote(lambda: self, engine, protocol, timeout, reliable, idempotency_key)
 
     def event(self, name: str, /, **fields: object) -> None:

@@ -96,10 +96,8 @@ class Node:
 
     def _caller(self) -> Engine:
         client = self._client
-        if client.caller is None:
+        if client.caller is None or client.caller._failure:
             client.caller = self.engine()(object())
-        elif client.caller._failure:  # the next one keeps the identity, because idempotency keys belong to it
-            client.caller = client.add(Engine(client.link, object(), (), "", {"seed": client.caller._seed}, self._named))
         return client.caller
 
     async def status(self) -> dict[str, Any]:
@@ -155,8 +153,8 @@ class Node:
         """Returns an engine on any node, by identity, name or address. `protocol` is by default the first one that it
         advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain.
 
-        An engine handles only one of a caller's calls with the same `idempotency_key`, and gives them all the same answer. Each
-        event loop is a caller of its own. To repeat a call after the program's restart, use `remote` of an engine with a name."""
+        A call with an `idempotency_key` raises "bad_config", because this caller ends with the program. Use `remote` of an
+        engine with a name for it."""
         return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key)
 
     async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, open: bool = False) -> Domain:

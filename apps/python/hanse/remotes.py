@@ -14,7 +14,7 @@ from typing import Any, Protocol, TypeAlias
 
 from . import traces
 from .connection import RETRY_SECONDS, Line, Link
-from .errors import BadType, BadValue, Error, WrongLoop, with_outcome
+from .errors import BadType, BadValue, Error, with_outcome
 from .session import Session
 from .structs import Interface
 from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
@@ -50,6 +50,7 @@ class OwnEngine(Addressed, Protocol):
     _routes: Routes
     _failure: Error | None
     _is_stopped: bool
+    _is_lasting: bool
 
     def __await__(self) -> Generator[Any, None, object]: ...
 
@@ -73,7 +74,6 @@ class Remote:
         self._timeout = timeout
         self._reliable = reliable
         self._idempotency_key = idempotency_key
-        self._key_link: Link | None = None  # of the first call with the key
         self._interface = _GONE  # the latest description, for an answer whose engine can no longer be asked
 
     def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
@@ -90,16 +90,13 @@ class Remote:
         """An engine of this program is pickled as its identity, or as its name while it has none."""
         if not hasattr(self._caller, "__self__"):
             raise BadType("bad_type", "a handle of engine.remote() calls as that engine and cannot be pickled; use node.remote()")
-        if self._idempotency_key is not None:
-            raise BadType("bad_type", "a handle with an idempotency key cannot be pickled, because the key holds for one caller; "
-                                      "repeat the call in this process")
         engine, protocol = self._engine, self._protocol
         if not isinstance(engine, str):
             if not engine._announcement and not engine.name:
                 raise BadType("bad_type", "the engine has no identity yet; await it before you pickle a handle to it")
             protocol = protocol or next(iter(engine.protocols), "")
             engine = engine.identity if engine._announcement else engine.name
-        return Remote, (self._caller, engine, protocol, self._timeout, self._reliable)
+        return Remote, (self._caller, engine, protocol, self._timeout, self._reliable, self._idempotency_key)
 
     async def __call__(self, *values: Any, handler: str | None = None) -> Any:
         """Returns None, one value, or a tuple of several. `handler` chooses among handlers of a C++ engine that the values
@@ -115,8 +112,8 @@ class Remote:
             if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
                 raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
             caller = self._caller()
-            route = await caller._routes.to(self, caller)
             key = self._key_member(caller)
+            route = await caller._routes.to(self, caller)
         except Error as e:  # other calls may have ended with the same object
             raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
         timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
@@ -151,10 +148,9 @@ class Remote:
             return {}
         if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
             raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**63 - 1")
-        self._key_link = self._key_link or caller._link
-        if caller._link is not self._key_link:
-            raise WrongLoop("wrong_loop", "an idempotency key holds for one caller, and each event loop and `async with` block of a node "
-                                          "is another caller; repeat the call where it began, or call as an engine with a name")
+        if not caller._is_lasting:
+            raise Error("bad_config", "an idempotency key needs a caller that is the same after a restart; make one with "
+                                      '`shop = await node.engine(name="shop")(object())`, and call through `shop.remote(…)`')
         return {"idempotency_key": key}
 
 

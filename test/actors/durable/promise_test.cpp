@@ -246,6 +246,26 @@ TEST_CASE("an idempotency key moves with its engine, and an undone turn does not
   CHECK(run(w, "a", "") == "x");
 }
 
+TEST_CASE("an idempotency key is refused unless its caller is the same after a restart") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "a", only_note);
+  const auto pay_as = [&w](engine_options caller) {
+    const auto engine = w["client"].spawn_engine<scripted_actor, scripted>(std::move(caller), script{only_note});
+    REQUIRE(engine);
+    const auto bank = w["client"].remote<scripted_actor>(id_of(w, "a"), {.idempotency_key = 7}, engine->id);
+    return w.ask<std::string>(bank, run_atom_v, std::string{"x"});
+  };
+  const auto refused = pay_as({.name = "shop"});
+  REQUIRE_FALSE(refused);
+  CHECK(mentions(to_string(refused.error()), "give the calling engine a `key`"));
+  for (int run = 0; run < 2; ++run) {
+    CHECK(pay_as({.key = w.key("shop")}) == "x");
+    w.crash("client");
+    w.restart("client");
+  }
+}
+
 TEST_CASE("neither a stranger nor a neighbour ends an engine with an error, but the program that spawned it can") {
   world w{test::seed()};
   const script refuse = [](scripted& e, const std::string& word) -> caf::result<std::string> {

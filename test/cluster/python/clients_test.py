@@ -6,7 +6,6 @@ import gzip
 import io
 import json
 import os
-import pickle
 import resource
 import signal
 import socket
@@ -250,6 +249,7 @@ class IdempotencyKeys(NodeTest):
         await super().asyncSetUp()
         self.node, self.tickets = await self.start(), Tickets()
         self.engine = await self.node.engine("tickets/1.0", name="tickets")(self.tickets)
+        self.buyer = await self.node.engine(name="shop")(object())
 
     async def refusal_of(self, call):
         error = await self.error_of(call)
@@ -258,18 +258,20 @@ class IdempotencyKeys(NodeTest):
 
     async def test_calls_with_one_key_take_effect_once_and_share_the_answer(self):
         for sold, key in enumerate([1, 2**53 + 1, 2**63 - 2, 2**63 - 1], 1):
-            once = self.node.remote("tickets", idempotency_key=key)
+            once = self.buyer.remote("tickets", idempotency_key=key)
             self.assertEqual([*await asyncio.gather(once.sell(1), once.sell(1)), await once.sell(1)], [sold] * 3)
         self.assertEqual(await self.refusal_of(once.sell(2)), "bad_value")
 
-    async def test_a_key_holds_after_the_program_has_given_its_node_up(self):
-        node = await self.connect(reconnect=0.2)
-        self.assertEqual(await node.remote("tickets", idempotency_key=7).sell(1), 1)
-        await self.node.stop()
-        for _ in range(2):  # the first call may have left before the program saw the end
-            await self.error_of(node.remote("tickets").sell(1))
-        await (await self.start()).engine("tickets/1.0", name="tickets")(self.tickets)
-        self.assertEqual(await node.remote("tickets", idempotency_key=7).sell(1), 1)
+    async def test_a_key_is_refused_unless_its_caller_is_the_same_after_a_restart(self):
+        for caller in self.node, await self.node.engine()(object()):
+            error = await self.error_of(caller.remote("tickets", idempotency_key=7).sell(1))
+            self.assertEqual((error.code, hanse.outcome_of(error)), ("bad_config", hanse.Outcome.UNHANDLED))
+            self.assertIn("node.engine(name=", error.detail)
+        self.assertEqual(self.tickets.sold, 0)
+
+    async def test_two_programs_at_one_node_have_their_own_keys(self):
+        other = await self.node.engine(name="kiosk")(object())
+        self.assertEqual([await caller.remote("tickets", idempotency_key=7).sell(1) for caller in (self.buyer, other)], [1, 2])
 
     async def test_the_keys_of_an_engine_with_a_name_outlast_its_program(self):
         for _ in range(2):
@@ -279,24 +281,26 @@ class IdempotencyKeys(NodeTest):
 
     async def test_the_shell_repeats_a_request_with_its_key(self):
         send = "--json", "send", "tickets", "--protocol", "tickets/1.0", "--body", '["sell", 1]'
-        for key, sold in (2**63 - 1, 1), (2**63 - 1, 1), (8, 2):
-            self.assertEqual(json.loads(await self.shell(*send, "--expect-reply", "--idempotency-key", key))["reply"], [sold])
+        for caller, key, sold in ("till", 2**63 - 1, 1), ("till", 2**63 - 1, 1), ("till", 8, 2), ("kiosk", 8, 3), ("kiosk", 8, 3):
+            answer = await self.shell(*send, "--expect-reply", "--caller", caller, "--idempotency-key", key)
+            self.assertEqual(json.loads(answer)["reply"], [sold])
+        self.assertIn("--caller NAME", await self.shell(*send[1:], "--expect-reply", "--idempotency-key", 9, fails=True))
         self.assertIn("--expect-reply", await self.shell(*send[1:], "--idempotency-key", 9, fails=True))
-        await self.shell(*send, "--expect-reply", "--idempotency-key", 0, fails=True)
-        self.assertEqual(self.tickets.sold, 2)
+        await self.shell(*send, "--expect-reply", "--caller", "till", "--idempotency-key", 0, fails=True)
+        self.assertEqual(self.tickets.sold, 3)
 
     async def test_a_domain_and_a_topic_refuse_a_key(self):
         lab = await self.node.create_domain("lab")
         await self.node.engine("tickets/1.0", serves=[lab])(self.tickets)
         news = await lab.topic("news")
         await news.publish("without a key")
-        self.assertEqual(await self.refusal_of(self.node.remote(lab, "tickets/1.0", idempotency_key=7).sell(1)), "constraint")
+        self.assertEqual(await self.refusal_of(self.buyer.remote(lab, "tickets/1.0", idempotency_key=7).sell(1)), "constraint")
         for size in 1, 2 << 20:
-            self.assertEqual(await self.refusal_of(self.node.remote(news, "event/1.0", idempotency_key=7)(b"x" * size)), "constraint")
+            self.assertEqual(await self.refusal_of(self.buyer.remote(news, "event/1.0", idempotency_key=7)(b"x" * size)), "constraint")
 
     async def test_a_handle_refuses_what_is_no_key(self):
         for key in 0, -1, 2**63, 1.0, "7", True:
-            self.assertEqual(await self.refusal_of(self.node.remote("tickets", idempotency_key=key).sell(1)), "bad_value")
+            self.assertEqual(await self.refusal_of(self.buyer.remote("tickets", idempotency_key=key).sell(1)), "bad_value")
 
     async def test_the_node_refuses_what_is_no_key_and_a_key_without_a_request(self):
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
@@ -306,13 +310,9 @@ class IdempotencyKeys(NodeTest):
             call = {"id": number, "to": self.engine.identity, "protocol": "tickets/1.0", "body": ["sell", 1], "idempotency_key": key}
             writer.write(json.dumps({"calls": [call]}).encode() + b"\n")
             self.assertEqual(json.loads(await reader.readline())["answers"][0]["error"]["code"], "bad_value")
+        writer.write(json.dumps({"calls": [call | {"id": 1}]}).encode() + b"\n")
+        self.assertEqual(json.loads(await reader.readline())["answers"][0]["error"]["code"], "bad_config")  # it has no name
         writer.close()
-
-    async def test_a_handle_with_a_key_stays_with_its_caller(self):
-        once = self.node.remote(self.engine.identity, "tickets/1.0", idempotency_key=7)
-        await once.sell(1)
-        self.assertRaisesRegex(hanse.Error, "idempotency key", pickle.dumps, once)
-        self.assertEqual(await self.refusal_of(asyncio.to_thread(asyncio.run, once.sell(1))), "wrong_loop")
 
 
 if __name__ == "__main__":

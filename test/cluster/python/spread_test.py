@@ -77,12 +77,13 @@ class SpreadTest(NodeTest):
         self.node = await self.start()
         self.one, self.two, self.three = [await self.open(name) for name in ("one", "two", "three")]
         self.old, self.new = [self.one, self.two], [self.one, self.two, self.three]
+        self.shop = await self.node.engine(name="shop")(object())
 
     async def open(self, name, **options):
         return (await self.node.durable_engine("accounts/1.0", name=name, **options)(Accounts)).identity
 
     def remote(self, engine, caller=None, key=None):
-        return (caller or self.node).remote(engine, "accounts/1.0", reliable=True, timeout=60, idempotency_key=key)
+        return (caller or (self.shop if key else self.node)).remote(engine, "accounts/1.0", reliable=True, timeout=60, idempotency_key=key)
 
     def key_that_moves(self):
         """Returns a key that goes from the engine one to the engine three."""

@@ -34,9 +34,9 @@ using client_actor = caf::typed_actor<caf::result<void>(tick_atom), caf::result<
 class client_engine {
 public:
   client_engine(const node_core& core, node_topics& topics, const key_pair& key, const control_request& program,
-                bool as_msgpack)
+                bool as_msgpack, bool is_lasting)
       : core_(core), topics_(topics), id_(key.identity()), program_(program), as_msgpack_(as_msgpack),
-        calls_(std::make_shared<program_calls>(core, key, as_msgpack)) {}
+        is_lasting_(is_lasting), calls_(std::make_shared<program_calls>(core, key, as_msgpack)) {}
 
   /// Starts the engine's actor. It must end before this object does.
   client_actor spawn() {
@@ -211,6 +211,9 @@ private:
       if (!key->is_number_unsigned() || *key == 0 || key->get<std::uint64_t>() > wire_number_max)
         return error{errc::bad_value, "an idempotency key is a whole number from 1 to 2^63 - 1"};
       if (id == 0) return error{errc::bad_value, "only a request takes an idempotency key; give the call an id"};
+      if (!is_lasting_)
+        return error{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; give the "
+                                       "engine a \"name\" in host_engine"};
       if (p.message.body.size() > body_size_max) // the router, which refuses the others, does not see this event
         return error{errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"};
       p.message.set_idempotency_key(key->get<std::uint64_t>());
@@ -223,6 +226,7 @@ private:
   const identity id_;
   const control_request& program_;
   const bool as_msgpack_; ///< the form of the bodies that the program gets
+  const bool is_lasting_; ///< the program's next run can have the same identity
   const std::shared_ptr<program_calls> calls_;
   client_actor actor_;
   std::atomic<bool> is_announced_ = false;
@@ -397,7 +401,7 @@ control_result program_engines::host(control_request& r) {
     return error{errc::link_closed, "the engine's move was refused; run it here again"};
   }
   const auto& core = *parts_.node->core();
-  client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack};
+  client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack, !e.name.empty() || !seed->empty()};
   engine.context.emplace(parts_.node->core(), engine_options{.name = e.name, .key = e.key});
   const auto actor = engine.spawn();
   e.gateway = engine.gateway();

@@ -226,6 +226,16 @@ expected<bool> is_unknown_destination(const node_parts& n, const identity& desti
   return why.kind == destination_kind::unknown;
 }
 
+/// Returns the idempotency key that stands for a script's key. All scripts send as the node, so the name of each one
+/// must keep its keys apart from those of the others.
+std::uint64_t key_of_script(const std::string& caller, std::uint64_t key) {
+  const auto hash = blake2b_256(
+      {as_byte_view("hanse-script-key-v1 "), as_byte_view(std::to_string(key) + ' '), as_byte_view(caller)});
+  std::uint64_t number = 0;
+  for (const auto b : hash.view().first(8)) number = number << 8 | std::to_integer<std::uint64_t>(b);
+  return number % wire_number_max + 1;
+}
+
 /// Sends a message. Waits for the acknowledgement if it is reliable, and for the reply with `expect_reply`.
 control_result send(const node_parts& n, const node_life& life, control_request& r) {
   post p;
@@ -242,15 +252,23 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   const auto idempotency_key = r.in.number("idempotency_key", 1, wire_number_max, 0);
   if (idempotency_key != 0 && !expect_reply)
     r.in.problem("idempotency_key", "only a request takes an idempotency key; add \"expect_reply\": true");
+  const auto caller = r.in.text("caller");
   HANSE_CHECK(r.check());
   HANSE_TRY(m.destination, resolve(n, to));
   HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : local_engine(*n.node, from));
   m.source = sender.id;
+  if (idempotency_key != 0 && !from.empty() && sender.name.empty())
+    return error{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; send from an "
+                                   "engine that has a name"};
+  if (idempotency_key != 0 && from.empty() && caller.empty())
+    return error{errc::bad_config, "an idempotency key needs the name of its caller, or two scripts could swallow each "
+                                   "other's requests; add --caller NAME (\"caller\" at the control socket)"};
   HANSE_TRY(m.protocol, parse_protocol_id(protocol));
   HANSE_TRY(auto body, body_in(given));
   m.body = shared_bytes{std::move(body)};
   m.kind = expect_reply ? message_kind::ask : message_kind::tell;
-  if (expect_reply) m.set_idempotency_key(idempotency_key);
+  if (idempotency_key != 0)
+    m.set_idempotency_key(caller.empty() ? idempotency_key : key_of_script(caller, idempotency_key));
   HANSE_CHECK(resolve_scope(n, wishes));
   m.routing = wishes.routing;
   m.transport = wishes.transport;
@@ -263,13 +281,11 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   const auto reliable = p.reliable;
   const auto began = steady_now();
   HANSE_TRY(const auto a, wait_for_answer_or_fault(*n.node, life, std::move(p), timeout));
-  if (a.fault && !(reports_failure && outcome_of(*a.fault) == request_outcome::failed)) return error_of(*a.fault);
+  if (a.fault && reports_failure && outcome_of(*a.fault) == request_outcome::failed)
+    r.progress({{"outcome", "failed"}});
+  if (a.fault) return error_of(*a.fault);
   result["elapsed_us"] = since_us(began);
   result["id"] = std::to_string(a.id);
-  if (a.fault) {
-    result["failure"] = to_json(error_of(*a.fault));
-    return result;
-  }
   if (reliable) result["acknowledged"] = a.acknowledged || expect_reply;
   if (!expect_reply) return result;
   const auto added = add_body(result, "reply", a.body.view(), given.contains("msgpack"));
