@@ -52,8 +52,9 @@ public:
   const identity& id() const noexcept;
 
   /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
-  /// stays. Errors: `table_full`, `not_found`, `bad_value`.
-  result<unit> keep(bool wanted = true) const;
+  /// stays. Errors: `table_full`, `not_found`, `bad_value`, `permission_denied` (ending the last replica would erase
+  /// its events, and `force` is false).
+  result<unit> keep(bool wanted = true, bool force = false) const;
   result<unit> keep(const topic_retention& retention) const;
 
 protected:

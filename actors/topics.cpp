@@ -96,6 +96,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   HANSE_TRY(memory.unlogged,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
   HANSE_TRY(memory.parcels, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_parcel_table}));
+  HANSE_TRY(memory.chains, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_chain_table}));
   fit_into(options.machine, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);
@@ -111,8 +112,8 @@ expected<unit> node_topics::add(const signed_topic_advert& advert) {
   return ask<unit>(*core_, actor_, learn_atom_v, std::vector<bytes>{advert.wire});
 }
 
-expected<unit> node_topics::remove(const identity& topic) {
-  return ask<unit>(*core_, actor_, remove_atom_v, topic);
+expected<unit> node_topics::remove(const identity& topic, bool force) {
+  return ask<unit>(*core_, actor_, remove_atom_v, topic, force);
 }
 
 expected<unit> node_topics::publish(const identity& topic, shared_bytes body, const identity& source, event_mode mode) {
@@ -145,8 +146,8 @@ void node_topics::unsubscribe(topic_subscription s) {
   compat::anon_send(actor_, remove_subscriber_atom_v, s);
 }
 
-expected<unit> node_topics::keep(const identity& topic, bool wanted) {
-  return ask<unit>(*core_, actor_, keep_topic_atom_v, topic, wanted);
+expected<unit> node_topics::keep(const identity& topic, bool wanted, bool force) {
+  return ask<unit>(*core_, actor_, keep_topic_atom_v, topic, wanted, force);
 }
 
 expected<unit> node_topics::keep(const identity& topic, const topic_retention& retention) {

@@ -38,8 +38,9 @@ public:
   expected<unit> add(const signed_topic_advert& advert);
 
   /// Removes a topic at all members: it loses its name and tags, and carries no more events. The node needs the
-  /// permission `expel`, and `add` at such a node brings the topic back. Errors: `not_found`, `permission_denied`.
-  expected<unit> remove(const identity& topic);
+  /// permission `expel`, and `add` at such a node brings the topic back. Errors: `not_found`, `permission_denied`
+  /// (also if the topic is kept and `force` is false, because a removal erases its events).
+  expected<unit> remove(const identity& topic, bool force = false);
 
   /// Publishes a body of `encode_body` in the name of `source`, if this is a local engine that the topic lists, or else
   /// of the node. Returns when the event is on its way, and in a kept topic when it is on a disk. A plain send to the
@@ -63,8 +64,9 @@ public:
   void unsubscribe(topic_subscription s);
 
   /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
-  /// stays. Errors: `table_full`, `not_found` (the topic was removed), `bad_value` (a retention of 0).
-  expected<unit> keep(const identity& topic, bool wanted);
+  /// stays. Errors: `table_full`, `not_found` (the topic was removed), `bad_value` (a retention of 0),
+  /// `permission_denied` (ending the last replica would erase its events, and `force` is false).
+  expected<unit> keep(const identity& topic, bool wanted, bool force = false);
   expected<unit> keep(const identity& topic, const topic_retention& retention);
 
   /// Waits until subscribers here get everything that is published in the topic from now on, and this node can publish.

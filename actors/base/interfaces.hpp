@@ -300,12 +300,12 @@ using topic_actor = caf::typed_actor<
     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
     caf::result<void>(claim_atom, std::vector<bytes>),                         // the same, which a handle still uses
-    caf::result<void>(remove_atom, identity),                                  // that topic, at all members
+    caf::result<void>(remove_atom, identity, bool),                            // that topic, at all members; by force
     caf::result<void>(publish_atom, topic_publication),                        //
     caf::result<uint64_t>(add_subscriber_atom, subscribe_request), caf::result<void>(remove_subscriber_atom, uint64_t),
     caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
                              uint32_t),                               // subscription, events at most, ms to wait
-    caf::result<void>(keep_topic_atom, identity, bool),               //
+    caf::result<void>(keep_topic_atom, identity, bool, bool),         // wanted, by force
     caf::result<void>(keep_topic_atom, identity, uint64_t, uint64_t), // as topic_retention
     caf::result<std::vector<topic_report>>(list_atom),                //
     caf::result<std::vector<topic_report>>(list_atom, identity),      // that topic, if it is known

@@ -79,6 +79,7 @@ struct subscribe_request {
   time_ms keeper_timeout_ms = 0;  ///< see subscribe_options
   bool wait_for_replicas = false; ///< likewise
   bool checks_bans = false;       ///< the listener refuses the events of banned publishers itself, and wants no gaps
+  identity engine = {};           ///< the durable engine that subscribes, for which this node keeps the topic
 };
 
 /// Events that were fetched. `missed`: how many were not fetched in time, or are at no node any more.

@@ -101,7 +101,11 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
   if (request.cursor && request.cursor->topic != request.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(request.cursor->topic)};
   HANSE_TRY(const auto is_resumed, turn.subscribe(request.topic, first.since_ms));
-  request.takes_notices = request.checks_bans = true;
+  request.takes_notices = request.checks_bans = request.wait_for_replicas = true;
+  HANSE_CHECK(with_machine(turn, [&request](turn_machine& machine) {
+    request.engine = machine.id();
+    return ok();
+  }));
   HANSE_CHECK(
       with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
         if (!is_resumed)

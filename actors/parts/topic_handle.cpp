@@ -154,13 +154,14 @@ caf::actor_system& untyped_topic<Mode>::system() const noexcept {
 }
 
 template <class Mode>
-auto untyped_topic<Mode>::keep(bool wanted) const -> result<unit> {
-  return perform_on_topic<unit>(mode_, state_, [topic = id(), wanted](const operation& op, const finish<unit>& done) {
-    op.ask<void>(op.actors().topics, std::tuple{keep_topic_atom_v, topic, wanted}, [=] {
-      if (!wanted) return done({});
-      await_joined(op, topic, [done] { done({}); });
-    });
-  });
+auto untyped_topic<Mode>::keep(bool wanted, bool force) const -> result<unit> {
+  return perform_on_topic<unit>(
+      mode_, state_, [topic = id(), wanted, force](const operation& op, const finish<unit>& done) {
+        op.ask<void>(op.actors().topics, std::tuple{keep_topic_atom_v, topic, wanted, force}, [=] {
+          if (!wanted) return done({});
+          await_joined(op, topic, [done] { done({}); });
+        });
+      });
 }
 
 template <class Mode>

@@ -1,6 +1,8 @@
 #include "hanse/actors/topics/topic_logs.hpp"
 
 #include "hanse/actors/topics/archive_import.hpp"
+#include "hanse/actors/topics/automatic_logs.hpp"
+#include "hanse/actors/topics/ended_chains.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -89,8 +91,13 @@ void topic_shell::logs::sweep(std::uint64_t number) {
 
 // --- keeping ---
 
-expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention) {
+expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention,
+                                       bool force) {
   if (wanted) HANSE_CHECK(shell_.available(topic));
+  if (!wanted && !force && has_last_copy(topic))
+    return error{errc::permission_denied,
+                 "this node may have the topic's last log, and ending it erases the events at all members; run `hanse "
+                 "topic keep` at another member first, or use `hanse topic keep --end --force`"};
   const auto is_valid = [](std::uint64_t bound) { return bound != 0 && bound <= topic_retention::unlimited; };
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
     return error{errc::bad_value, "a retention is at least 1, and at most topic_retention::unlimited"};
@@ -101,7 +108,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   }
   std::optional<topic_retention> stated;
   for (const auto& k : shell_.machine().keepings(topic))
-    if (k.by == shell_.core_->services->self && k.keeps) before = stated = k.retention;
+    if (k.by == shell_.core_->services->self && k.keeps && !is_automatic(k.retention)) before = stated = k.retention;
   const auto after = wanted ? std::optional{retention.value_or(before.value_or(topic_retention{}))} : std::nullopt;
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) {
@@ -126,6 +133,32 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   return review(topic);
 }
 
+/// A replica that ends holds its events until another one has them. An automatic replica or one without a disk would
+/// not keep them for long. Outside of the topic's domain, this node cannot tell which other replicas there are.
+bool topic_shell::logs::has_last_copy(const identity& topic) {
+  const auto* advert = shell_.machine().find(topic);
+  if (!advert || !shell_.in_.contains(advert->value.domain)) {
+    const auto is_whole = [](const auto& label) { return label.kind == internal::log_kind::whole; };
+    return keeps(topic) || (closed_.contains(topic) && std::ranges::any_of(closed_.at(topic), is_whole));
+  }
+  bool is_replica = false;
+  for (const auto& k : shell_.machine().keepings(topic)) {
+    if (!k.keeps || is_automatic(k.retention)) continue;
+    if (k.by == shell_.core_->services->self)
+      is_replica = true;
+    else if (k.has_disk || !shell_.memory_.outlives_node)
+      return false;
+  }
+  if (!is_replica || shell_.machine().is_removed(topic)) return false;
+  const auto log = touch_reviewed(topic);
+  return !log || !*log || (*log)->log().totals().events != 0 || !(*log)->is_current();
+}
+
+bool topic_shell::logs::may_have_events(const identity& topic) const {
+  return open_.contains(topic) || closed_.contains(topic) ||
+         std::ranges::any_of(shell_.machine().keepings(topic), &topic_keeping::keeps);
+}
+
 /// A retention of 0 asks to remove this node's log replica.
 void topic_shell::logs::start_requested_replica(const identity& topic) {
   const auto requested = requested_replicas_.find(topic);
@@ -134,7 +167,8 @@ void topic_shell::logs::start_requested_replica(const identity& topic) {
   const bool is_wanted = retention.age_ms != 0 && !shell_.machine().is_removed(topic);
   requested_replicas_.erase(requested);
   const bool has_own = retention != topic_retention{};
-  if (const auto done = keep(topic, is_wanted, is_wanted && has_own ? std::optional{retention} : std::nullopt); !done)
+  if (const auto done = keep(topic, is_wanted, is_wanted && has_own ? std::optional{retention} : std::nullopt, true);
+      !done)
     return shell_.core_->services->log(log_level::error, "topic_not_kept",
                                        {{"topic", to_short_string(topic)}, {"reason", to_string(done.error())}});
   shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
@@ -175,7 +209,7 @@ void topic_shell::logs::record_links(const identity& topic) {
 
 /// A hole leaves the record at once, but enters it only after the logs within reach have been searched.
 void topic_shell::logs::record_holes(const identity& topic, open_log& log) {
-  if (!log.is_kept || !log.machine->is_current()) return;
+  if (!log.is_kept || !log.machine->is_current() || log.machine->log().is_automatic()) return; // a record is for good
   std::vector<chain_range> holes;
   for (const auto& hole : log.machine->holes()) holes.push_back(hole.range);
   std::pair state{log.machine->is_repairing(), std::move(holes)};
@@ -205,7 +239,9 @@ void topic_shell::logs::review_domain_later(const identity& domain) {
   review_those(requested_replicas_);
   review_those(closed_);
   for (const auto& topic : shell_.machine().topics_of(domain))
-    if (!open_.contains(topic) && !shell_.machine().keepings(topic).empty()) review_later(topic);
+    if (!open_.contains(topic) &&
+        (!shell_.machine().keepings(topic).empty() || shell_.automatic_logs_->has_subscribers(topic)))
+      review_later(topic);
 }
 
 /// A keeping that release 0.6 has signed may say that it gets files, in place of a record.
@@ -231,7 +267,10 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   auto& machine = shell_.machine();
   const auto* advert = machine.find(topic);
   const auto domain = advert ? advert->value.domain : identity{};
-  if (shell_.in_.contains(domain)) start_requested_replica(topic);
+  if (shell_.in_.contains(domain)) {
+    start_requested_replica(topic);
+    shell_.automatic_logs_->follow(topic);
+  }
   record_links(topic);
   unreviewed_.erase(topic);
   auto peers = company_of(topic);
@@ -423,6 +462,7 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
   if (is_removed) {
     shell_.archives_->forget(topic);
     shell_.unlogged_.forget(topic);
+    shell_.ended_chains_->forget(topic);
   }
   const auto labels = closed_.find(topic);
   if (labels == closed_.end()) return;
@@ -433,8 +473,19 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
     const auto passed_ms = shell_.core_->services->expiry_ms();
     if (passed_ms < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
   }
-  for (const auto& label : labels->second) erase(label);
-  closed_.erase(labels);
+  erase_closed(topic);
+}
+
+/// The node remembers how far its own chains had got, so that a subscriber that returns gets a gap.
+void topic_shell::logs::erase_closed(const identity& topic) {
+  const auto labels = closed_.extract(topic);
+  if (!labels) return;
+  offered_to_.erase(topic);
+  internal::topic_log log{disk(), labels.mapped().front()};
+  if (shell_.machine().find(topic) && !shell_.machine().is_removed(topic) && log.load())
+    if (const auto date_ms = log.latest_date())
+      for (const auto& [chain, seq] : log.tops().marks) shell_.ended_chains_->note_top(topic, {chain, seq}, *date_ms);
+  for (const auto& label : labels.mapped()) erase(label);
 }
 
 // --- inputs ---
@@ -509,7 +560,8 @@ void topic_shell::logs::end_run(const identity& topic, open_log& log, const shar
 
 void topic_shell::logs::receive(const topic_log_body& body) {
   auto* log = touch(body.topic);
-  if (const auto done = log ? log->receive(body.from, body.body, shell_.now()) : ok(); !done)
+  if (!log) return shell_.ended_chains_->receive(body);
+  if (const auto done = log->receive(body.from, body.body, shell_.now()); !done)
     shell_.refuse("topic_body_refused", body.from, done.error());
 }
 
@@ -542,6 +594,7 @@ void topic_shell::logs::flush() {
     perform(topic, log);
     record_holes(topic, log);
     if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
+    if (log.is_kept && !log.has_ended_chains) take_ended_chains(topic, log);
     if ((!log.is_kept || !log.is_used) && is_settled(topic)) close(topic);
   }
 }
@@ -601,6 +654,19 @@ void topic_shell::logs::take_unlogged(const identity& topic, open_log& log) {
   }
 }
 
+/// A durable subscriber may resume from a time when nobody kept the topic. It gets a gap for the chains of this node
+/// that have ended since, as far as no log has them.
+void topic_shell::logs::take_ended_chains(const identity& topic, open_log& log) {
+  if (!log.machine->has_caught_up(shell_.now()) || shell_.unlogged_.contains(topic)) return;
+  log.has_ended_chains = true;
+  const auto is_chosen = [](const topic_keeping& k) { return k.keeps && !is_automatic(k.retention); };
+  const auto gaps = shell_.ended_chains_->gaps_of(topic);
+  if (gaps.empty() || std::ranges::any_of(shell_.machine().keepings(topic), is_chosen)) return;
+  for (const auto& gap : gaps)
+    touch(topic)->append_gap(internal::gap_entry(gap.range, gap_reason::not_kept, gap.stored_ms), shell_.now());
+  log.machine->offer_to_replicas(shell_.now());
+}
+
 bool topic_shell::logs::hand_over() {
   bool waits = false;
   for (const auto& [topic, log] : open_) waits |= touch(topic)->hand_over(shell_.now());
@@ -626,7 +692,7 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
     report.kept |= k.keeps && k.by == shell_.core_->services->self;
   }
   const auto is_of_replica = [](const auto& label) { return label.kind != internal::log_kind::tail; };
-  if (const auto labels = closed_.find(topic); labels != closed_.end()) // its domain may not be loaded yet
+  if (const auto labels = closed_.find(topic); labels != closed_.end() && !report.in_domain) // it may not be loaded yet
     report.kept |= std::ranges::any_of(labels->second, is_of_replica);
   if (const auto drops = forced_drops_.find(topic); drops != forced_drops_.end()) report.forced_drops = drops->second;
   const auto* kept = find(topic);

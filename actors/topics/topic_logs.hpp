@@ -14,8 +14,15 @@ public:
   /// Reads which logs the disk has. `requests` are the records of topic_kept_table.
   void restore(const std::vector<record>& requests);
 
-  /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
-  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
+  /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays. Only `force` lets the
+  /// last replica end, which erases its events.
+  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention, bool force = false);
+
+  /// Whether a topic has a replica, or this node has a log of it.
+  bool may_have_events(const identity& topic) const;
+
+  /// Erases the log of a topic that nobody keeps any more, unless it is open.
+  void erase_closed(const identity& topic);
 
   /// Records that this replica reads sync files, so that the replicas that it has no link with may stay absent for
   /// good.
@@ -90,10 +97,12 @@ private:
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
     bool has_told_heads = false;         ///< to the multicast
     bool has_taken_unlogged = false;     ///< and the shell forgets them after the commit
+    bool has_ended_chains = false;       ///< see `take_ended_chains`
   };
 
   internal::log_disk disk() const;
   void write(internal::log_writes writes, std::function<void()> then);
+  bool has_last_copy(const identity& topic);
   void start_requested_replica(const identity& topic);
   void update_record(const identity& topic, const std::function<void(replica_record&)>& change);
   void record_links(const identity& topic);
@@ -112,6 +121,7 @@ private:
   void end_run(const identity& topic, open_log& log, const shared_bytes& large = {});
   void perform(const identity& topic, open_log& log);
   void take_unlogged(const identity& topic, open_log& log);
+  void take_ended_chains(const identity& topic, open_log& log);
 
   topic_shell& shell_;
   std::map<identity, open_log> open_;

@@ -106,7 +106,7 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
   }
   if (done && p.mode != event_mode::unreliable) shell_.unlogged_.note(topic, key.second);
   if (!done || !p.needs_receipt) return finish(p, done);
-  receipts_[key].awaited.push_back({std::move(p.done), shell_.now()});
+  receipts_[key].awaited.push_back({std::move(p.done), shell_.now(), p.position.number != 0});
 }
 
 /// Returns false if the topic is not kept. A large body is only in the logs, so it ends with its event.
@@ -152,16 +152,35 @@ void topic_shell::publishing::collect_receipts() {
 void topic_shell::publishing::finish_received(const publisher_key& key, receipts& r) {
   const auto progress = shell_.machine().progress_of(key.first, key.second);
   for (auto a = r.awaited.rbegin(); a != r.awaited.rend() && !a->seq; ++a) a->seq = progress.published;
+  std::vector<done_function> unstored;
+  const auto* advert = shell_.machine().find(key.first);
   for (; !r.awaited.empty(); r.awaited.pop_front()) {
-    const auto& first = r.awaited.front();
+    auto& first = r.awaited.front();
     const bool is_received = *first.seq <= progress.handed_over;
-    if (!is_received && shell_.now() < first.since_ms + topic_receipt_ms) return;
+    if (!is_received && shell_.now() < first.since_ms + topic_receipt_ms) break;
     if (!is_received && !std::exchange(r.has_warned, true))
       shell_.core_->services->log(log_level::warning, "events_not_handed_over",
                                   {{"events", std::to_string(r.awaited.size())},
                                    {"reason", "no other node has confirmed them, so a crash of this one loses them"}});
-    first.done(ok());
+    if (first.is_durable && advert && shell_.machine().may_miss_keepers(advert->value.domain))
+      unstored.push_back(std::move(first.done));
+    else
+      first.done(ok());
   }
+  if (!unstored.empty()) finish_when_stored(key.first, std::move(unstored));
+}
+
+/// A member that is out of touch may have a durable subscriber, and a durable engine forgets an event at its outcome.
+void topic_shell::publishing::finish_when_stored(const identity& topic, std::vector<done_function> waiting) {
+  shell_.unlogged_.save_events(topic);
+  storing_ += waiting.size();
+  compat::request(shell_.self_, shell_.core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+      .then(
+          [this, waiting = std::move(waiting)] {
+            storing_ -= waiting.size();
+            for (const auto& done : waiting) done(ok());
+          },
+          [](const caf::error&) {}); // the store stops the node
 }
 
 std::optional<time_ms> topic_shell::publishing::next_timer() const {

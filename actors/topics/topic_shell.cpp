@@ -7,6 +7,8 @@
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/topics/archive_import.hpp"
+#include "hanse/actors/topics/automatic_logs.hpp"
+#include "hanse/actors/topics/ended_chains.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 
@@ -22,7 +24,8 @@ topic_shell::topic_shell(pointer self, std::shared_ptr<node_core> core, domain_a
                          std::shared_ptr<topic_machine> machine, topic_memory memory)
     : self_(self), core_(std::move(core)), domains_(std::move(domains)), blocks_(std::move(blocks)),
       machine_(std::move(machine)), memory_(std::move(memory)), logs_(std::make_unique<logs>(*this)),
-      archives_(std::make_unique<archive_import>(*this)) {
+      archives_(std::make_unique<archive_import>(*this)), automatic_logs_(std::make_unique<automatic_logs>(*this)),
+      ended_chains_(std::make_unique<ended_chains>(*this)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the topics");
 }
@@ -46,6 +49,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         finish_burst();
       },
       [this](link_up_atom, const identity& peer) {
+        ended_chains_->note_link(peer);
         run([&](auto& out) { machine().peer_up(peer, now(), out); });
         finish_burst();
       },
@@ -60,7 +64,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](const domain_role_changed&) { domains_changed(); },
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
       [this](claim_atom, const std::vector<bytes>& adverts) { renew(adverts); },
-      [this](remove_atom, const identity& topic) { return remove(topic); },
+      [this](remove_atom, const identity& topic, bool force) { return remove(topic, force); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
         caf::typed_response_promise<void> promise;
         done_function answer;
@@ -79,8 +83,8 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](fetch_events_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
         return fetch(token, count, wait_ms);
       },
-      [this](keep_topic_atom, const identity& topic, bool wanted) {
-        return once_stored(logs_->keep(topic, wanted, {}));
+      [this](keep_topic_atom, const identity& topic, bool wanted, bool force) {
+        return once_stored(logs_->keep(topic, wanted, {}, force));
       },
       [this](keep_topic_atom, const identity& topic, std::uint64_t age_ms, std::uint64_t size_bytes) {
         return once_stored(logs_->keep(topic, true, topic_retention{age_ms, size_bytes}));
@@ -137,6 +141,7 @@ void topic_shell::start() {
     if (auto done = machine().add_advert(wire, now(), out); !done) refuse("topic_not_restored", {}, done.error());
   for (const auto& r : std::exchange(memory_.rulings, {}))
     if (auto done = machine().restore_ruling(r.value); !done) refuse("topic_not_restored", {}, done.error());
+  if (!memory_.keepings.empty()) automatic_logs_->sweep_later();
   for (const auto& r : std::exchange(memory_.keepings, {}))
     if (auto done = machine().restore_keeping(r.value); !done) refuse("topic_not_restored", {}, done.error());
   for (auto& r : std::exchange(memory_.replicas, {}))
@@ -147,6 +152,7 @@ void topic_shell::start() {
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
   unlogged_.restore(std::exchange(memory_.unlogged, {}), std::exchange(memory_.parcels, {}));
+  ended_chains_->restore(std::exchange(memory_.chains, {}));
   std::erase_if(out, [this](const auto& effect) { // these adverts are stored already
     const auto* advert = std::get_if<topic_known>(&effect);
     if (advert) known(advert->advert);
@@ -237,9 +243,11 @@ void topic_shell::finish_burst() {
 void topic_shell::flush() {
   flush_sent_ = false;
   follow_clock();
+  automatic_logs_->flush();
   publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
   unlogged_.flush();
+  ended_chains_->flush();
   logs_->flush();
   read_logs();
   publishing_.collect_receipts();
@@ -270,7 +278,8 @@ void topic_shell::tick() {
 
 void topic_shell::schedule() {
   auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
-                        logs_->next_timer(), unlogged_.next_timer(), idle_check_ms_});
+                        logs_->next_timer(), unlogged_.next_timer(), automatic_logs_->next_timer(),
+                        ended_chains_->next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -428,6 +437,7 @@ void topic_shell::forget(const topic_advert& advert) {
                           {"reason", "this node has used too many topics while a member was out of touch; "
                                      "if that member keeps the topic, its subscribers get no gap for these events"}});
   unlogged_.forget(topic);
+  ended_chains_->forget(topic);
   notes_.erase(topic);
 }
 
@@ -453,7 +463,10 @@ caf::result<void> topic_shell::learn(const std::vector<bytes>& adverts) {
 }
 
 /// Answers when the removal is durable.
-caf::result<void> topic_shell::remove(const identity& topic) {
+caf::result<void> topic_shell::remove(const identity& topic, bool force) {
+  if (!force && !machine().is_removed(topic) && logs_->may_have_events(topic))
+    return to_caf(error{errc::permission_denied, "the topic has a log, and removing it erases its events at all "
+                                                 "members; to do that, use `hanse topic remove --force`"});
   topics_effects out;
   if (const auto done = machine().remove(topic, *core_->key, now(), out); !done) return to_caf(done.error());
   perform(std::move(out));
@@ -476,6 +489,11 @@ void topic_shell::take_keeping(const signed_topic_keeping& keeping) {
   write(topic_keeping_table, statement_key(k), keeping.wire);
   core_->changes->raise();
   logs_->review_later(k.topic);
+  if (!k.keeps) automatic_logs_->sweep_later();
+}
+
+void topic_shell::erase_keeping(const topic_keeping& keeping) {
+  write(topic_keeping_table, statement_key(keeping), {});
 }
 
 std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topics) const {

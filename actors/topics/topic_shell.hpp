@@ -25,6 +25,7 @@ inline constexpr std::string_view topic_replica_table = "topic-replica";   ///< 
 inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< of release 0.5, until it is imported
 inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
 inline constexpr std::string_view topic_parcel_table = "topic-parcel";     ///< of unlogged events, by topic and number
+inline constexpr std::string_view topic_chain_table = "topic-chain";       ///< the last own events, by topic and epoch
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< the last start: its first epoch and its time
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
@@ -56,6 +57,7 @@ inline constexpr std::uint32_t topic_idle_survey_ms = 5000; ///< between two sea
 inline constexpr std::uint32_t topic_unlogged_pause_ms = 1000; ///< between two writes of the numbers of unlogged events
 inline constexpr std::uint32_t topic_unlogged_doubt_ms = 60'000; ///< longer than it takes to notice a split
 inline constexpr std::size_t topic_unlogged_chains_max = 64;     ///< in one topic; then an old one is forgotten
+inline constexpr std::uint32_t topic_repair_wait_ms = 30'000; ///< how long the multicast may take to bring a last event
 
 /// The machine, and what it needs.
 struct topic_machine {
@@ -72,7 +74,7 @@ struct topic_memory {
   std::uint64_t life = 1, began_us = 0;
   std::vector<bytes> adverts;
   std::vector<record> rulings;
-  std::vector<record> kept, keepings, replicas, unlogged, parcels;
+  std::vector<record> kept, keepings, replicas, unlogged, parcels, chains;
   std::vector<record> archives;
   bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
@@ -147,6 +149,8 @@ private:
 
   class logs;           ///< in topic_logs.hpp
   class archive_import; ///< in archive_import.hpp
+  class automatic_logs; ///< in automatic_logs.hpp
+  class ended_chains;   ///< in ended_chains.hpp
 
   /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.
   class publishing {
@@ -154,7 +158,7 @@ private:
     explicit publishing(topic_shell& shell) : shell_(shell) {}
     void take_message(inbound& in);
     void publish(const identity& topic, publication p);
-    std::size_t waiting() const noexcept { return std::max(held_count_, held_.size()) + early_.size(); }
+    std::size_t waiting() const noexcept { return std::max(held_count_, held_.size()) + early_.size() + storing_; }
 
     /// Publishes what has waited until this node knows whether its topic is kept, or for a place.
     void release_early();
@@ -180,6 +184,7 @@ private:
     struct awaited_receipt {
       done_function done;
       time_ms since_ms = 0;
+      bool is_durable = false;               ///< it comes from a durable engine's outbox
       std::optional<std::uint64_t> seq = {}; ///< at or after the event's own; none: it is not flushed yet
     };
     struct receipts {
@@ -188,6 +193,7 @@ private:
       bool has_warned = false;
     };
     void finish_received(const publisher_key& key, receipts& r);
+    void finish_when_stored(const identity& topic, std::vector<done_function> waiting);
     void finish(const publication& p, const expected<unit>& outcome);
     bool is_early(const identity& domain, const identity& topic) const;
     void await_domains(const identity& topic, publication p);
@@ -213,6 +219,7 @@ private:
     time_ms survey_ms_ = 0;                      ///< the earliest time for `keep_spare_places`
     std::map<publisher_key, std::vector<publication>> held_;
     std::size_t held_count_ = 0;
+    std::size_t storing_ = 0; ///< publications in `finish_when_stored`
     std::map<publisher_key, receipts> receipts_;
     std::vector<std::pair<identity, publication>> early_; ///< with their topics; see `is_early`
     bool knows_domains_ = false;
@@ -221,7 +228,7 @@ private:
 
   /// Remembers how far this node has published outside of a log while a keeper may have been unknown to it. Before it
   /// leaves the topic, it also stores the events. Those that no node has when it hears of a keeper become a gap.
-  /// Publishers never wait for this.
+  /// Only durable engines wait for this.
   class unlogged {
   public:
     explicit unlogged(topic_shell& shell) : shell_(shell) {}
@@ -230,7 +237,7 @@ private:
 
     /// Writes the numbers of recent events if a member is out of touch. Call it after the machine's flush.
     void save();
-    /// Writes the events in doubt themselves, because the multicast is about to drop them.
+    /// Writes the events in doubt themselves, because the multicast or a durable engine is about to drop them.
     void save_events(const identity& topic);
     void save_all_events();
 
@@ -247,9 +254,16 @@ private:
     struct last_event {
       std::uint64_t seq = 0;
       time_ms published_ms = 0;
-      time_ms noted_ms = 0; ///< what members have said before this time proves nothing
+      time_ms noted_ms = 0;     ///< what members have said before this time proves nothing
+      std::uint64_t stored = 0; ///< the last event whose parcel this start has written
+    };
+    struct stored_parcels {
+      std::map<std::uint64_t, shared_bytes> by_number;
+      std::size_t size_bytes = 0;
     };
 
+    std::vector<multicast_deliver> unstored_events(const identity& topic);
+    void note_top(const identity& topic, const identity& publisher, time_ms published_ms);
     void save_progress(const identity& topic, const identity& publisher, time_ms published_ms);
     void save_chain(const identity& topic, const chain_key& chain, last_event last);
     bool is_known_unkept(const identity& topic) const;
@@ -257,8 +271,8 @@ private:
     topic_shell& shell_;
     std::map<std::pair<identity, identity>, time_ms> unsaved_;  ///< by topic and publisher, the date of the last event
     std::map<identity, std::map<chain_key, last_event>> saved_; ///< by topic
-    std::map<identity, std::map<std::uint64_t, shared_bytes>> parcels_; ///< by topic, and then in their order
-    time_ms save_ms_ = 0, survey_ms_ = 0;
+    std::map<identity, stored_parcels> parcels_;                ///< by topic
+    time_ms save_ms_ = 0, tops_ms_ = 0, survey_ms_ = 0;
     bool is_survey_due_ = false;
   };
 
@@ -355,9 +369,10 @@ private:
   void answer_when_committed(caf::typed_response_promise<std::vector<bytes>> promise, const bytes& answer);
   caf::result<void> learn(const std::vector<bytes>& adverts);
   void renew(const std::vector<bytes>& adverts);
-  caf::result<void> remove(const identity& topic);
+  caf::result<void> remove(const identity& topic, bool force);
   void take_ruling(topic_ruled ruled);
   void take_keeping(const signed_topic_keeping& keeping);
+  void erase_keeping(const topic_keeping& keeping);
   std::vector<topic_report> reports(const std::vector<identity>& topics) const;
   expected<unit> available(const identity& topic) const;
 
@@ -410,6 +425,8 @@ private:
   contents contents_{*this};
   std::unique_ptr<logs> logs_;
   std::unique_ptr<archive_import> archives_;
+  std::unique_ptr<automatic_logs> automatic_logs_;
+  std::unique_ptr<ended_chains> ended_chains_;
   std::uint64_t epochs_ = 0;                                    ///< used since `memory_.life`
   std::int64_t boot_time_ms_ = core_->services->boot_time_ms(); ///< as of the last flush
 

@@ -2,6 +2,8 @@
 // pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
 // when the subscriber has room. topic_queues.cpp has the events that wait.
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/topics/automatic_logs.hpp"
+#include "hanse/actors/topics/ended_chains.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 
 #include <algorithm>
@@ -62,6 +64,8 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   }
   for (const auto& effect : out)
     if (const auto* d = std::get_if<topic_deliver>(&effect); d && is_resumed) note_replayed(*d);
+  if (wish.engine) automatic_logs_->note_subscription(wish.topic, wish.engine);
+  if (is_resumed) ended_chains_->check_later(wish.topic);
   machine().adopt(wish.topic, *core_->key, now(), out);
   perform(std::move(out));
   if (const auto log = logs_->touch_reviewed(wish.topic); !log) {
@@ -81,6 +85,7 @@ void topic_shell::unsubscribe(std::uint64_t token) {
   auto node = subscriptions_.extract(token);
   if (!node) return;
   auto& s = node.mapped();
+  if (s.request.engine) automatic_logs_->survey_soon();
   if (s.waiting) s.waiting->deliver(topic_fetch{});
   while (!s.events.empty()) dequeue(s, s.events.begin());
   to_listeners_.erase(token);

@@ -1,5 +1,6 @@
 // The events that this node has published outside of a log. A node that is out of touch with a member cannot
 // tell whether a topic is kept, and publishers of a topic without a replica must not wait. See topic_shell.hpp.
+#include "hanse/actors/topics/ended_chains.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -37,10 +38,12 @@ void topic_shell::unlogged::restore(const std::vector<record>& rows, const std::
     std::uint64_t number = 0;
     msgpack_reader key{row.key};
     internal::read_array(key, topic, number);
-    if (const auto done = key.finish(); done)
-      parcels_[topic][number] = shared_bytes{bytes{row.value}};
-    else
+    if (const auto done = key.finish(); !done) {
       shell_.refuse("topic_not_restored", {}, done.error());
+      continue;
+    }
+    parcels_[topic].by_number[number] = shared_bytes{bytes{row.value}};
+    parcels_[topic].size_bytes += row.value.size();
   }
 }
 
@@ -75,6 +78,10 @@ void topic_shell::unlogged::save() {
   const auto& machine = shell_.machine();
   const auto now = shell_.now();
   save_ms_ = now + topic_unlogged_pause_ms;
+  if (now >= tops_ms_) { // as rarely as possible, but before an entry is erased
+    tops_ms_ = now + topic_unlogged_doubt_ms;
+    for (const auto& [key, published_ms] : unsaved_) note_top(key.first, key.second, published_ms);
+  }
   std::erase_if(unsaved_, [&](const auto& entry) {
     const auto& [topic, publisher] = entry.first;
     const auto published_ms = entry.second;
@@ -86,7 +93,13 @@ void topic_shell::unlogged::save() {
   });
 }
 
+void topic_shell::unlogged::note_top(const identity& topic, const identity& publisher, time_ms published_ms) {
+  const auto progress = shell_.machine().progress_of(topic, publisher);
+  shell_.ended_chains_->note_top(topic, {{publisher, progress.epoch}, progress.published}, published_ms);
+}
+
 void topic_shell::unlogged::save_progress(const identity& topic, const identity& publisher, time_ms published_ms) {
+  note_top(topic, publisher, published_ms);
   if (const auto progress = shell_.machine().progress_of(topic, publisher); progress.published != 0)
     save_chain(topic, {publisher, progress.epoch}, {progress.published, published_ms, shell_.now()});
 }
@@ -105,29 +118,53 @@ void topic_shell::unlogged::save_events(const identity& topic) {
   const auto* advert = machine.find(topic);
   const auto domain = advert ? shell_.settings_.find(advert->value.domain) : shell_.settings_.end();
   const bool has_others = domain != shell_.settings_.end() && domain->second.members > 1;
-  if (!shell_.memory_.outlives_node || !has_others || shell_.logs_->find(topic)) return;
+  if (!shell_.memory_.outlives_node || shell_.logs_->find(topic)) return;
   for (auto i = unsaved_.lower_bound({topic, {}}); i != unsaved_.end() && i->first.first == topic;
-       i = unsaved_.erase(i))
-    save_progress(topic, i->first.second, i->second);
-  if (!contains(topic)) return;
-  auto& parcels = parcels_[topic];
+       i = unsaved_.erase(i)) {
+    if (has_others)
+      save_progress(topic, i->first.second, i->second);
+    else
+      note_top(topic, i->first.second, i->second);
+  }
+  if (!has_others || !contains(topic)) return;
+  auto& [parcels, size_bytes] = parcels_[topic];
   std::vector<record> records;
   const event_parcel* last = nullptr;
-  for (const auto& d : machine.stored_events(topic)) {
-    const auto& chain = d.event.chain;
+  for (const auto& d : unstored_events(topic)) {
     if (std::exchange(last, d.where.parcel.get()) == d.where.parcel.get()) continue;
-    if (!saved_.at(topic).contains(chain) || machine.progress_of(topic, chain.publisher).epoch != chain.epoch) continue;
     const auto number = parcels.empty() ? 0 : parcels.rbegin()->first + 1;
     records.push_back(parcel_record(topic, number, (parcels[number] = last->wire).view()));
+    size_bytes += last->wire.size();
   }
-  std::size_t size_bytes = 0;
-  for (const auto& [number, wire] : parcels) size_bytes += wire.size();
   while (size_bytes > 2 * shell_.core_->services->capacity().kept_event_bytes.size()) {
     const auto oldest = parcels.extract(parcels.begin());
     size_bytes -= oldest.mapped().size();
     records.push_back(parcel_record(topic, oldest.key(), {}));
   }
   shell_.write(std::move(records));
+}
+
+/// Returns the events of this node's open chains that the multicast has and the disk lacks, and counts them as stored.
+/// It reads only as many of the latest events as that takes.
+std::vector<multicast_deliver> topic_shell::unlogged::unstored_events(const identity& topic) {
+  const auto& machine = shell_.machine();
+  std::map<chain_key, std::uint64_t> stored;
+  std::uint64_t wanted = 0;
+  for (auto& [chain, last] : saved_.at(topic)) {
+    const auto progress = machine.progress_of(topic, chain.publisher);
+    if (progress.epoch != chain.epoch) continue;
+    wanted += progress.published - last.stored;
+    stored[chain] = std::exchange(last.stored, progress.published);
+  }
+  const auto is_unwanted = [&stored](const multicast_deliver& d) {
+    return !stored.contains(d.event.chain) || d.event.seq <= stored.at(d.event.chain);
+  };
+  for (auto count = wanted;; count *= 2) {
+    auto events = machine.stored_events(topic, count);
+    const bool has_all = events.size() < count;
+    std::erase_if(events, is_unwanted);
+    if (has_all || events.size() >= wanted) return events;
+  }
 }
 
 void topic_shell::unlogged::save_chain(const identity& topic, const chain_key& chain, last_event last) {
@@ -144,6 +181,7 @@ void topic_shell::unlogged::save_chain(const identity& topic, const chain_key& c
     shell_.write(topic_unlogged_table, unlogged_key(topic, oldest->first), {});
     chains.erase(oldest);
   }
+  last.stored = chains[chain].stored;
   chains[chain] = last;
   shell_.write(topic_unlogged_table, unlogged_key(topic, chain), internal::encode_array(last.seq, last.published_ms));
   shell_.logs_->review_later(topic);
@@ -161,7 +199,7 @@ std::vector<multicast_deliver> topic_shell::unlogged::events_of(const identity& 
   std::vector<multicast_deliver> events;
   const auto stored = parcels_.find(topic);
   if (stored == parcels_.end()) return events;
-  for (const auto& [number, wire] : stored->second) {
+  for (const auto& [number, wire] : stored->second.by_number) {
     auto read = read_parcel(wire);
     if (!read) continue;
     const auto parcel = std::make_shared<const event_parcel>(*std::move(read));
@@ -175,7 +213,7 @@ std::vector<multicast_deliver> topic_shell::unlogged::events_of(const identity& 
 void topic_shell::unlogged::forget(const identity& topic) {
   if (const auto parcels = parcels_.extract(topic)) {
     std::vector<record> records;
-    for (const auto& [number, wire] : parcels.mapped()) records.push_back(parcel_record(topic, number, {}));
+    for (const auto& [number, wire] : parcels.mapped().by_number) records.push_back(parcel_record(topic, number, {}));
     shell_.write(std::move(records));
   }
   const auto chains = saved_.extract(topic);

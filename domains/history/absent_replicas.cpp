@@ -44,6 +44,8 @@ std::uint64_t absent_replicas::lacked_until(const chain_range& range, time_ms st
     const auto facts = peers_.facts.find(replica);
     if (facts == peers_.facts.end()) return range.first - 1;
     if (is_beyond_retention(range, stored_ms, facts->second.retention)) continue;
+    // An automatic replica announces no holes. Events from before this node's own keeping were not owed to it.
+    if (is_automatic(facts->second.retention) && stored_ms < peers_.keeping_ms) continue;
     auto lacked = range.first - 1;
     for (const auto& hole : facts->second.holes)
       if (hole.chain == range.chain && hole.first <= lacked + 1) lacked = std::max(lacked, hole.last);

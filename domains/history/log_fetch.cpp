@@ -35,6 +35,11 @@ std::optional<topic_retention> log_peers::retention_of(const identity& node) con
   return facts.at(node).retention;
 }
 
+bool log_peers::is_absent_automatic(const identity& node) const {
+  const auto theirs = facts.find(node);
+  return theirs != facts.end() && is_automatic(theirs->second.retention) && std::ranges::count(near, node) == 0;
+}
+
 std::vector<identity> log_context::partners(std::size_t count) {
   auto nodes = peers.near;
   for (auto i = nodes.size(); i > 1; --i) std::swap(nodes[i - 1], nodes[host.random.below(i)]);
@@ -94,6 +99,8 @@ bool log_fetch::is_awaited(const identity& node) const {
   const auto replica = peers.replicas.find(node);
   if (reader_ == 0 || !is_stuck() || has_timed_out_ || replica == peers.replicas.end() || !replica->second)
     return false;
+  // Another node's durable subscriber has promised this reader nothing, and may never return.
+  if (!insists_ && peers.is_absent_automatic(node)) return false;
   const auto has_only_files_of_it = [&](const auto& other) {
     const auto& [id, facts] = other;
     const auto s = sources_.find(id);

@@ -11,6 +11,8 @@ constexpr time_ms reader_rest_ms = 500;
 constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
 /// How long an inquiry waits for further replicas. Shorter: more gaps for old events that only a slow replica had.
 constexpr time_ms further_replicas_ms = 10'000;
+/// How long a new subscription waits for a replica that keeps the topic only for its own subscribers.
+constexpr time_ms automatic_replica_wait_ms = 3000;
 
 } // namespace
 
@@ -74,7 +76,12 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
   }
   if (is_current_ && s.pause_ms != 0 && !r.fetch.is_busy(now)) {
     HANSE_TRY(auto start, start_of(s.history, s.began_ms, now));
-    if (const auto timeout_ms = r.fetch.timeout_ms(); !start && timeout_ms != 0 && now >= s.began_ms + timeout_ms)
+    const auto& peers = context_.peers;
+    const auto is_unawaited = [&peers](const auto& replica) { return peers.is_absent_automatic(replica.first); };
+    const bool is_alone =
+        !peers.retention && !peers.replicas.empty() && std::ranges::all_of(peers.replicas, is_unawaited);
+    const auto timeout_ms = is_alone ? automatic_replica_wait_ms : r.fetch.timeout_ms();
+    if (!start && timeout_ms != 0 && now >= s.began_ms + timeout_ms)
       start = topic_cursor{context_.host.topic, s.history == 0 ? s.began_ms : 0};
     if (start) {
       begin(token, r, *std::move(start));

@@ -3,6 +3,9 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/domains/history/internal/log_rows.hpp"
+#include "hanse/protocols/topics/topic_keeping.hpp"
+
+#include <algorithm>
 
 namespace hanse::internal {
 
@@ -316,11 +319,11 @@ bool topic_log::retains(time_ms stored_ms, gap_reason reason, time_ms now) const
          stored_ms + retention_.age_ms > now;
 }
 
-/// A log that is nearly full would drop again what it has dropped.
+/// A log that is nearly full would drop again what it has dropped, and so would an automatic one.
 bool topic_log::retains_floor(const chain& c, time_ms now) const {
   const bool is_nearly_full = totals_.size_bytes > retention_.size_bytes - retention_.size_bytes / 8;
   return c.floor != 0 && retains(c.floor_ms, c.floor_reason, now) && !c.is_crowded_out &&
-         !(c.floor_reason == gap_reason::expired && is_nearly_full);
+         !(c.floor_reason == gap_reason::expired && (is_nearly_full || is_automatic()));
 }
 
 std::vector<log_obstacle> topic_log::holes(time_ms now) const {
@@ -422,10 +425,21 @@ void topic_log::set_retention(const topic_retention& retention, const std::vecto
                               std::uint64_t reserve_bytes) {
   drop_guard_.set_retentions(others, label_.kind == log_kind::whole ? std::optional{retention} : std::nullopt);
   reserve_bytes_ = reserve_bytes;
+  are_others_automatic_ = !others.empty() && std::ranges::all_of(others, hanse::is_automatic);
   if (is_overdue_) trim_soon();
   if (std::exchange(retention_, retention) == retention) return;
   for (auto& [key, c] : chains_) c.is_crowded_out = false;
   have_holes_changed_ = true;
+  trim_soon();
+}
+
+bool topic_log::is_automatic() const noexcept {
+  return label_.kind == log_kind::whole && hanse::is_automatic(retention_);
+}
+
+void topic_log::set_reader_positions(std::vector<topic_cursor> positions, std::uint64_t tail_bytes) {
+  reader_positions_ = std::move(positions);
+  tail_bytes_ = tail_bytes;
   trim_soon();
 }
 
@@ -504,7 +518,17 @@ bool topic_log::awaits_second_copy(const chain& c) const {
 expected<bool> topic_log::may_drop(const chain_key& key, const chain& c) const {
   if (c.floor >= c.stored) return false;
   HANSE_TRY(const auto first, first_of(key, c));
-  return label_.kind != log_kind::tail || first.last <= c.safe;
+  return label_.kind != log_kind::tail || first.last <= c.safe || are_others_automatic_;
+}
+
+/// Whether no reader at this node needs the first entry of a chain any more.
+bool topic_log::is_spent(const chain_key& key, const entry_key& entry, time_ms now) const {
+  if (!is_automatic() || reader_positions_.empty()) return false;
+  const bool is_recent = entry.stored_ms + handled_event_age_ms > now || entry.position + handled_events_kept > end_;
+  if (is_recent && totals_.size_bytes <= tail_bytes_) return false;
+  return std::ranges::all_of(reader_positions_, [&](const topic_cursor& position) {
+    return position.covers(key, entry.last, entry.stored_ms + clock_skew_max_ms);
+  });
 }
 
 time_ms topic_log::owed_until(const chain_key& key, const entry_key& entry) const {
@@ -527,6 +551,7 @@ void topic_log::drop_first(const chain_key& key, chain& c) {
 void topic_log::give_up_first(const chain_key& key, chain& c, time_ms now) {
   if (owed_until(key, *c.first) > now) forced_drops_ += c.first->last - c.floor;
   drop_first(key, c);
+  if (label_.kind == log_kind::tail) note_safe({key, 1, c.floor}); // no replica can get them from here any more
 }
 
 /// Takes a step towards forgetting the oldest chain of the publisher that has most. The next chain stays, without its
@@ -569,14 +594,16 @@ expected<unit> topic_log::drop_or_plan(time_ms now) {
     if (c->second.floor >= c->second.stored) continue;
     HANSE_TRY(const auto may, may_drop(c->first, c->second));
     const auto& first = *c->second.first;
-    const auto expiry_ms = first.stored_ms + retention_.age_ms + clock_lead_ms_, owed_ms = owed_until(c->first, first);
+    const bool is_handled = is_spent(c->first, first, now);
+    const auto expiry_ms = is_handled ? now : first.stored_ms + retention_.age_ms + clock_lead_ms_;
+    const auto owed_ms = owed_until(c->first, first);
     if ((!is_full || !may) && expiry_ms > now) {
       next_ms = std::min(next_ms, expiry_ms);
       continue;
     }
     // A tail that lacks a receipt is overdue, too. Only then does it ask a replica that is not its neighbour.
     const bool is_only_copy = awaits_second_copy(c->second) && first.size != 0 && first.last > c->second.safe;
-    if (!may || (!is_full && (is_only_copy || is_expiry_suspended_))) {
+    if (!may || (!is_full && !is_handled && (is_only_copy || is_expiry_suspended_))) {
       is_overdue_ = true;
       continue;
     }

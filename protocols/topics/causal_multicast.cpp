@@ -277,8 +277,8 @@ std::vector<multicast_deliver> causal_multicast::history(std::size_t count) cons
   return impl_->latest(count, false);
 }
 
-std::vector<multicast_deliver> causal_multicast::stored_events() const {
-  return impl_->latest(SIZE_MAX, true);
+std::vector<multicast_deliver> causal_multicast::stored_events(std::size_t count) const {
+  return impl_->latest(count, true);
 }
 
 std::vector<multicast_deliver> causal_multicast::impl::latest(std::size_t count, bool with_joins) const {

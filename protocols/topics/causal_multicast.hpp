@@ -203,7 +203,8 @@ public:
 
   /// The latest delivered events that are still stored, oldest first, at most `count`.
   std::vector<multicast_deliver> history(std::size_t count) const;
-  std::vector<multicast_deliver> stored_events() const; ///< all of them, with the join events
+  std::vector<multicast_deliver>
+  stored_events(std::size_t count = SIZE_MAX) const; ///< all of them, with the join events
 
   /// How much memory the stored events take, roughly.
   std::size_t stored_bytes() const noexcept;

@@ -48,7 +48,21 @@ constexpr auto replica_record_fields = [](auto& r, const auto& f) {
 constexpr internal::advert_codec replica_record_codec{"topic-replica", 1, &replica_record::by, replica_record_fields,
                                                       check_replica_record};
 
+constexpr std::uint64_t automatic_log_bytes = 1 << 30, automatic_offset_max = 1 << 24;
+
 } // namespace
+
+topic_retention automatic_retention(const identity& node) {
+  std::uint64_t offset = 0;
+  for (const auto b : byte_view{node.wire()}.last(3)) offset = offset << 8 | std::to_integer<unsigned>(b);
+  offset |= 1; // an operator chooses round numbers
+  return {automatic_log_age_ms + offset, automatic_log_bytes - offset};
+}
+
+bool is_automatic(const topic_retention& retention) noexcept {
+  const auto offset = retention.age_ms - automatic_log_age_ms;
+  return offset % 2 == 1 && offset < automatic_offset_max && retention.size_bytes == automatic_log_bytes - offset;
+}
 
 signed_topic_keeping sign(const topic_keeping& keeping, const key_pair& key) {
   return keeping.gets_files ? keeping_with_files_codec.sign(keeping, key) : keeping_codec.sign(keeping, key);

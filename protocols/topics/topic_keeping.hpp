@@ -20,6 +20,21 @@ struct topic_keeping {
 };
 using signed_topic_keeping = signed_advert<topic_keeping>;
 
+/// How long a node holds an event for a durable subscriber that does not handle it.
+inline constexpr time_ms automatic_log_age_ms = 30ULL * 24 * 3'600'000;
+
+/// Returns the retention with which a node keeps a topic only for its own durable subscribers: about 30 days and 1 GiB.
+///
+/// Such a log drops what its subscribers have handled, so its receipt must not stand for another one's. Therefore each
+/// node has a slightly different retention, with as many more milliseconds as fewer bytes. None of them includes
+/// another, and so a log owes its events to every such replica (retention_guard.hpp), in release 0.9 too.
+topic_retention automatic_retention(const identity& node);
+bool is_automatic(const topic_retention& retention) noexcept;
+
+/// A node forgets that an automatic keeping has ended when all members have shown that they know, but not before
+/// `ended_keeping_min_ms`, and at the latest after `ended_keeping_max_ms`.
+inline constexpr time_ms ended_keeping_min_ms = 3'600'000, ended_keeping_max_ms = 7ULL * 24 * 3'600'000;
+
 /// Precondition: key.identity() is `keeping.by`.
 signed_topic_keeping sign(const topic_keeping& keeping, const key_pair& key);
 

@@ -159,6 +159,12 @@ struct topic_company {
   std::vector<identity> near = {}; ///< the neighbours that have logs, unless their link is down
 };
 
+/// The statements of ended automatic keepings that a node has forgotten.
+struct forgotten_keepings {
+  std::vector<std::pair<topic_keeping, bool>> statements; ///< true: its topic has no statement left
+  bool has_more = false;                                  ///< others are not old enough yet
+};
+
 /// Handles all topics of a node. Not thread-safe. Sans-IO. `now` must not go backwards.
 ///
 /// Use: call `domain_changed` and `add_advert` for what is known, then pass in inputs. Call `flush` after each burst of
@@ -275,13 +281,17 @@ public:
   // --- keepers and logs ---
 
   /// Tells all members that this node keeps a topic. Without a retention, it ends that. If it is the last keeper,
-  /// that erases the events.
+  /// that erases the events, unless its keeping was automatic.
   /// Errors: `not_found`, `table_full`.
   expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
                       const key_pair& key, time_ms now, topics_effects& out);
 
   /// Restores what a `topic_kept` had. Errors: those of decode_topic_keeping, `table_full`.
   expected<unit> restore_keeping(byte_view wire);
+
+  /// Frees the places of automatic keepings that have ended long enough ago. Erase their stored bytes. If a member
+  /// brings back an earlier statement, its signer ends the keeping again.
+  forgotten_keepings forget_ended_keepings(time_ms now);
 
   /// Returns the statements that count, also of members that have ended their keeping.
   std::vector<topic_keeping> keepings(const identity& topic) const;
@@ -323,7 +333,7 @@ public:
   /// As those of causal_multicast. They do nothing unless this node takes part in the topic.
   void rely_on_log(const identity& topic, std::function<std::uint64_t(const chain_key&)> top_of);
   void follow_log(const identity& topic, const logged_events& events, time_ms now, topics_effects& out);
-  std::vector<multicast_deliver> stored_events(const identity& topic) const;
+  std::vector<multicast_deliver> stored_events(const identity& topic, std::size_t count = SIZE_MAX) const;
 
   /// Sends `body` to the topic's log at `to`.
   void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;

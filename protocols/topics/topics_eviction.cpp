@@ -21,11 +21,13 @@ bool topics::impl::take_place(const topic_advert& advert, const identity& teller
   return true;
 }
 
-/// Whether a node takes part in the topic or waits for it, or has ever kept it.
+/// Whether a node takes part in the topic or waits for it, keeps it, or has ever kept it on an operator's word.
 bool topics::impl::is_in_use(const topic_advert& advert) const {
   const std::pair key{advert.domain, advert.topic};
-  return instances_.contains(advert.topic) || waiting_.contains(advert.topic) || keepings_.contains(key) ||
-         replicas_.contains(key) || !nodes_of(advert.domain, advert.topic).empty();
+  const auto is_over = [](const auto& statement) { return internal::is_ended_automatic(statement.second.value); };
+  const bool was_kept = keepings_.contains(key) && !std::ranges::all_of(keepings_.at(key), is_over);
+  return instances_.contains(advert.topic) || waiting_.contains(advert.topic) || was_kept || replicas_.contains(key) ||
+         !nodes_of(advert.domain, advert.topic).empty();
 }
 
 /// Forgetting must neither undo a removal, nor leave the name to another topic that claims it.

@@ -107,6 +107,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
     if (earlier.by != k.by) continue;
     k.at_ms = internal::rising_number::after(earlier.at_ms, now);
     k.gets_files = k.keeps && earlier.gets_files;
+    if (!k.keeps && is_automatic(earlier.retention)) k.retention = earlier.retention; // so that it can be forgotten
   }
   const auto inherited_ms = erased_by_ending(topic, false);
   const auto removed_ms = impl_->erased_by_removal(topic, keepings(topic));
@@ -116,7 +117,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
       r.removed_ms = removed_ms;
     }
     if (k.keeps) return;
-    if (has_kept) r.erased_ms = has_other_replica ? 0 : now;
+    if (has_kept && !is_automatic(k.retention)) r.erased_ms = has_other_replica ? 0 : now;
     r.holes.clear();
     r.linked.reset();
   };
@@ -138,6 +139,31 @@ expected<unit> topics::restore_keeping(byte_view wire) {
   return ok();
 }
 
+forgotten_keepings topics::forget_ended_keepings(time_ms now) {
+  forgotten_keepings result;
+  for (auto entry = impl_->keepings_.begin(); entry != impl_->keepings_.end();) {
+    auto& statements = entry->second;
+    const auto records = impl_->replicas_.find(entry->first);
+    for (auto i = statements.begin(); i != statements.end();) {
+      const auto k = i++->second.value;
+      // A record means nothing without the statement of its member.
+      if (!internal::is_ended_automatic(k) || (records != impl_->replicas_.end() && records->second.contains(k.by)))
+        continue;
+      const bool is_known = agreement_on_keepers(k.domain, k.at_ms + clock_skew_max_ms) == keeper_agreement::all;
+      if (now < k.at_ms + (is_known ? ended_keeping_min_ms : ended_keeping_max_ms)) {
+        result.has_more = true;
+        continue;
+      }
+      statements.erase(k.by);
+      impl_->keeping_shares_.give_back(k.by == impl_->self_ ? identity{} : k.by);
+      impl_->note_change(statement_kind::keepings, k.domain);
+      result.statements.emplace_back(k, statements.empty());
+    }
+    entry = statements.empty() ? impl_->keepings_.erase(entry) : std::next(entry);
+  }
+  return result;
+}
+
 // --- statements of other nodes ---
 
 std::vector<byte_view> topics::impl::valid_keepings(const identity& domain) const {
@@ -148,15 +174,17 @@ std::vector<byte_view> topics::impl::valid_keepings(const identity& domain) cons
   return wires;
 }
 
-expected<internal::statement_fate> topics::impl::take_keeping(const identity& domain, byte_view wire,
+expected<internal::statement_fate> topics::impl::take_keeping(const identity& domain, byte_view wire, time_ms now,
                                                               topics_effects& out) {
   using enum internal::statement_fate;
   HANSE_TRY(const auto claim, read_unverified_keeping(wire));
   if (claim.domain != domain) return ignored;
   if (!is_valid(claim)) return too_early; // the admission of its signer may be on its way
   const auto all = keepings_.find({domain, claim.topic});
-  if (all != keepings_.end() && all->second.contains(claim.by) && all->second.at(claim.by).value.at_ms >= claim.at_ms)
-    return ignored;
+  const bool has_earlier = all != keepings_.end() && all->second.contains(claim.by);
+  if (has_earlier && all->second.at(claim.by).value.at_ms >= claim.at_ms) return ignored;
+  // Otherwise, members that forget a statement at different times would pass it around for ever.
+  if (!has_earlier && internal::is_ended_automatic(claim) && now >= claim.at_ms + ended_keeping_min_ms) return ignored;
   HANSE_TRY(const auto keeping, decode_topic_keeping(wire));
   if (!store_keeping(keeping)) return ignored;
   out.emplace_back(topic_kept{keeping});
@@ -203,9 +231,9 @@ void topics::follow_log(const identity& topic, const logged_events& events, time
   impl_->perform(*it->second, now, out);
 }
 
-std::vector<multicast_deliver> topics::stored_events(const identity& topic) const {
+std::vector<multicast_deliver> topics::stored_events(const identity& topic, std::size_t count) const {
   const auto it = impl_->instances_.find(topic);
-  return it == impl_->instances_.end() ? std::vector<multicast_deliver>{} : it->second->multicast.stored_events();
+  return it == impl_->instances_.end() ? std::vector<multicast_deliver>{} : it->second->multicast.stored_events(count);
 }
 
 void topics::tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const {

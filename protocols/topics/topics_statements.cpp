@@ -179,7 +179,7 @@ expected<internal::statement_fate> topics::impl::take_statement(statement_kind k
   case statement_kind::keepings:
     break;
   }
-  return take_keeping(domain, wire, out);
+  return take_keeping(domain, wire, now, out);
 }
 
 expected<unit> topics::impl::receive_statements(topics_kind message, const identity& from, msgpack_reader& in,

@@ -236,8 +236,19 @@ expected<bool> turn_inputs::subscribe(const identity& topic, time_ms since_ms) {
   return true;
 }
 
-expected<topic_position> turn_inputs::place_in(const identity& topic) const {
-  HANSE_TRY(const auto stored, rows_.get(row_key(row_kind::subscription, as_text(topic.wire()))));
+namespace {
+
+expected<unit> pass_cursor_row(topic_cursor& cursor, std::string_view key, std::uint64_t seq) {
+  const auto chain = key.substr(1 + identity::size_bytes);
+  HANSE_TRY(const auto publisher, identity::decode_unchecked(as_byte_view(chain.substr(0, identity::size_bytes))));
+  cursor.pass({publisher, from_sortable(chain.substr(identity::size_bytes))}, seq);
+  return ok();
+}
+
+} // namespace
+
+expected<topic_position> stored_place_in(const turn_rows& rows, const identity& topic) {
+  HANSE_TRY(const auto stored, rows.get(row_key(row_kind::subscription, as_text(topic.wire()))));
   if (stored.empty()) return errc::not_found;
   topic_position place{{topic}};
   msgpack_reader in{stored};
@@ -245,20 +256,18 @@ expected<topic_position> turn_inputs::place_in(const identity& topic) const {
   place.cursor.since_ms = in.unsigned_integer();
   if (numbers == 2) place.began_ms = in.unsigned_integer();
   HANSE_CHECK(in.finish());
-  const auto prefix = row_key(row_kind::cursor, as_text(topic.wire()));
-  HANSE_TRY(const auto cursors, rows_.scan(prefix));
-  std::vector<std::pair<std::string, std::uint64_t>> watermarks;
-  if (const auto queued = subscriptions_.find(topic); queued != subscriptions_.end())
-    watermarks.assign(queued->second.begin(), queued->second.end());
+  HANSE_TRY(const auto cursors, rows.scan(row_key(row_kind::cursor, as_text(topic.wire()))));
   for (const auto& [key, value] : cursors) {
     HANSE_TRY(const auto seq, first_number_of(value));
-    watermarks.emplace_back(key, seq);
+    HANSE_CHECK(pass_cursor_row(place.cursor, key, seq));
   }
-  for (const auto& [key, seq] : watermarks) {
-    const auto chain = std::string_view{key}.substr(prefix.size());
-    HANSE_TRY(const auto publisher, identity::decode_unchecked(as_byte_view(chain.substr(0, identity::size_bytes))));
-    place.cursor.pass({publisher, from_sortable(chain.substr(identity::size_bytes))}, seq);
-  }
+  return place;
+}
+
+expected<topic_position> turn_inputs::place_in(const identity& topic) const {
+  HANSE_TRY(auto place, stored_place_in(rows_, topic));
+  if (const auto queued = subscriptions_.find(topic); queued != subscriptions_.end())
+    for (const auto& [key, seq] : queued->second) HANSE_CHECK(pass_cursor_row(place.cursor, key, seq));
   return place;
 }
 

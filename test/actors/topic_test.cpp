@@ -362,7 +362,7 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
     }));
     CHECK(got == std::vector<std::string>{all[2500], "last", "live"});
   }
-  REQUIRE(a->topics->keep(topic, false));
+  REQUIRE(a->topics->keep(topic, false, true));
   CHECK_FALSE(a->topics->report(topic)->archive);
 }
 

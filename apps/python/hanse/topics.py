@@ -270,17 +270,18 @@ class Topic:
         await self._renew()
         await self._node.publish(self.identity, *values, handler=handler)
 
-    async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None) -> None:
+    async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None,
+                   force: bool = False) -> None:
         """Makes this node a log replica of the topic, or ends that. The log keeps an event for `age` seconds, and at most `bytes` in
         all; `math.inf` means no limit. A limit that is not given stays as it is, at first 400 days and 1 GiB. Needs the
-        owner's rights."""
+        owner's rights. The last replica ends only with `force`, because that erases the events."""
         if not isinstance(wanted, bool):
             raise BadType("bad_type", "keep() takes True or False; give limits by name, as in keep(age=3600)")
         seconds = age.total_seconds() if isinstance(age, timedelta) else age
         limits = {key: _limit(name, value, factor) for key, name, value, factor in
                   (("age_ms", "age", seconds, 1000), ("bytes", "bytes", bytes, 1)) if value is not None}
         await self._renew()
-        await self._node._link.look("topic_keep", topic=self.identity, wanted=wanted, **limits)
+        await self._node._link.look("topic_keep", topic=self.identity, wanted=wanted, **limits, **({"force": True} if force else {}))
 
     @overload
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False,

@@ -61,6 +61,11 @@ public:
   void offer_to_replicas(time_ms now);
   bool is_offering() const noexcept { return !offered_.empty(); } ///< it still owes some of that
 
+  /// See topic_log::set_reader_positions.
+  void set_reader_positions(std::vector<topic_cursor> positions) {
+    log_->set_reader_positions(std::move(positions), context_.host.limits.kept_event_bytes.size());
+  }
+
   /// Errors: those of log_publishing::add, and of the disk.
   expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
 

@@ -45,6 +45,9 @@ struct log_peers {
 
   /// Returns the retention of another replica whose receipts count. One without a disk counts only if none has a disk.
   std::optional<topic_retention> retention_of(const identity& node) const;
+
+  /// Whether a replica is out of reach and keeps the topic only for its own subscribers.
+  bool is_absent_automatic(const identity& node) const;
 };
 
 /// How a subscriber waits for absent replicas. See subscribe_options.

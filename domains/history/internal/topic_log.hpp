@@ -14,6 +14,11 @@ namespace hanse::internal {
 inline constexpr std::string_view topic_log_table = "topic-log";
 inline constexpr std::size_t log_chains_max = 2 * cursor_chains_max; ///< if no publisher has chains to forget
 
+/// An automatic log drops a handled event only after this time, and keeps the latest ones, for subscribers that lag or
+/// ask for a history. Both hold only while the log is smaller than a tail may be.
+inline constexpr time_ms handled_event_age_ms = 600'000;
+inline constexpr std::uint64_t handled_events_kept = 1024;
+
 using log_writes = std::vector<key_value_write>;
 
 /// Returns at most `limit` committed rows with `from` <= key < `to`. Without `with_values`, values may be missing.
@@ -135,6 +140,12 @@ public:
   void set_retention(const topic_retention& retention, const std::vector<topic_retention>& others,
                      std::uint64_t reserve_bytes);
 
+  /// Whether this node keeps the topic only for its durable subscribers. See automatic_retention.
+  bool is_automatic() const noexcept;
+
+  /// Lets an automatic log drop the events that all of these readers have passed. See handled_event_age_ms.
+  void set_reader_positions(std::vector<topic_cursor> positions, std::uint64_t tail_bytes);
+
   /// While expiry is suspended, only the size of the retention drops events.
   void suspend_expiry(bool is_suspended);
 
@@ -161,7 +172,8 @@ public:
   /// Returns the entry, or a gap in its place if its events are erased.
   entry_ptr unless_erased(const entry_ptr& entry) const;
 
-  /// Drops some of what is erased or exceeds the retention. Not even a quota makes a tail drop what no replica has got.
+  /// Drops some of what is erased or exceeds the retention. Not even a quota makes a tail drop what no replica has got,
+  /// unless all replicas are automatic. A subscriber that never returns must not stop the publishers.
   expected<unit> trim(time_ms now);
   time_ms next_trim_ms() const noexcept { return trim_ms_; }
 
@@ -269,6 +281,7 @@ private:
   expected<bool> erase_an_entry();
   bool awaits_second_copy(const chain& c) const;
   expected<bool> may_drop(const chain_key& key, const chain& c) const;
+  bool is_spent(const chain_key& key, const entry_key& entry, time_ms now) const;
   time_ms owed_until(const chain_key& key, const entry_key& entry) const;
   void drop_first(const chain_key& key, chain& c);
   void give_up_first(const chain_key& key, chain& c, time_ms now);
@@ -286,7 +299,9 @@ private:
   std::uint64_t end_ = 0; ///< the position of the last event
   topic_retention retention_;
   retention_guard drop_guard_;
-  std::uint64_t reserve_bytes_ = 0, forced_drops_ = 0;
+  std::vector<topic_cursor> reader_positions_; ///< empty: they are not known yet
+  std::uint64_t reserve_bytes_ = 0, tail_bytes_ = 0, forced_drops_ = 0;
+  bool are_others_automatic_ = false;
   time_ms trim_ms_ = 0, erased_ms_ = 0;
   time_ms clock_lead_ms_ = 0;
   bool have_holes_changed_ = true, is_overdue_ = false, is_expiry_suspended_ = false;

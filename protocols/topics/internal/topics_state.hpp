@@ -147,6 +147,10 @@ struct kept_ruling {
   time_ms seen_ms = 0; ///< see topic_standing
 };
 
+inline bool is_ended_automatic(const topic_keeping& k) {
+  return !k.keeps && is_automatic(k.retention);
+}
+
 /// The entry of a roster whose sender has a log of each kept topic in which it takes part.
 const identity& log_mark();
 
@@ -244,7 +248,8 @@ public:
   void review(const instance& i, topics_effects& out) const;
   bool store_keeping(signed_topic_keeping keeping);
   std::vector<byte_view> valid_keepings(const identity& domain) const;
-  expected<internal::statement_fate> take_keeping(const identity& domain, byte_view wire, topics_effects& out);
+  expected<internal::statement_fate> take_keeping(const identity& domain, byte_view wire, time_ms now,
+                                                  topics_effects& out);
 
   // topics_replicas.cpp
   bool is_valid(const replica_record& record) const;

@@ -33,6 +33,9 @@ struct topic_position {
   time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
 };
 
+/// Reads the position after the events that an engine has handled. Error: `not_found` if it is no subscriber.
+expected<topic_position> stored_place_in(const turn_rows& rows, const identity& topic);
+
 /// Where the message of an input is until its turn.
 enum class input_source : std::uint8_t {
   queue,       ///< in `in`

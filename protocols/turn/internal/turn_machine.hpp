@@ -130,6 +130,7 @@ public:
   expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> task);
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
+  const identity& id() const noexcept { return config_.engine; }
   expected<topic_position> place_in(const identity& topic) const { return inputs_.place_in(topic); }
   std::uint64_t quota_bytes() const noexcept { return state_.quota_bytes(); }
   const turn_outbox& outbox() const noexcept { return sender_.outbox(); }

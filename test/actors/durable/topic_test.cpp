@@ -131,7 +131,7 @@ TEST_CASE("a subscriber gets each event once while keeping ends and begins again
   topic_world t{test::seed()};
   std::string wanted;
   for (int round = 0; round < 4; ++round) {
-    REQUIRE(t.words().keep(round % 2 == 1));
+    REQUIRE(t.words().keep(round % 2 == 1, true));
     for (int i = 0; i < 5; ++i) {
       const auto word = std::to_string(round) + std::to_string(i) + ' ';
       REQUIRE(t.words().publish(word));
@@ -151,17 +151,21 @@ TEST_CASE("ending a topic frees its room at all nodes") {
   t.w.run_for(3000);
   REQUIRE((has_log("client") && has_log("a")));
   t.w.crash("a");
+  bool is_removed = false;
   SUBCASE("removed") {
-    REQUIRE(t.w["client"].parts()->topics->remove(t.words().id()));
+    is_removed = true;
+    REQUIRE(t.w["client"].parts()->topics->remove(t.words().id(), true));
   }
   SUBCASE("no longer kept") {
-    REQUIRE(t.words().keep(false));
+    REQUIRE(t.words().keep(false, true));
   }
   t.w.run_for(3000);
   CHECK_FALSE(has_log("client"));
   t.w.restart("a");
   t.w.run_for(10'000);
-  CHECK_FALSE(has_log("a"));
+  if (is_removed) CHECK_FALSE(has_log("a"));
+  const auto& rows = t.w.disk_of("a").tables["topic-log"]; // its durable subscriber may begin a new log
+  CHECK(std::ranges::none_of(rows, [](const auto& row) { return mentions(std::string{as_text(row.second)}, "word"); }));
 }
 
 TEST_CASE("an event that its node has lost before it heard of the keeper becomes a gap") {
@@ -424,15 +428,16 @@ TEST_CASE("a durable subscriber is told how many events are gone") {
   REQUIRE(t.words().publish("first "));
   t.w.run_for(1000);
   t.w.crash("a");
-  REQUIRE(t.words().keep(false));
-  constexpr std::size_t count = 1100; // a node gives 1024 earlier events to one that joins
-  for (std::size_t i = 0; i < count; ++i) REQUIRE(t.words().publish("x"));
+  REQUIRE(t.words().keep(false, true));
+  for (int i = 0; i < 5; ++i) REQUIRE(t.words().publish("x"));
+  t.w.run_for(30'000);
+  reboot(t.w, "client");
+  REQUIRE(t.words().publish("last"));
   t.w.restart("a");
   t.await_subscription();
-  t.w.run_for(10'000);
-  const auto seen = run(t.w, "a", "");
-  CHECK(t.missed > 0);
-  CHECK(seen == "first " + std::string(count - t.missed, 'x'));
+  t.w.run_for(60'000);
+  CHECK(t.missed == 5);
+  CHECK(run(t.w, "a", "") == "first last");
 }
 
 TEST_CASE("an event that lacks room waits with the later ones of its topic, and messages go on meanwhile") {

@@ -256,7 +256,7 @@ TEST_CASE("a durable engine starts although the topic that it subscribes to was 
       REQUIRE(n.spawn_engine<scripted_actor, scripted>({.key = w.key("engine a")}, script{only_note}, subscribe));
     });
     REQUIRE(w.run_until([&] { return outcome.has_value(); }));
-    REQUIRE(w["client"].parts()->topics->remove(topic));
+    REQUIRE(w["client"].parts()->topics->remove(topic, true));
     w.run_for(10'000);
     outcome.reset();
     reboot(w, "a");

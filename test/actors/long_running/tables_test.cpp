@@ -60,7 +60,7 @@ TEST_CASE_FIXTURE(small_lab, "a node publishes once in each of very many topics,
     w.run_for(1000);
   }
   for (const auto* name : {"a", "b"})
-    for (const auto* table : {"topic-advert", "topic-ruling", "topic-unlogged", "topic-parcel"})
+    for (const auto* table : {"topic-advert", "topic-ruling", "topic-unlogged", "topic-parcel", "topic-chain"})
       CHECK(rows_at(name, table) <= 4 * places);
   REQUIRE_FALSE(topics_at("a").report(rare.id()));
   listen_at("b", 0, "rare");

@@ -77,7 +77,9 @@ cp early late
 says ': expired' cat gap
 refused 'another topic' on a sub news --cursor early
 
-on a topic keep news --end >/dev/null
+refused 'keep --end --force' on a topic keep news --end
+refused 'remove --force' on a topic remove news
+on a topic keep news --end --force >/dev/null
 says '"archive": null' on a --json topic show news
 until_says '"keepers": []' on b --json topic show news
 echo "kept topic: batches, history after a restart, a cursor at three nodes, a gap: right"

@@ -76,7 +76,7 @@ class Cursors(NodeTest):
         self.news._renewed = 0
         await asyncio.gather(*(self.news.publish(i) for i in range(5)))
         self.assertEqual(await take(await self.news.subscribe(history=5), 5), list(range(5)))
-        await self.ask(command="topic_remove", topic="news")
+        await self.ask(command="topic_remove", topic="news", force=True)
         self.assertEqual(await self.ask(command="topic_create", domain="lab", name="news", renews=True), {"topic": self.news.identity})
         self.assertEqual((await self.ask(command="topic_list"))["topics"], [])
 
@@ -167,7 +167,7 @@ class Cursors(NodeTest):
         self.assertEqual((await self.error_of(self.news.keep(age=0))).code, "bad_value")
         news = hanse.Topic(await self.connect(), self.news.identity, "news")
         self.assertEqual((await self.error_of(news.keep(False))).code, "permission_denied")
-        await self.news.keep(False)
+        await self.news.keep(False, force=True)
         self.assertEqual((await self.ask(command="topic_show", topic="news"))["keepers"], [])
 
     async def test_a_temporary_node_confirms_no_event_while_it_is_alone(self):
@@ -185,7 +185,7 @@ class Cursors(NodeTest):
         events = await self.news.subscribe()
         await self.publish(0, 3)
         await take(events, 3)
-        await self.shell("topic", "remove", "news")
+        await self.shell("topic", "remove", "news", "--force")
         await self.shell("topic", "create", "--domain", "lab", "--name", "news")
         await self.news.keep()
         await self.publish(3, 4)

@@ -116,7 +116,7 @@ class MembersTest(NodeTest):
                 await self.until((await self.host(reader_of(topic), name=name)).seen, ["first"])
                 await self.engine.stop()
             if not removed:
-                await self.shell("topic", "remove", "news")
+                await self.shell("topic", "remove", "news", "--force")
         self.assertEqual((await self.error_of(self.host(reader_of("never")))).code, "not_found")
 
     async def test_an_engine_gets_a_gap_in_place_of_the_events_that_have_expired(self):

@@ -251,8 +251,8 @@ class Names(Ownership):
         self.assertEqual([await holder(at) for at in "abc"], [first] * 3)
         await (await self.connect()).publish("news", "x")
 
-        self.assertIn("permission_denied", await self.shell("topic", "remove", "news", at="c", fails=True))
-        await self.shell("topic", "remove", "news")
+        self.assertIn("permission_denied", await self.shell("topic", "remove", "news", "--force", at="c", fails=True))
+        await self.shell("topic", "remove", "news", "--force")
         await self.until(lambda: known_everywhere(2))
         await b.stop()
         await self.start("b")

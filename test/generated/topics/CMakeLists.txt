@@ -1,7 +1,10 @@
-# Generated histories of kept topics: in the simulator, and with real processes.
+# Generated histories of topics, kept ones and those with no option set: in the simulator, and with real processes.
 hanse_generator(generated_topics SOURCES endings.cpp fleet.cpp checker.cpp generator.cpp)
 add_test(NAME generated_topics COMMAND generated_topics $<IF:${HANSE_UNOPTIMISED},10,40> 1)
 set_tests_properties(generated_topics PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+hanse_generator(generated_topic_defaults SOURCES defaults.cpp)
+add_test(NAME generated_topic_defaults COMMAND generated_topic_defaults $<IF:${HANSE_UNOPTIMISED},5,20> 1)
+set_tests_properties(generated_topic_defaults PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(seed IN ITEMS
     55 # a reader asks another node where its history begins, and that node lacks events
     67 # a tail has an event whose cause it has skipped, and the event between them has expired
@@ -65,5 +68,7 @@ set_tests_properties(generated_topics_processes PROPERTIES LABELS cluster TIMEOU
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME generated_topics_new_seeds COMMAND generated_topics ${new_seeds} ${HANSE_FIRST_SEED})
-  set_tests_properties(generated_topics_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
+  add_test(NAME generated_topic_defaults_new_seeds COMMAND generated_topic_defaults ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(generated_topics_new_seeds generated_topic_defaults_new_seeds
+    PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
 endif()

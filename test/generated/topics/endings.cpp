@@ -72,7 +72,7 @@ void erase_behind_a_node(fleet& f, const std::function<void(hanse::node_topics&)
 void removed_topic(fleet& f) {
   erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
     const auto advert = topics.report(f.topics.front())->info.advert;
-    f.w.expect(topics.remove(f.topics.front()).has_value(), "the founder removes the topic");
+    f.w.expect(topics.remove(f.topics.front(), true).has_value(), "the founder removes the topic");
     f.w.run_for(2'000);
     f.w.expect(topics.add(advert).has_value(), "the founder creates the topic again");
     f.keep(founder_of(f), {});
@@ -81,7 +81,7 @@ void removed_topic(fleet& f) {
 
 void ended_keeping(fleet& f) {
   erase_behind_a_node(f, [&f](hanse::node_topics& topics) {
-    f.w.expect(topics.keep(f.topics.front(), false).has_value(), "the last keeper ends");
+    f.w.expect(topics.keep(f.topics.front(), false, true).has_value(), "the last keeper ends");
     f.w.run_for(2'000);
     f.keep(founder_of(f), {});
   });
@@ -97,7 +97,8 @@ void ended_under_a_fast_clock(fleet& f) {
   };
   erase_behind_a_node(f, [&](hanse::node_topics& /*of_earlier_start*/) {
     restart_with(3'600'000);
-    f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false).has_value(), "the last keeper ends");
+    f.w.expect(f.w[founder.name].parts()->topics->keep(f.topics.front(), false, true).has_value(),
+               "the last keeper ends");
     restart_with(0);
     f.keep(founder, {});
   });

@@ -77,7 +77,7 @@ void print_topics(command_context& c, const json& answer) {
 
 struct topic_keep_options {
   std::string topic, age, size;
-  bool ends = false;
+  bool ends = false, force = false;
 };
 
 /// Converts a limit of retention for the node. An age needs its unit, because 30 ms in place of 30 days erases the log.
@@ -91,6 +91,7 @@ std::optional<json> retention_limit_in(const std::string& text, number_unit unit
 
 void keep_topic(command_context& c, const topic_keep_options& o) {
   json request{{"command", "topic_keep"}, {"topic", o.topic}, {"wanted", !o.ends}};
+  if (o.force) request["force"] = true;
   if (!o.age.empty()) {
     const auto limit = retention_limit_in(o.age, number_unit::milliseconds);
     if (!limit) return c.usage_error("--age is a time with its unit, such as 30d, or the word unlimited");
@@ -130,14 +131,15 @@ void add_topic_commands(CLI::App& program, command_context& context) {
       add_command(t, context, "keep", "Make this node a log replica: store a topic's events for all members",
                   keep_topic, "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
   keep.add_option("TOPIC", kept.topic, topic_help)->required();
-  auto* end =
-      keep.add_flag("--end", kept.ends, "Stop being a log replica; at the last one, this erases the log at all nodes");
+  auto* end = keep.add_flag("--end", kept.ends, "Stop being a log replica");
+  keep.add_flag("--force", kept.force, "End even the last log replica, which erases the log at all nodes")->needs(end);
   keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
   keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
   request_command remove(t, context, "remove", "Remove a topic at all members; needs the permission expel",
                          "hanse topic remove news", "remove the topic", {{"command", "topic_remove"}},
                          [](command_context& c, const json&) { c.out << "done\n"; });
   remove.add("TOPIC", "topic", topic_help)->required();
+  remove.add_flag("--force", "force", "Remove the topic even if it has a log, which erases its events");
   add_pub_command(program, context);
   add_sub_command(program, context);
 }

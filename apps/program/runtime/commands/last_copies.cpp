@@ -32,10 +32,11 @@ std::string shown_name_of(const topic_report& topic) {
 
 std::optional<log_risk> risk_of_losing(const topic_report& topic, const topic_keeping& replica, const identity& self,
                                        const std::set<identity>& online) {
+  if (is_automatic(replica.retention)) return std::nullopt; // only its own subscribers need its log
   const bool is_whole_here = topic.archive && !topic.is_copying && topic.archive->lost == 0;
   log_risk risk;
   for (const auto& other : topic.keepers) {
-    const bool keeps_as_much = other.retention.age_ms >= replica.retention.age_ms &&
+    const bool keeps_as_much = !is_automatic(other.retention) && other.retention.age_ms >= replica.retention.age_ms &&
                                other.retention.size_bytes >= replica.retention.size_bytes &&
                                (other.has_disk || !replica.has_disk);
     if (other.by == replica.by || !keeps_as_much || (other.by == self && !is_whole_here)) continue;

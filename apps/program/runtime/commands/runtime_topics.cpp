@@ -41,7 +41,8 @@ json json_of(const topic_report& r, const std::set<identity>& holders) {
     keepers.push_back({{"node", to_string(keeping.by)},
                        {"age_ms", json_of_retention_limit(keeping.retention.age_ms)},
                        {"bytes", json_of_retention_limit(keeping.retention.size_bytes)},
-                       {"has_disk", keeping.has_disk}});
+                       {"has_disk", keeping.has_disk},
+                       {"automatic", is_automatic(keeping.retention)}});
   j["unconfirmed"] = r.unconfirmed_events;
   j["awaited"] = r.awaited_keepers;
   return j;
@@ -142,9 +143,10 @@ control_result topic_show(const node_parts& n, control_request& r) {
 }
 
 control_result topic_remove(const node_parts& n, control_request& r) {
+  const auto force = r.in.flag("force");
   HANSE_TRY(const auto topic, read_topic(n, r));
   if (const auto known = n.topics->report(topic)) await_domain(n, known->info.advert.value.domain);
-  HANSE_CHECK(n.topics->remove(topic));
+  HANSE_CHECK(n.topics->remove(topic, force));
   return json{{"topic", topic}, {"done", "remove"}};
 }
 
@@ -159,19 +161,19 @@ expected<unit> keep_with_limits(const node_parts& n, const identity& topic, time
   topic_retention retention;
   if (const auto report = n.topics->report(topic))
     for (const auto& keeping : report->keepers)
-      if (keeping.by == n.node->id()) retention = keeping.retention;
+      if (keeping.by == n.node->id() && !is_automatic(keeping.retention)) retention = keeping.retention;
   if (age_ms != 0) retention.age_ms = age_ms;
   if (size_bytes != 0) retention.size_bytes = size_bytes;
   return n.topics->keep(topic, retention);
 }
 
 control_result topic_keep(const node_parts& n, control_request& r) {
-  const auto wanted = r.in.flag("wanted");
+  const auto wanted = r.in.flag("wanted"), force = r.in.flag("force");
   const auto age_ms = read_retention_limit(r.in, "age_ms"), size_bytes = read_retention_limit(r.in, "bytes");
   const bool has_limits = age_ms != 0 || size_bytes != 0;
   if (has_limits && !wanted) r.in.problem("wanted", R"(expected true, because "age_ms" or "bytes" is given)");
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_CHECK(has_limits ? keep_with_limits(n, topic, age_ms, size_bytes) : n.topics->keep(topic, wanted));
+  HANSE_CHECK(has_limits ? keep_with_limits(n, topic, age_ms, size_bytes) : n.topics->keep(topic, wanted, force));
   HANSE_CHECK(await_disk(n));
   return json{{"topic", topic}, {"done", "keep"}};
 }
