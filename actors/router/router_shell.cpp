@@ -30,6 +30,9 @@ namespace {
 /// needless requests. Longer: the first call to a member behind a NAT takes longer.
 constexpr std::chrono::seconds dial_patience{1};
 
+/// How often the router looks whether an engine that has ended has sent the last piece of its large messages.
+constexpr std::chrono::milliseconds pieces_poll{50};
+
 /// A closing link stays open for this long after the deadline of a stop, so that it can write the end of its session.
 constexpr std::chrono::milliseconds last_words{100};
 
@@ -331,7 +334,7 @@ void router_shell::follow(const engine_entry& e) {
 
 void router_shell::remove_ended(const identity& id, const error& why, bytes reason) {
   const std::weak_ptr<void> hosting = hostings_[id] = std::make_shared<unit>();
-  const auto remove = [this, id, why, hosting, reason = std::move(reason)] {
+  const auto remove = [this, id, why, hosting, reason] {
     if (hosting.expired()) return engine_restarted(id); // another actor may have got its key meanwhile
     hostings_.erase(id);
     (void)router_.remove_engine(id, why, reason);
@@ -343,6 +346,12 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
     const auto* entry = router_.engines().find(id);
     const bool has_sessions = router_.known().options().replaces_middleman;
     if (!has_sessions && (!entry || entry->is_durable || entry->is_in_program)) return remove();
+    if (router_.sends_pieces(id)) {
+      self_->run_delayed(pieces_poll, [this, id, why, hosting, reason, remove] {
+        hosting.expired() ? run(remove) : remove_ended(id, why, reason);
+      });
+      return;
+    }
     const auto is_own = [id](const identity& source, const identity&) { return source == id; };
     if (!has_sessions && !router_.has_under_way(is_own)) return remove();
     router_.after_streams(is_own, remove);

@@ -69,6 +69,7 @@ class Recipes(Case):
             self.export("kubernetes", config=config)
             spec = json.loads(Path("out.yaml").read_text())["items"][1]["spec"]
             self.assertEqual(spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], storage)
+        self.assertEqual(spec["template"]["spec"]["terminationGracePeriodSeconds"], 3600)
         for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
             for socket, status in (("a/data/control.sock", 0), ("none.sock", 1)):
                 self.env["HANSE_SOCKET"] = socket

@@ -235,6 +235,14 @@ bool router::has_under_way(const reliable_unicast::stream_filter& is_meant) cons
   return parts_->waiting.lacks_first_ids() || !parts_->streams.last_under_way(is_meant).empty();
 }
 
+bool router::sends_pieces(const identity& engine) const {
+  const auto& requests = parts_->requests;
+  return std::ranges::any_of(requests.all(), [&](message_id id) {
+    const auto& request = *requests.get(id);
+    return request.source == engine && request.delays_stop && request.ends_with_link;
+  });
+}
+
 expected<unit> router::serve(const std::string& protocol, const receiver& service) {
   for (const auto* mine : {&node_protocol(), &monitor_protocol(), &unicast_protocol(), &lookup_protocol()})
     if (mine->name == protocol) return error{errc::already_exists, "the router speaks " + protocol + " itself"};

@@ -104,6 +104,7 @@ public:
   /// end_report_delay_max_ms without progress.
   void after_streams(const reliable_unicast::stream_filter& is_meant, std::function<void()> then);
   bool has_under_way(const reliable_unicast::stream_filter& is_meant) const; ///< whether that would wait
+  bool sends_pieces(const identity& engine) const; ///< of a large message or answer, which follows them
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
   expected<unit> serve(const std::string& protocol, const receiver& service);
   expected<unit> claim(const identity& destination, const std::string& protocol, const receiver& service);

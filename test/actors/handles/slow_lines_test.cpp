@@ -214,6 +214,22 @@ TEST_CASE("slow lines: a stop delivers the answers that exceed a stream's window
   CHECK(c.count("a from hub", ":900000") == 20);
 }
 
+TEST_CASE("slow lines: the answers of an engine arrive although it has ended meanwhile") {
+  for (const std::int32_t size : {900'000, 3'000'000}) { // whole, and in pieces
+    CAPTURE(size);
+    line_crew c{false};
+    c.limit_line(8000);
+    c.in("a", [size](hand& self) {
+      for (int i = 0; i < 4; ++i) self.ask("hub", size);
+    });
+    c.w.run_for(300);
+    c.in("hub", [](hand& self) { self.quit(); });
+    c.w.run_for(20'000);
+    CHECK(c.count("a from hub", ':' + std::to_string(size)) == 4);
+    CHECK(c.saw("a from hub", "down"));
+  }
+}
+
 TEST_CASE("an actor that an own peer has got leaves CAF's registry when nobody has its handle any more") {
   crew c{test::seed(), {.adjust = share_secret}};
   caf::actor_addr child;
