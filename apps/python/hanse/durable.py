@@ -214,7 +214,8 @@ class Context:
         `event_refused` for an event that they refuse. `checks_callers` cannot be False.
 
         `on_gap` names a method that gets a `Gap` in place of the events that a kept topic has lost. It runs as a turn, and
-        takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
+        takes no caller. Begin its name with "_", so that no message reaches it. The engine always waits for absent log replicas,
+        whatever `wait_for_replicas` says."""
         step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history)}
         if wait_for_replicas:
             step["wait_for_replicas"] = True
