@@ -114,10 +114,23 @@ struct hosted {
   identity id;
 };
 
+/// A flag that knows whether the program has set it, because its default depends on who uses it.
+class optional_flag {
+public:
+  constexpr optional_flag() = default;
+  constexpr optional_flag(bool value) : value_(value), is_set_(true) {} // NOLINT: implicit, so that it reads as a bool
+  constexpr operator bool() const noexcept { return value_; }           // NOLINT: likewise
+  constexpr bool is_set() const noexcept { return is_set_; }
+
+private:
+  bool value_ = false, is_set_ = false;
+};
+
 struct remote_options {
   std::optional<protocol_id> protocol = {}; ///< none: that of HANSE_PROTOCOL
-  bool reliable = false;                    ///< in order, handled once, and its outcome is known or `in_doubt`
-  std::uint32_t ttl_ms = ttl_default_ms;    ///< for a message on its way; an engine may work longer
+  /// In order, handled once, and its outcome is known or `in_doubt`. It is the default only for a durable_context.
+  optional_flag reliable = {};
+  std::uint32_t ttl_ms = ttl_default_ms; ///< for a message on its way; an engine may work longer
   /// If not 0, a request whose outcome is unknown can be sent again with the same key: the engine handles it once, and
   /// each copy gets the same answer. A key belongs to its caller, which must be the same after a restart: an engine
   /// with a `key`, or a node with a `data_dir` or a `key`. The request of any other caller fails with `bad_config`.
@@ -279,8 +292,7 @@ public:
 
   template <class Interface>
   Interface remote(const identity& destination, const remote_options& options = {}) const {
-    return caf::actor_cast<Interface>(
-        internal::remote_handle(*core_, interface_of<Interface>(), self_, destination, options));
+    return caf::actor_cast<Interface>(handle_to(interface_of<Interface>(), destination, options));
   }
 
   /// Returns a handle to the engine with this name on the same node. An engine of the node's configuration need not
@@ -332,6 +344,8 @@ private:
   friend class durable_context;
   struct profile;
 
+  caf::strong_actor_ptr handle_to(const engine_interface& interface, const identity& destination,
+                                  const remote_options& options) const;
   expected<key_pair> key() const;
   expected<identity> local_called(const std::string& name) const;
   expected<identity> peer_called(const std::string& name) const;
@@ -340,6 +354,7 @@ private:
   std::shared_ptr<node_core> core_;
   identity self_;
   std::shared_ptr<const profile> profile_; ///< null if the context was made without options
+  bool is_durable_ = false;
 };
 
 namespace internal {

@@ -119,7 +119,9 @@ void engine_store::erase(std::string_view key) const {
 }
 
 durable_context::durable_context(internal::durable_parts parts)
-    : engine_context(std::move(parts.context)), engine_(std::move(parts.engine)), handlers_(parts.handlers) {}
+    : engine_context(std::move(parts.context)), engine_(std::move(parts.engine)), handlers_(parts.handlers) {
+  is_durable_ = true;
+}
 
 /// Encodes a message of the engine to itself.
 bytes durable_context::own_body(const std::string& what, const caf::message& message) const {

@@ -94,6 +94,16 @@ engine_context::engine_context(std::shared_ptr<node_core> core, const engine_opt
   profile_ = std::make_shared<profile>(profile{options.name, std::move(peers), *options.key, std::move(rules)});
 }
 
+/// A crash right after a commit would lose an unreliable message, although the turn's writes have taken effect.
+caf::strong_actor_ptr engine_context::handle_to(const engine_interface& interface, const identity& destination,
+                                                const remote_options& options) const {
+  if (!is_durable_ || options.reliable.is_set())
+    return internal::remote_handle(*core_, interface, self_, destination, options);
+  auto reliably = options;
+  reliably.reliable = true;
+  return internal::remote_handle(*core_, interface, self_, destination, reliably);
+}
+
 void engine_context::pass_rules_on(engine_options& child, const engine_interface& interface) const {
   if (!profile_) return;
   if (!child.callers) child.callers = profile_->rules.callers;

@@ -139,7 +139,7 @@ public:
   replica(replica_actor::pointer self, hanse::durable_context context, const parameters& p)
       : self_(self), context_(std::move(context)), timeout_(p.timeout_ms), chain_(p.chain) {
     for (const auto& [name, id] : context_.peers())
-      if (id != context_.self()) others_.emplace(id, context_.remote<replica_actor>(id));
+      if (id != context_.self()) others_.emplace(id, context_.remote<replica_actor>(id, {.reliable = false}));
     std::vector<hanse::identity> ids{context_.self()};
     for (const auto& [id, handle] : others_) ids.push_back(id);
     const auto quorum = hanse::signer_group::quorum_of(ids);

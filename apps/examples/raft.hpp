@@ -70,7 +70,7 @@ public:
 
   server(server_actor::pointer self, hanse::durable_context context) : self_(self), context_(std::move(context)) {
     for (const auto& [name, id] : context_.peers())
-      if (id != context_.self()) others_[id].handle = context_.remote<server_actor>(id);
+      if (id != context_.self()) others_[id].handle = context_.remote<server_actor>(id, {.reliable = false});
   }
 
   server_actor::behavior_type make_behavior() {

@@ -63,7 +63,7 @@ protected:
     if (bug_ != "none") require_known(bug_);
     for (const auto& [name, id] : context_.peers()) {
       ids_.push_back(id);
-      handles_.push_back(id == context_.self() ? Actor{} : context_.remote<Actor>(id));
+      handles_.push_back(id == context_.self() ? Actor{} : context_.remote<Actor>(id, {.reliable = false}));
     }
     me_ = id_of(context_.self());
     if (me_ == size()) throw std::invalid_argument{"the engine must be one of its own peers"};

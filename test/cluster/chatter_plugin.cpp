@@ -82,7 +82,7 @@ struct state {
     if (order == "go") return context.event("going");
     if (order == "quit") return self->quit();
     if (order == "discover") return static_cast<void>(context.discover(self, "chatter/1", [](const auto&) {}));
-    const auto other = caf::actor_cast<caf::strong_actor_ptr>(*context.peer<chatter_actor>(order));
+    const auto other = caf::actor_cast<caf::strong_actor_ptr>(*context.peer<chatter_actor>(order, {.reliable = false}));
     hanse::compat::on_termination(other, [context = context](const caf::error&) { context.event("down"); });
   }
 

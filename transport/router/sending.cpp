@@ -374,8 +374,9 @@ static void start_group(router_parts& r, post p) {
         "a group or domain takes only calls that fit one message, through a handle that was made with their interface"};
   if (keeps_header) p.message.body = std::move(body);
   if (is_to_domain && is_durable_send)
-    started = error{errc::constraint, "a durable engine repeats its reliable messages after a crash, so it must send "
-                                      "them to one engine, not to a domain"};
+    started =
+        error{errc::constraint, "a durable engine repeats its reliable messages after a crash, so it must send "
+                                "them to one engine, not to a domain; name an engine, or pass {.reliable = false}"};
   if (started) started = r.groups.start(p, awaits_domain);
   if (started) return send_copies(r);
   r.scope.observer.dropped(&p.message, started.error());

@@ -337,7 +337,7 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
                                         caf::actor_id same_as) {
   const bool ends_at_loss = rules_.ends_at_loss && !is_durable(use.first);
   auto in_effect = options;
-  in_effect.reliable |= ends_at_loss;
+  in_effect.reliable = in_effect.reliable || ends_at_loss;
   const auto make = [&](const caf::node_id& node, caf::actor_id id, const actor_address& address, const identity& host,
                         const handle_origin& from) {
     auto handle = compat::make_proxy_at<remote_actor>(system_, node, id, context_.shared_from_this(), address,

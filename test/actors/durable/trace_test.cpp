@@ -64,7 +64,7 @@ struct chain {
       REQUIRE(n.spawn_engine<scripted_actor, following<engine_context>>(options, run));
   }
 
-  scripted_actor to_back(handler_parts e, const remote_options& options = {}) const {
+  scripted_actor to_back(handler_parts e, const remote_options& options = {.reliable = false}) const {
     return e.context.remote<scripted_actor>(back, options);
   }
 
@@ -139,7 +139,7 @@ TEST_CASE("a trace follows a delegation, a message to another engine of the node
     chain c{is_durable};
     std::vector<caf::typed_response_promise<std::string>> kept;
     c.start_front([&](handler_parts e, const std::string& word) -> caf::result<std::string> {
-      const auto neighbour = e.context.remote<scripted_actor>(id_of(c.w, "neighbour"));
+      const auto neighbour = e.context.remote<scripted_actor>(id_of(c.w, "neighbour"), {.reliable = false});
       compat::request(e.self, neighbour, std::chrono::seconds{1}, run_atom_v, word)
           .then([](const std::string&) { FAIL("the neighbour never answers"); },
                 [&c, e, word](const caf::error&) { compat::send(e.self, c.to_back(e), word + " timed out"); });
@@ -171,7 +171,8 @@ TEST_CASE("an untraced request stays untraced if a traced handler answers it, an
     return word;
   });
   c.spawn(c.w["front"], "neighbour", [&](handler_parts e, const std::string& word) {
-    compat::request(e.self, e.context.remote<scripted_actor>(id_of(c.w, "front")), caf::infinite, run_atom_v, word)
+    compat::request(e.self, e.context.remote<scripted_actor>(id_of(c.w, "front"), {.reliable = false}), caf::infinite,
+                    run_atom_v, word)
         .then([&c, e](const std::string&) { compat::send(e.self, c.to_back(e), std::string{"from a continuation"}); });
     return word;
   });

@@ -148,7 +148,8 @@ TEST_CASE("nothing leaves a turn before its commit, not even for an engine of th
   w.start("client");
   const auto is_committed = [&w] { return !stored_values(w["a"], id_of(w, "a"), "seen", "", 1)->empty(); };
   host_script(w, "a", [&w](scripted& e, const std::string& word) {
-    if (!word.empty()) compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "neighbour")), word);
+    if (!word.empty())
+      compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "neighbour"), {.reliable = false}), word);
     return e.note(word);
   });
   const auto neighbour = w.actors().spawn([&]() -> scripted_actor::behavior_type {
@@ -199,7 +200,8 @@ TEST_CASE("a handler that throws leaves no trace, and its reliable message is tr
   host_script(w, "a", [&](scripted& e, const std::string& word) {
     const auto seen = e.note(word);
     compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "b"), reliably), word);
-    compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "b")), std::string{word == "!" ? "?" : ""});
+    compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "b"), {.reliable = false}),
+                 std::string{word == "!" ? "?" : ""});
     if (word == "!") e.context.set_timer("t", 1s, std::string{"timer"});
     if (word == "!" || (word == "2" && tries == 0)) throw std::runtime_error{"try " + std::to_string(++tries)};
     return seen;
@@ -360,6 +362,22 @@ TEST_CASE("a reliable message that is too large to be stored undoes its turn") {
   });
   CHECK(mentions(run(w, "a", "x"), "too_long"));
   CHECK(run(w, "a", "").empty());
+}
+
+TEST_CASE("with no option set, the message of a turn outlasts a crash of its sender") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "b", only_note);
+  host_script(w, "a", [&w](scripted& e, const std::string& word) {
+    compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "b")), word);
+    return e.note(word);
+  });
+  w.crash("b");
+  REQUIRE(run(w, "a", "x") == "x");
+  reboot(w, "a");
+  w.restart("b");
+  w.run_for(40'000);
+  CHECK(run(w, "b", "") == "x");
 }
 
 TEST_CASE("a turn is undone if too much waits for its receiver") {

@@ -55,7 +55,7 @@ struct desk {
   desk(desk_actor::pointer self, Context context, std::shared_ptr<journal> seen)
       : self(self), context(std::move(context)), seen(std::move(seen)) {}
 
-  desk_actor other(const identity& id) const { return context.template remote<desk_actor>(id); }
+  desk_actor other(const identity& id) const { return context.template remote<desk_actor>(id, {.reliable = false}); }
 
   desk_actor::behavior_type make_behavior() {
     return {

@@ -75,7 +75,7 @@ public:
         },
         [this](give_atom, mark m) {
           runs("give", m);
-          return context_.template remote<small_actor>(setting_.peer);
+          return context_.template remote<small_actor>(setting_.peer, {.reliable = false});
         },
         [this](spawn_atom, mark m) {
           runs("spawn", m);
@@ -117,7 +117,7 @@ private:
 
   bool runs(const char* handler, mark m) { return setting_.runs(handler, m); }
   open_actor sender() { return caf::actor_cast<open_actor>(self_->current_sender()); }
-  open_actor peer() { return context_.template remote<open_actor>(setting_.peer); }
+  open_actor peer() { return context_.template remote<open_actor>(setting_.peer, {.reliable = false}); }
 
   small_actor own_child() {
     if (child_) return child_;

@@ -103,9 +103,9 @@ inline void pass_on(courier_actor::pointer self, const hanse::engine_context& co
     } else if (leg.by == way::node_handle || leg.by == way::helper) {
       send(node.remote<courier_actor>(to, reliably));
     } else if (leg.by == way::unreliable) {
-      send(context.remote<courier_actor>(to, {.reports_failures = true}));
+      send(context.remote<courier_actor>(to, {.reliable = false, .reports_failures = true}));
     } else {
-      send(context.remote<courier_actor>(to, leg.by == way::direct ? hanse::remote_options{} : reliably));
+      send(context.remote<courier_actor>(to, {.reliable = leg.by != way::direct}));
     }
   }
 }

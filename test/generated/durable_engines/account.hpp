@@ -149,7 +149,7 @@ private:
 
   template <class... Ts>
   void send(const hanse::identity& to, const Ts&... message) {
-    hanse::compat::send(self_, context_.remote<account_actor>(to, {.reliable = true}), message...);
+    hanse::compat::send(self_, context_.remote<account_actor>(to), message...);
   }
 
   void book(const char* column, std::uint64_t number) {

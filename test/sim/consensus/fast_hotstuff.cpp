@@ -125,7 +125,7 @@ private:
 
   template <class... Ts>
   void send(const hanse::identity& to, const Ts&... message) {
-    hanse::compat::send(self_, context_.remote<replica_actor>(to), message...);
+    hanse::compat::send(self_, context_.remote<replica_actor>(to, {.reliable = false}), message...);
   }
 
   void enter(view_t v) {

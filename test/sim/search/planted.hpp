@@ -78,7 +78,8 @@ protected:
 
   template <class Receiver, class... Ts>
   void send(const std::string& to, Ts... message) {
-    hanse::compat::send(self_, context_.remote<Receiver>(context_.peers().at(to)), std::move(message)...);
+    hanse::compat::send(self_, context_.remote<Receiver>(context_.peers().at(to), {.reliable = false}),
+                        std::move(message)...);
   }
 
   void every_tick(std::function<void()> work) {
