@@ -334,7 +334,8 @@ public:
   }
 
   /// These do the same as those of the node, but return at once. The result continues in the actor `self`, and so do
-  /// the operations of the domain and its topics. They need <hanse/hanse.hpp>.
+  /// the operations of the domain and its topics. They need <hanse/hanse.hpp>. If the engine calls one of them in its
+  /// constructor or in `make_behavior`, its handlers wait until a callback has run.
   pending<async_domain> create_domain(caf::local_actor* self, const std::string& name,
                                       const create_options& options = {}) const;
   pending<async_domain> join(caf::local_actor* self, const std::string& ticket, const join_options& options = {}) const;

@@ -3,7 +3,7 @@
 // It also knows which of the actor's messages are traced.
 #pragma once
 
-#include "hanse/actors/caf_private/actor_access.hpp"
+#include "hanse/actors/caf_private/message_hold.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -70,17 +70,23 @@ private:
 };
 
 template <class Base>
-class sliced_actor : public Base {
+class sliced_actor : public Base, public message_hold {
 public:
   using Base::Base;
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
     if (has_followed_traces.load(std::memory_order_relaxed)) traces_.note_arrival(*what);
-    return Base::enqueue(std::move(what), host);
+    return (may_hold() && holds(what)) || Base::enqueue(std::move(what), host);
   }
   using Base::enqueue;
 
+  void initialize() override {
+    Base::initialize();
+    release(is_on(*this));
+  }
+
   void on_exit() override {
+    release(false); // CAF answers the requests in the mailbox
     traces_.note_exit();
     Base::on_exit();
   }
@@ -98,6 +104,8 @@ public:
   }
 
 private:
+  void enqueue_held(caf::mailbox_element_ptr message) override { Base::enqueue(std::move(message), nullptr); }
+
   actor_traces traces_{*this};
 };
 

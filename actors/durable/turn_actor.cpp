@@ -106,6 +106,8 @@ private:
       run_turn([&] { driver_.initialize(); });
       return true;
     }
+    is_held_ = is_held_ && message_hold::is_on(actor_);
+    if (is_held_) return take_passing_letter();
     std::unique_lock guard{mutex_};
     const auto before = letters_.empty() ? UINT64_MAX : letters_.front().arrival;
     guard.unlock();
@@ -120,6 +122,22 @@ private:
     guard.lock();
     auto element = std::move(letters_.front().element);
     letters_.pop_front();
+    guard.unlock();
+    run_turn([&] { consume(std::move(element)); });
+    return true;
+  }
+
+  /// While the engine waits for a domain, its messages, timers and events keep their places.
+  bool take_passing_letter() {
+    const auto passes = [](const mailbox_item& l) { return message_hold::lets_pass(*l.element); };
+    std::unique_lock guard{mutex_};
+    const bool has_letter = std::ranges::any_of(letters_, passes);
+    guard.unlock();
+    if (!has_letter || !engine_->begin()) return false;
+    guard.lock();
+    const auto letter = std::ranges::find_if(letters_, passes);
+    auto element = std::move(letter->element);
+    letters_.erase(letter);
     guard.unlock();
     run_turn([&] { consume(std::move(element)); });
     return true;
@@ -276,6 +294,7 @@ private:
   caf::mailbox_element_ptr current_;
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
+  bool is_held_ = true;     ///< see message_hold
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 

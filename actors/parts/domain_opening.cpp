@@ -1,4 +1,5 @@
 // Creates, joins and opens domains, for a node and for an engine's context.
+#include "hanse/actors/caf_private/message_hold.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/domains/config/invitation.hpp"
@@ -239,6 +240,79 @@ auto enter_domain(const Mode& mode, const node_core& core, const entrance& how) 
       });
 }
 
+/// Opens a domain for an engine that is starting. The engine's handlers wait until one of its callbacks has run.
+class engine_opening : public std::enable_shared_from_this<engine_opening> {
+public:
+  engine_opening(caf::local_actor& self, const node_core& core, std::shared_ptr<void> hold, entrance how, bool may_wait)
+      : self_(self.ctrl()), parts_(internal::parts_of(core)), hold_(std::move(hold)), how_(std::move(how)),
+        may_wait_(may_wait) {}
+
+  pending<async_domain> begin() {
+    const auto step = [how = how_, mode = non_blocking{self_}](const operation& op, const auto& done) {
+      how(op, [mode, done](auto state) { done(async_domain{std::move(state), mode}); });
+    };
+    const auto tell = [opening = shared_from_this(), self = self_.lock()](expected<async_domain> done) {
+      auto action = caf::make_action([opening, done = std::move(done)]() mutable { opening->finish(std::move(done)); });
+      compat::deliver(self, nullptr, caf::make_message_id(caf::message_priority::high), // so it passes the hold
+                      caf::make_message(std::move(action)), nullptr);
+    };
+    internal::begin_operation<async_domain>(parts_, step, tell);
+    return pending<async_domain>{later_};
+  }
+
+private:
+  /// Repeats `how` until it succeeds, or the engine has ended.
+  static entrance repeating(const entrance& how, const caf::weak_actor_ptr& engine) {
+    return [how, engine](const operation& op, const opened_domain& done) {
+      auto attempt = op;
+      attempt.began_ms = op.core().services->now_ms();
+      attempt.fail = [=](const error& why) {
+        const auto alive = engine.lock();
+        if (!alive || compat::has_ended(alive) || op.parts->has_stopped()) return op.fail(why);
+        op.self->run_delayed(std::chrono::seconds{1}, [=] { repeating(how, engine)(op, done); });
+      };
+      how(attempt, done);
+    };
+  }
+
+  /// Runs in the engine. An engine without a callback for errors expects its domain, so it goes on waiting for it.
+  void finish(expected<async_domain> done) {
+    const bool is_unexpected = !done && !later_->on_error;
+    const bool waits = is_unexpected && later_->on_value && std::exchange(may_wait_, false) && !parts_->has_stopped();
+    if (is_unexpected) {
+      const auto* advice = waits ? "; until the node is in the domain, an engine that has asked for it handles no "
+                                   "messages, because it has given `then` no callback for errors"
+                                 : "";
+      parts_->core().services->log(log_level::warning, "operation_failed",
+                                   {{"reason", to_string(done.error()) + advice}});
+    }
+    if (waits) {
+      how_ = repeating(how_, self_);
+      begin();
+      return;
+    }
+    internal::message_hold::end(*self_.lock()->get(), hold_);
+    if (done && later_->on_value) later_->on_value(*std::move(done));
+    if (!done && later_->on_error) later_->on_error(done.error());
+  }
+
+  const caf::weak_actor_ptr self_;
+  const std::shared_ptr<internal::part_owner> parts_;
+  const std::shared_ptr<pending<async_domain>::handlers> later_ = std::make_shared<pending<async_domain>::handlers>();
+  std::shared_ptr<void> hold_;
+  entrance how_;
+  bool may_wait_;
+};
+
+/// `may_wait`: the domain may come later, without a further step of the engine.
+pending<async_domain> enter_for_engine(caf::local_actor* self, const node_core& core, const entrance& how,
+                                       bool may_wait) {
+  auto hold = internal::message_hold::begin(*self);
+  if (!hold) return enter_domain(non_blocking{self->ctrl()}, core, how);
+  (void)core.check_whole("a domain"); // this logs why the operation fails
+  return std::make_shared<engine_opening>(*self, core, std::move(hold), how, may_wait)->begin();
+}
+
 } // namespace
 
 expected<domain_handle> node::create_domain(const std::string& name, const create_options& options) {
@@ -264,16 +338,16 @@ expected<node_parts> node::parts() {
 
 pending<async_domain> engine_context::create_domain(caf::local_actor* self, const std::string& name,
                                                     const create_options& options) const {
-  return enter_domain(non_blocking{self->ctrl()}, *core_, creating(name, options));
+  return enter_for_engine(self, *core_, creating(name, options), false);
 }
 
 pending<async_domain> engine_context::join(caf::local_actor* self, const std::string& ticket,
                                            const join_options& options) const {
-  return enter_domain(non_blocking{self->ctrl()}, *core_, joining(ticket, options));
+  return enter_for_engine(self, *core_, joining(ticket, options), false);
 }
 
 pending<async_domain> engine_context::domain(caf::local_actor* self, const std::string& name) const {
-  return enter_domain(non_blocking{self->ctrl()}, *core_, opening(name));
+  return enter_for_engine(self, *core_, opening(name), true);
 }
 
 } // namespace hanse
