@@ -25,6 +25,7 @@ struct set_aside_message {
   identity source;
   std::string reason;
   bytes body;
+  std::uint64_t retry_number = 0; ///< of an event that is no dead letter, for hanse::send_again; otherwise 0
 };
 
 inline constexpr std::size_t set_aside_max = 64; ///< per engine; a new one replaces the oldest

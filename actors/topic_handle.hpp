@@ -3,7 +3,7 @@
 //
 // from: apps/examples/group_chat.cpp room
 //  const auto room = domain.topic<chat_actor>("room");
-//  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20, .wait_for_replicas = true}));
+//  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20}));
 //  HANSE_CHECK(room.publish(name, ticket.empty() ? "opened the room" : "joined"));
 #pragma once
 
@@ -29,9 +29,9 @@ struct subscribe_options {
   /// How long this subscriber waits for an absent keeper that may have missing events. They then become a gap for it
   /// alone. 0: there is no timeout.
   time_ms keeper_timeout_ms = 0;
-  /// Waits for every absent log replica that may have missing events. Otherwise, a replica that has read a sync file
-  /// speaks for those that it has not met since. Set it unless some replicas are only ever reached by files.
-  bool wait_for_replicas = false;
+  /// Waits for every absent log replica that may have missing events. If false, a replica that has read a sync file
+  /// speaks for those that it has not met since. Clear it only if some replicas are only ever reached by files.
+  bool wait_for_replicas = true;
 };
 
 namespace internal {

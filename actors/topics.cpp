@@ -97,6 +97,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
   HANSE_TRY(memory.parcels, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_parcel_table}));
   HANSE_TRY(memory.chains, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_chain_table}));
+  HANSE_TRY(memory.unread, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unread_table}));
   fit_into(options.machine, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);

@@ -55,7 +55,8 @@ public:
 
   /// Subscribes to a topic, or to all topics of a domain that have a tag, also to later ones. A `listener`, which is a
   /// topic_listener_actor, gets the topic, publisher, place and bytes of each event. Without one, events are buffered
-  /// until `fetch`, and an idle subscription ends after a minute. Errors: `bad_value`, `table_full`.
+  /// until `fetch`, and an idle subscription without a `holder` ends after a minute.
+  /// Errors: `bad_value`, `table_full`.
   expected<topic_subscription> open(subscribe_request wish);
 
   /// Returns at most `count` events. Waits up to `wait_ms` for the first one. Errors: `not_found`.

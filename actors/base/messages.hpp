@@ -34,7 +34,7 @@ struct trace_event {
 
 /// An item of a subscription that is no event.
 struct topic_notice {
-  std::optional<topic_cursor> start = {}; ///< the subscription of a kept topic begins here
+  std::optional<topic_cursor> start = {}; ///< the subscription begins here; sent for a kept topic, or a history
   std::optional<topic_gap> gap = {};
   bool is_missed = false; ///< false for history that was gone before the subscription
 };
@@ -73,13 +73,14 @@ struct subscribe_request {
   /// Tells a listener how many events it will never get. It runs in the topics' actor, so it may only send a message.
   std::function<void(std::uint64_t missed)> on_gap = {};
   std::optional<topic_cursor> cursor = {}; ///< continues after it, instead of `history`
-  time_ms began_ms = 0;           ///< continues a subscription from this time that has got neither a start nor an event
-  bool takes_notices = false;     ///< its start and its gaps come among the events
-  bool is_busy = false;           ///< the listener gets an empty notice, and nothing from the log until it has answered
-  time_ms keeper_timeout_ms = 0;  ///< see subscribe_options
-  bool wait_for_replicas = false; ///< likewise
-  bool checks_bans = false;       ///< the listener refuses the events of banned publishers itself, and wants no gaps
-  identity engine = {};           ///< the durable engine that subscribes, for which this node keeps the topic
+  time_ms began_ms = 0;          ///< continues a subscription from this time that has got neither a start nor an event
+  bool takes_notices = false;    ///< its start and its gaps come among the events
+  bool is_busy = false;          ///< the listener gets an empty notice, and nothing from the log until it has answered
+  time_ms keeper_timeout_ms = 0; ///< see subscribe_options
+  bool wait_for_replicas = true; ///< likewise
+  bool checks_bans = false;      ///< the listener refuses the events of banned publishers itself, and wants no gaps
+  identity engine = {};          ///< the durable engine that subscribes, for which this node keeps the topic
+  std::weak_ptr<void> holder = {}; ///< while it lives, the subscription lasts even if nobody fetches its events
 };
 
 /// Events that were fetched. `missed`: how many were not fetched in time, or are at no node any more.

@@ -65,6 +65,64 @@ void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) 
   }));
 }
 
+/// Queues events for an engine, and collects those that find no room. Their gaps wait here until the engine has worked
+/// off its queue, so that a stuck engine does not pile up gaps instead of events.
+class event_feeder : public std::enable_shared_from_this<event_feeder> {
+public:
+  event_feeder(const std::shared_ptr<durable_engine>& engine, services_ptr services)
+      : engine_(engine), services_(std::move(services)) {}
+
+  /// Returns how many events have found no room.
+  std::uint64_t push(const std::vector<topic_delivery>& events) {
+    const auto engine = engine_.lock();
+    if (events.empty() || !engine) return 0;
+    std::uint64_t count = 0;
+    static_cast<void>(with_machine(*engine, [&](turn_machine& machine) {
+      for (const auto& e : events) {
+        const turn_event event{e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept};
+        if (machine.push(event) == 0) continue;
+        ++count;
+        if (e.is_causal && note_dropped(e))
+          machine.after_queued([self = shared_from_this()] { self->queue_gaps(); }, e.topic);
+      }
+      return ok();
+    }));
+    return count;
+  }
+
+private:
+  /// Returns true for the first event since the last gaps.
+  bool note_dropped(const topic_delivery& e) {
+    const std::lock_guard guard{mutex_};
+    const bool is_first = gaps_.empty();
+    const chain_key chain{e.publisher, e.epoch};
+    auto& runs = gaps_[chain];
+    if (runs.empty() || runs.back().lost.last + 1 != e.seq)
+      runs.push_back({e.topic, {chain, e.seq, e.seq}, gap_reason::too_slow});
+    runs.back().lost.last = e.seq;
+    return is_first;
+  }
+
+  void queue_gaps() {
+    std::unique_lock guard{mutex_};
+    const auto gaps = std::exchange(gaps_, {});
+    guard.unlock();
+    const auto engine = engine_.lock();
+    if (!engine) return;
+    for (const auto& [chain, runs] : gaps)
+      for (const auto& gap : runs) {
+        topic_delivery item;
+        item.notice = std::make_shared<const topic_notice>(topic_notice{{}, gap, true});
+        queue_gap(*engine, item, services_->now_ms());
+      }
+  }
+
+  const std::weak_ptr<durable_engine> engine_;
+  const services_ptr services_;
+  std::mutex mutex_; ///< guards `gaps_`
+  std::map<chain_key, std::vector<topic_gap>> gaps_;
+};
+
 } // namespace
 
 const protocol_id& gap_protocol() {
@@ -101,7 +159,7 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
   if (request.cursor && request.cursor->topic != request.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(request.cursor->topic)};
   HANSE_TRY(const auto is_resumed, turn.subscribe(request.topic, first.since_ms));
-  request.takes_notices = request.checks_bans = request.wait_for_replicas = true;
+  request.takes_notices = request.checks_bans = true;
   HANSE_CHECK(with_machine(turn, [&request](turn_machine& machine) {
     request.engine = machine.id();
     return ok();
@@ -119,14 +177,12 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
 }
 
 caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped) {
+                                      const std::string& name) {
   const auto warn = [name, services = core.services](std::uint64_t count) {
     services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(count)}});
   };
-  const auto push = [engine, warn, on_dropped = std::move(on_dropped)](const std::vector<topic_delivery>& events) {
-    const auto dropped = events.empty() ? 0 : engine->push(events);
-    if (dropped != 0) warn(dropped);
-    if (dropped != 0 && on_dropped) on_dropped(dropped);
+  const auto push = [warn, feeder = std::make_shared<event_feeder>(engine, core.services)](const auto& events) {
+    if (const auto dropped = feeder->push(events); dropped != 0) warn(dropped);
   };
   const auto take = [=, services = core.services](caf::message& content) {
     if (!content.match_elements<std::vector<topic_delivery>>()) return;
@@ -159,8 +215,8 @@ std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& c
     request.is_busy = inputs.replace_waiting_subscription(request.topic);
     return ok();
   }));
-  request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id),
-                                     std::exchange(request.on_gap, {}));
+  request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id));
+  request.on_gap = {}; // `on_gap` hears of all gaps
   return [engine = std::weak_ptr{engine}, topic = request.topic] {
     const auto alive = engine.lock();
     if (!alive || alive.get() != durable_engine::current()) return;

@@ -8,6 +8,7 @@
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/routing/idempotency_table.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -120,15 +121,8 @@ expected<std::vector<set_aside_message>> set_aside_messages(node& n, const ident
   HANSE_TRY(const auto stored, rows.scan(internal::row_key(row_kind::set_aside)));
   std::map<std::uint64_t, set_aside_message> by_number;
   for (const auto& [key, value] : stored) {
-    std::uint64_t number = 0;
-    set_aside_message m;
-    byte_view reason;
-    msgpack_reader in{value};
-    internal::read_array(in, number, m.at_ms, m.source, internal::field(reason, codec_size_max),
-                         internal::field(m.body, codec_size_max));
-    HANSE_CHECK(in.finish());
-    m.reason = as_text(reason);
-    by_number[number] = std::move(m);
+    HANSE_TRY(const auto row, internal::decode_set_aside_row(value));
+    by_number[row.count] = {row.at_ms, row.source, std::string{as_text(row.reason)}, to_bytes(row.body), row.number};
   }
   std::vector<set_aside_message> messages;
   for (auto& [number, m] : by_number) messages.push_back(std::move(m));

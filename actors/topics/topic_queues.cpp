@@ -27,8 +27,11 @@ bool topic_shell::paces_listeners() const {
 }
 
 void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery item) {
-  if (s.listener && s.events.empty() && s.dropped.empty() && (s.unanswered == 0 || item.is_kept || !paces_listeners()))
+  if (s.listener && s.events.empty() && s.dropped.empty() &&
+      (s.unanswered == 0 || item.is_kept || !paces_listeners())) {
+    if (s.request.takes_notices) unread::note_taken(s, item);
     return to_listeners_[token].push_back(std::move(item));
+  }
   const auto size = item.body.size();
   const bool is_counted = size >= shared_body_min && body_holders_[item.body.view().data()]++ != 0;
   queued_bytes_ += sizeof item + (is_counted ? 0 : size);
@@ -44,6 +47,7 @@ void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery i
 topic_delivery topic_shell::dequeue(subscription& s, const std::deque<topic_delivery>::iterator& item) {
   auto taken = std::move(*item);
   s.events.erase(item);
+  if (s.request.takes_notices) unread::note_taken(s, taken);
   const auto size = taken.body.size();
   const auto holders = size >= shared_body_min ? body_holders_.find(taken.body.view().data()) : body_holders_.end();
   const bool stays = holders != body_holders_.end() && --holders->second != 0;
@@ -80,7 +84,8 @@ void topic_shell::shorten_queues() {
 }
 
 /// Returns how many bytes to read from a log for this subscriber. In the last half of the capacity, the node does not
-/// read ahead. In the last quarter, it first ends the subscriptions that nobody fetches; their cursors lose nothing.
+/// read ahead. In the last quarter, it first ends the idle subscriptions that read only logs, because their cursors
+/// lose nothing. Other idle ones lose their oldest events, and get gaps.
 std::size_t topic_shell::room_to_read(subscription& s) {
   if (s.bytes > topic_answer_bytes_max || s.events.size() > topic_fetch_events_max / 8) return 0;
   if (s.listener || queued_bytes_ < queued_bytes_max() / 2)
@@ -93,8 +98,14 @@ std::size_t topic_shell::room_to_read(subscription& s) {
   if (!s.events.empty() || !is_active(s)) return 0;
   if (is_full()) send_events();
   for (auto next = subscriptions_.begin(); next != subscriptions_.end() && is_full();) {
-    const auto& [token, other] = *next++;
-    if (!other.events.empty() && !is_active(other)) unsubscribe(token);
+    auto& [token, other] = *next++;
+    if (other.events.empty() || is_active(other)) continue;
+    if (std::ranges::all_of(other.streams, [](const auto& entry) { return entry.second.is_logged; })) {
+      unsubscribe(token);
+      continue;
+    }
+    while (is_full() && drop_oldest(other)) {
+    }
   }
   return is_full() ? 0 : 1;
 }

@@ -149,6 +149,7 @@ void topic_shell::start() {
       refuse("topic_not_restored", {}, done.error());
       if (done.code() == errc::clock_skew) write(topic_replica_table, std::move(r.key), {});
     }
+  unread_.restore(std::exchange(memory_.unread, {}));
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
   unlogged_.restore(std::exchange(memory_.unlogged, {}), std::exchange(memory_.parcels, {}));
@@ -213,6 +214,7 @@ void topic_shell::perform(topics_effects effects) {
     } else if (auto* j = std::get_if<topic_joined>(&effect)) {
       core_->services->log(log_level::debug, "topic_joined", {{"topic", to_short_string(j->topic)}});
       joined.push_back(j->topic);
+      for (const auto token : machine().company_of(j->topic).subscribers) place_subscription(token, effects);
       core_->changes->raise();
     } else if (auto* g = std::get_if<topic_gap>(&effect)) {
       lose_events(*g);
@@ -273,13 +275,14 @@ void topic_shell::follow_clock() {
 void topic_shell::tick() {
   run([this](auto& out) { machine().tick(now(), out); });
   let_idle_go();
+  unread_.expire();
   flush();
 }
 
 void topic_shell::schedule() {
   auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
                         logs_->next_timer(), unlogged_.next_timer(), automatic_logs_->next_timer(),
-                        ended_chains_->next_timer(), idle_check_ms_});
+                        ended_chains_->next_timer(), unread_.next_timer(), idle_check_ms_});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -287,6 +290,7 @@ void topic_shell::schedule() {
 /// Stops the actor as soon as the events that were published here are on the disk, and another node has them.
 void topic_shell::stop() {
   flush();
+  unread_.save();
   subscriptions_.clear();
   hand_over(now() + topic_hand_over_ms);
 }
@@ -438,6 +442,7 @@ void topic_shell::forget(const topic_advert& advert) {
                                      "if that member keeps the topic, its subscribers get no gap for these events"}});
   unlogged_.forget(topic);
   ended_chains_->forget(topic);
+  unread_.forget(topic);
   notes_.erase(topic);
 }
 
@@ -480,6 +485,7 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   core_->changes->raise();
   logs_->review_later(r.topic);
   if (r.verdict != topic_verdict::removed) return;
+  unread_.forget(r.topic);
   core_->services->log(log_level::warning, "topic_removed",
                        {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
 }

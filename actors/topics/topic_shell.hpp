@@ -26,6 +26,7 @@ inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< 
 inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
 inline constexpr std::string_view topic_parcel_table = "topic-parcel";     ///< of unlogged events, by topic and number
 inline constexpr std::string_view topic_chain_table = "topic-chain";       ///< the last own events, by topic and epoch
+inline constexpr std::string_view topic_unread_table = "topic-unread";     ///< by topic and number
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< the last start: its first epoch and its time
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
@@ -76,6 +77,7 @@ struct topic_memory {
   std::vector<record> rulings;
   std::vector<record> kept, keepings, replicas, unlogged, parcels, chains;
   std::vector<record> archives;
+  std::vector<record> unread;
   bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
 
@@ -127,6 +129,42 @@ private:
     std::set<chain_key> doubted = {}; ///< those of `too_old` whose last event may be newer than its date says
   };
 
+  struct subscription;
+
+  /// Remembers the events of topics without a log that a subscriber may lack when it resumes: the numbers of those that
+  /// have left a queue, and across a clean stop the events that have waited.
+  class unread {
+  public:
+    /// One event with its body, or several without.
+    struct item {
+      chain_range range;
+      time_ms published_ms = 0; ///< of the last one
+      time_ms saved_ms = 0;
+      bool has_body = false;
+      shared_bytes body = {};
+    };
+
+    explicit unread(topic_shell& shell) : shell_(shell) {}
+    void restore(const std::vector<record>& rows);
+    static void note_taken(subscription& s, const topic_delivery& event);
+    void note_end(const subscription& s);
+    void save(); ///< when the node stops
+
+    /// Returns what a subscriber with this cursor has not had, oldest first.
+    std::vector<item> after(topic_cursor cursor) const;
+    void hand_to(std::uint64_t token, subscription& s, stream& from);
+
+    void expire();
+    time_ms next_timer() const noexcept { return expiry_ms_; }
+    void forget(const identity& topic);
+
+  private:
+    topic_shell& shell_;
+    std::map<identity, std::map<std::uint64_t, item>> items_; ///< by topic, and then in their order
+    std::map<identity, std::map<chain_key, item>> ended_;     ///< of the subscriptions that have ended, by topic
+    time_ms expiry_ms_ = UINT64_MAX;
+  };
+
   /// A subscription. Its events wait here until they are fetched, or until a slow listener has room.
   struct subscription {
     subscribe_request request;
@@ -138,6 +176,7 @@ private:
     std::uint32_t wanted = 0;
     std::uint64_t round = 0;
     time_ms fetched_ms = 0;
+    time_ms held_ms = 0; ///< when its holder was last seen alive
     time_ms began_ms = 0;
     std::map<identity, stream> streams; ///< by topic
     time_ms clock_steps_ms = 0;         ///< by how much this node's clock was set ahead since
@@ -145,6 +184,8 @@ private:
     std::size_t told_bytes = 0;         ///< sent to the listener since the last such batch
     bool is_starved = false;            ///< its logs were not read for lack of memory
     std::map<std::pair<identity, chain_key>, chain_range> dropped; ///< from `events`, by topic and chain
+    std::map<std::pair<identity, chain_key>, unread::item> taken;  ///< all that has left `events` or gone past it
+    bool is_placed = false;                                        ///< see `place_subscription`
   };
 
   class logs;           ///< in topic_logs.hpp
@@ -379,6 +420,8 @@ private:
   // topic_subscribers.cpp
   expected<std::uint64_t> subscribe(subscribe_request wish);
   void unsubscribe(std::uint64_t token);
+  void place_subscription(std::uint64_t token, const topics_effects& replay);
+  topic_cursor start_of_history(std::uint64_t token, const subscription& s, const topics_effects& replay) const;
   void deliver(topic_deliver& d);
   void note_hosts(const topic_event& event);
   void deliver_now(topic_deliver& d);
@@ -423,6 +466,7 @@ private:
   publishing publishing_{*this};
   unlogged unlogged_{*this};
   contents contents_{*this};
+  unread unread_{*this};
   std::unique_ptr<logs> logs_;
   std::unique_ptr<archive_import> archives_;
   std::unique_ptr<automatic_logs> automatic_logs_;

@@ -15,6 +15,9 @@ namespace {
 /// After so many bytes, a paced listener must answer before it gets more. Smaller: more round trips.
 constexpr std::size_t listener_window_bytes = topic_answer_bytes_max / 2;
 
+/// How often the node looks whether the holder of a subscription is alive.
+constexpr time_ms holder_check_ms = topic_fetch_idle_ms / 4;
+
 topic_delivery delivery_of_notice(const identity& topic, topic_notice notice, bool is_kept) {
   return {topic, {}, 0, 0, 0, false, {}, is_kept, std::make_shared<const topic_notice>(std::move(notice))};
 }
@@ -31,7 +34,8 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   if (wish.cursor && wish.cursor->topic != wish.topic)
     return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(wish.cursor->topic)};
   if (wish.topic && machine().find(wish.topic)) publishing_.make_room_for(wish.topic);
-  if (!wish.listener) idle_check_ms_ = std::min(idle_check_ms_, now() + topic_fetch_idle_ms);
+  if (!wish.listener)
+    idle_check_ms_ = std::min(idle_check_ms_, now() + (wish.holder.expired() ? topic_fetch_idle_ms : holder_check_ms));
   const auto token = ++last_token_;
   auto& s = subscriptions_[token];
   s.request = wish;
@@ -62,6 +66,7 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     subscriptions_.erase(token);
     return done.error();
   }
+  if (machine().company_of(wish.topic).has_joined) place_subscription(token, out);
   for (const auto& effect : out)
     if (const auto* d = std::get_if<topic_deliver>(&effect); d && is_resumed) note_replayed(*d);
   if (wish.engine) automatic_logs_->note_subscription(wish.topic, wish.engine);
@@ -88,10 +93,72 @@ void topic_shell::unsubscribe(std::uint64_t token) {
   if (s.request.engine) automatic_logs_->survey_soon();
   if (s.waiting) s.waiting->deliver(topic_fetch{});
   while (!s.events.empty()) dequeue(s, s.events.begin());
+  unread_.note_end(s);
   to_listeners_.erase(token);
   fetchable_.erase(token);
   run([&](auto& out) { machine().unsubscribe(token, now(), out); });
   finish_burst();
+}
+
+/// Settles where a subscription begins in a topic without a log, before the multicast replays its events. The node must
+/// have joined the topic. In a kept topic, the log does this.
+void topic_shell::place_subscription(std::uint64_t token, const topics_effects& replay) {
+  const auto found = subscriptions_.find(token);
+  if (found == subscriptions_.end() || std::exchange(found->second.is_placed, true)) return;
+  auto& s = found->second;
+  const auto& topic = s.request.topic;
+  if (!topic || logs_->find(topic) || std::ranges::any_of(machine().keepings(topic), &topic_keeping::keeps)) return;
+  const auto known = s.streams.find(topic);
+  auto* resumed = known != s.streams.end() && known->second.is_resumed ? &known->second : nullptr;
+  const bool lacks_start = s.request.history != 0 && s.request.history < topic_history_max &&
+                           (resumed ? !resumed->has_start : s.request.takes_notices);
+  if (lacks_start) {
+    auto start = start_of_history(token, s, replay);
+    if (resumed) {
+      resumed->cursor = start;
+      resumed->has_start = true;
+    }
+    if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(topic, {std::move(start)}, false));
+  }
+  if (resumed) unread_.hand_to(token, s, *resumed);
+}
+
+/// Returns the cursor just before the history of a subscription. The multicast has chosen the history of a new one. A
+/// resumed one counts back from its beginning.
+topic_cursor topic_shell::start_of_history(std::uint64_t token, const subscription& s,
+                                           const topics_effects& replay) const {
+  const auto& topic = s.request.topic;
+  const auto stored = machine_->node.stored_events(topic);
+  auto first = stored.end();
+  if (s.request.began_ms != 0) {
+    first = std::ranges::find_if(stored, [&s](const auto& d) { return d.event.published_ms >= s.began_ms; });
+    for (auto left = s.request.history; left > 0 && first != stored.begin();)
+      if ((--first)->event.mode != event_mode::join) --left;
+  } else {
+    const auto oldest = std::ranges::find_if(replay, [&](const auto& effect) {
+      const auto* d = std::get_if<topic_deliver>(&effect);
+      return d && d->to && d->event.mode != event_mode::unreliable && std::ranges::count(*d->to, token) != 0;
+    });
+    if (oldest != replay.end()) {
+      first = std::ranges::find(stored, std::get<topic_deliver>(*oldest).id, &multicast_deliver::id);
+      if (first == stored.end()) first = stored.begin(); // the multicast has dropped it already
+    }
+  }
+  topic_cursor start{topic, s.began_ms};
+  std::set<chain_key> chains;
+  for (auto d = stored.begin(); d != stored.end(); ++d) {
+    const auto& e = d->event;
+    const bool is_oldest = chains.insert(e.chain).second;
+    if (d < first)
+      start.pass(e.chain, e.seq);
+    else if (is_oldest && e.seq > 1)
+      start.pass(e.chain, e.seq - 1);
+    else if (is_oldest) // only the date can include a chain from its beginning
+      start.since_ms = std::min(start.since_ms, e.published_ms);
+  }
+  for (const auto& old : unread_.after({topic}))
+    if (old.published_ms < s.began_ms && !chains.contains(old.range.chain)) start.pass(old.range.chain, old.range.last);
+  return start;
 }
 
 topic_shell::stream& topic_shell::stream_of(subscription& s, const identity& topic) {
@@ -422,9 +489,12 @@ void topic_shell::let_idle_go() {
   if (now() < idle_check_ms_) return;
   idle_check_ms_ = UINT64_MAX;
   std::vector<std::uint64_t> idle;
-  for (const auto& [token, s] : subscriptions_) {
+  for (auto& [token, s] : subscriptions_) {
     if (s.listener) continue;
-    const auto end_ms = (s.waiting ? now() : s.fetched_ms) + topic_fetch_idle_ms;
+    const bool is_held = !s.request.holder.expired();
+    if (is_held) s.held_ms = now();
+    const auto used_ms = s.waiting ? now() : std::max(s.fetched_ms, s.held_ms);
+    const auto end_ms = used_ms + (is_held ? holder_check_ms : topic_fetch_idle_ms);
     if (end_ms <= now())
       idle.push_back(token);
     else

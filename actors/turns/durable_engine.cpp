@@ -58,7 +58,6 @@ public:
   std::uint64_t next_arrival() override;
   std::shared_ptr<durable_engine> share() override { return shared_from_this(); }
 
-  std::uint64_t push(const std::vector<topic_delivery>& events) override;
   expected<std::vector<stored_value>> scan(std::string_view prefix, std::string_view from, std::size_t limit) override;
   expected<std::vector<given_up_message>> given_up(std::uint64_t after, std::size_t limit) override;
 
@@ -88,7 +87,9 @@ public:
   void send(post message) override { step(*this)->send(std::move(message)); }
   void defer(turn_action effect) override { step(*this)->defer(std::move(effect)); }
   void set_result(const stream_ref& message, errc result) override { step(*this)->set_result(message, result); }
-  void set_unreadable(const error& why) override { step(*this)->set_unreadable(why); }
+  void set_unreadable(const error& why, bool is_named_event) override {
+    step(*this)->set_unreadable(why, is_named_event);
+  }
   expected<unit> on_given_up(byte_view body) override { return step(*this)->on_dead_letter(body); }
   expected<unit> take_given_up(std::uint64_t number, bool sends_again) override {
     return step(*this)->take_dead_letter(number, sends_again);
@@ -413,14 +414,6 @@ std::uint64_t turn_shell::next_arrival() {
 }
 
 // --- inputs of the machine ---
-
-std::uint64_t turn_shell::push(const std::vector<topic_delivery>& events) {
-  const step machine{*this};
-  std::uint64_t missed = 0;
-  for (const auto& e : events)
-    missed += machine->push({e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept});
-  return missed;
-}
 
 expected<unit> turn_shell::add_child(const identity& child, std::string_view name) {
   const auto core = core_.lock();

@@ -94,8 +94,8 @@ public:
   virtual void set_result(const stream_ref& message, errc result) = 0;
 
   /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
-  /// durable engine.
-  virtual void set_unreadable(const error& why) = 0;
+  /// durable engine. An event that names a handler is meant for the engine, so it becomes a dead letter.
+  virtual void set_unreadable(const error& why, bool is_named_event) = 0;
 
   /// As those of durable_context. The `body` is a message of the engine to itself.
   virtual expected<unit> on_given_up(byte_view body) = 0;
@@ -122,9 +122,6 @@ public:
   /// leaves out what was published before `since_ms`.
   virtual expected<bool> subscribe(const identity& topic, time_ms since_ms) = 0;
   virtual expected<unit> unsubscribe(const identity& topic) = 0;
-
-  /// Queues the events that the engine has not committed yet. Returns how many of them find no room.
-  virtual std::uint64_t push(const std::vector<topic_delivery>& events) = 0;
 
   /// Calls `action`, from any thread, when nothing that is queued now waits for its turn any more.
   virtual void after_queued(turn_action action) = 0;

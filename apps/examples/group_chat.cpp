@@ -34,7 +34,7 @@ hanse::expected<hanse::unit> chat(caf::actor_system& system, const std::string& 
     std::cout << "others join with: group_chat --ticket " << domain.ticket() << " --name NAME" << std::endl;
   // [room]
   const auto room = domain.topic<chat_actor>("room");
-  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20, .wait_for_replicas = true}));
+  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20}));
   HANSE_CHECK(room.publish(name, ticket.empty() ? "opened the room" : "joined"));
   // [room]
   for (std::string line; std::getline(std::cin, line);)

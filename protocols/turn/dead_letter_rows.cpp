@@ -28,6 +28,16 @@ expected<dead_letter_row> decode_dead_letter_row(byte_view value) {
   return row;
 }
 
+expected<set_aside_row> decode_set_aside_row(byte_view value) {
+  set_aside_row row;
+  msgpack_reader in{value};
+  const auto count = in.array(7);
+  read_values(in, row.count, row.at_ms, row.source, field(row.reason, codec_size_max), field(row.body, codec_size_max));
+  if (count == 7) read_values(in, row.number, row.topic);
+  HANSE_CHECK(in.finish());
+  return row;
+}
+
 expected<std::vector<given_up_message>> scan_dead_letters(const turn_rows& rows, std::uint64_t after,
                                                           std::size_t limit) {
   HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::dead_letter), dead_letter_key(after) + '\0', limit));
@@ -55,12 +65,30 @@ std::size_t dead_letters::keep(envelope message, fault_body why, const identity&
   return size;
 }
 
-void dead_letters::note_failed(const envelope& message, const error& why, time_ms now) {
+void dead_letters::note_failed(const envelope& message, const error& why, time_ms now, std::uint64_t number) {
   const auto arguments = split_call(message.body.view()).arguments;
   const auto body = arguments.size() <= body_size_max ? arguments : byte_view{}; // a larger one does not fit a row
   const auto slot = header_.set_aside++ % set_aside_slots;
+  const auto reason = to_bytes(to_string(why));
   rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
-      encode_array(header_.set_aside, now, message.source, to_bytes(to_string(why)), body);
+      number == 0 || body.empty()
+          ? encode_array(header_.set_aside, now, message.source, reason, body)
+          : encode_array(header_.set_aside, now, message.source, reason, body, number, message.destination);
+}
+
+expected<dead_letter> dead_letters::read_skipped_event(std::uint64_t number, const envelope& pattern) const {
+  HANSE_TRY(const auto stored, rows_.scan(row_key(row_kind::set_aside)));
+  for (const auto& [key, value] : stored) {
+    HANSE_TRY(const auto row, decode_set_aside_row(value));
+    if (number == 0 || row.number != number) continue;
+    dead_letter kept{{}, row.topic, {{key, value}}, true};
+    auto& event = kept.message.message = pattern;
+    event.source = row.source;
+    event.destination = row.topic;
+    event.body = shared_bytes::copy_of(row.body);
+    return kept;
+  }
+  return error{errc::not_found, "no dead letter has the number " + std::to_string(number)};
 }
 
 expected<dead_letter> dead_letters::read(std::uint64_t number) const {
@@ -76,6 +104,10 @@ expected<dead_letter> dead_letters::read(std::uint64_t number) const {
 }
 
 expected<unit> dead_letters::erase(const dead_letter& kept) {
+  if (kept.is_set_aside) {
+    rows_.turn[kept.rows.front().first] = {};
+    return ok();
+  }
   caused_by_.clear();
   for (const auto& row : kept.rows) HANSE_CHECK(state_.write(row.first, {}));
   return state_.change_share(kept.node, -kept_cost(kept.message.message));

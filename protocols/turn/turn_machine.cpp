@@ -778,11 +778,12 @@ void turn_machine::set_result(const stream_ref& message, errc result) {
   if (turn_ && turn_->input && turn_->input->in.delivery == message) turn_->result = result;
 }
 
-void turn_machine::set_unreadable(const error& why) {
+void turn_machine::set_unreadable(const error& why, bool is_named_event) {
   if (!check_turn() || !turn_->input) return;
   const auto kind = kind_of_turn();
   const bool has_caller = kind == input_kind::unreliable || kind == input_kind::reliable; // it learns of the error
-  if (!has_caller || turn_->input->in.was_kept) set_aside(turn_result::declined, why);
+  if (!has_caller || turn_->input->in.was_kept)
+    set_aside(is_named_event ? turn_result::failed : turn_result::declined, why);
 }
 
 /// The promise of an earlier turn may bring such an error, too.
@@ -1052,9 +1053,11 @@ void turn_machine::reject(turn_result result, const error& why) {
 /// the table decides whether `end_turn` keeps it as a dead letter.
 void turn_machine::set_aside(turn_result result, const error& why) {
   const auto& input = *turn_->input;
-  sender_.dead().note_failed(input.in.message, why, now());
+  const bool is_dead_letter = fate_of(kind_of_turn(), result) == fate::dead_letter;
+  const bool is_skipped_event = !is_dead_letter && input.is_event(config_.engine);
+  sender_.dead().note_failed(input.in.message, why, now(), is_skipped_event ? header_.next_number(now_us_) : 0);
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
-  if (fate_of(kind_of_turn(), result) == fate::dead_letter) keep_as_dead_letter(why);
+  if (is_dead_letter) keep_as_dead_letter(why);
 }
 
 void turn_machine::keep_as_dead_letter(const error& why) {
@@ -1093,7 +1096,9 @@ expected<unit> turn_machine::on_dead_letter(byte_view body) {
 }
 
 expected<dead_letter> turn_machine::read_dead_letter(std::uint64_t number, bool sends_again) {
-  HANSE_TRY(auto kept, sender_.dead().read(number));
+  auto found = sender_.dead().read(number);
+  if (found.code() == errc::not_found) found = sender_.dead().read_skipped_event(number, own_message_.message);
+  HANSE_TRY(auto kept, std::move(found));
   if (sends_again && kept.is_for_object()) HANSE_CHECK(moves_.check_alive(kept.message.message.body.view()));
   return kept;
 }

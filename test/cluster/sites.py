@@ -131,7 +131,7 @@ class Sites(Case):
         self.at("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'")
         self.enter("alice", "hanse domain export lab --out a.news")
         self.at("dave", "hanse domain import a.news")
-        self.assertIn("new", self.at("dave", "timeout 60 hanse sub notes --history 1000000 --count 1", status=None))
+        self.assertIn("new", self.at("dave", "timeout 60 hanse sub notes --no-wait-for-replicas --history 1000000 --count 1", status=None))
 
     def test_a_file_that_is_cut_short_gives_what_is_sound(self):
         self.plug(LAPTOPS, "room", "192.168.1.{}/24")

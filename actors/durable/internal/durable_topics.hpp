@@ -11,10 +11,10 @@ namespace hanse::internal {
 expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request);
 
 /// Returns the topic_listener_actor of a durable engine. It logs the events that the engine misses under its `name`,
-/// and lets a log wait for the engine. `on_dropped` gets the number of events that did not fit. A gap gets a
-/// turn in its place among the events, as a message of `gap_protocol`.
+/// and lets a log wait for the engine. A gap gets a turn in its place among the events, as a message of
+/// `gap_protocol`. Events that do not fit the engine's queue become a gap when the queue has room again.
 caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped = {});
+                                      const std::string& name);
 
 const protocol_id& gap_protocol();
 

@@ -208,6 +208,20 @@ expected<decoded_call> internal::decode_call(std::span<const handler_types> hand
   return plain ? plain : call;
 }
 
+bool internal::names_handler(std::span<const handler_types> handlers, byte_view body) {
+  const auto named = as_named(body);
+  const auto name = named ? handler_name(named->name) & UINT32_MAX : 0;
+  msgpack_reader in{named ? named->arguments : body, body.size()};
+  const bool has_text = in.array(body.size()) != 0 && in.peek() == token_kind::text;
+  const auto atom = has_text ? in.text(call_types_size_max) : std::string_view{};
+  return std::ranges::any_of(handlers, [&](const handler_types& h) {
+    if (named && (h.name & UINT32_MAX) == name) return true;
+    if (h.arguments.empty()) return false;
+    const auto first = compat::type_name(h.arguments[0]);
+    return first.ends_with("_atom") && short_name(first) == atom;
+  });
+}
+
 expected<caf::message> decode_message(std::span<const handler_types> handlers, byte_view body) {
   HANSE_TRY(auto call, internal::decode_call(handlers, body));
   return std::move(call.content);

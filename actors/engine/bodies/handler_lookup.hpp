@@ -22,6 +22,9 @@ struct decoded_call {
 /// Like decode_message for handlers. `name`: the handler that the caller means; 0 if it did not say.
 expected<decoded_call> decode_call(std::span<const handler_types> handlers, byte_view body, std::uint64_t name = 0);
 
+/// Whether a body says that it is for one of `handlers`, by the handler's name or by the atom with which it begins.
+bool names_handler(std::span<const handler_types> handlers, byte_view body);
+
 /// Writes the name of `handler` into its encoded arguments if they fit another of `handlers`, too. So they also reach
 /// the right handler where a call header does not arrive: in a topic, a group or a domain.
 void name_if_ambiguous(bytes& body, const handler_types& handler, std::span<const handler_types> handlers);

@@ -95,7 +95,10 @@ verdict durable_gateway::admit_event(const identity& publisher, const identity& 
 
 /// A refused message that its sender still has is the sender's matter. Any other must not get lost.
 void durable_gateway::note_unreadable(const arrival& a, const error& why) {
-  if (why.code != errc::permission_denied || a.in.was_kept) durable_->set_unreadable(why);
+  const bool is_event = !a.in.peer && a.in.message.destination != engine_id;
+  const bool is_named_event = is_event && a.to.handlers && names_handler(a.to.handlers->list(), a.payload);
+  if (is_named_event || why.code != errc::permission_denied || a.in.was_kept)
+    durable_->set_unreadable(why, is_named_event);
 }
 
 } // namespace hanse::internal

@@ -11,14 +11,14 @@ expected<unit> control_request::check() {
 }
 
 control_result control_backend::answer(std::string_view line, int file, std::function<bool(nlohmann::json)> progress,
-                                       bool is_program, request_input input) {
+                                       bool is_program, request_input input, std::weak_ptr<void> connection) {
   return answer(json_document::parse(line, "", control_line_max), file, std::move(progress), is_program,
-                std::move(input));
+                std::move(input), std::move(connection));
 }
 
 control_result control_backend::answer(const expected<json_document>& document, int file,
                                        std::function<bool(nlohmann::json)> progress, bool is_program,
-                                       request_input input) {
+                                       request_input input, std::weak_ptr<void> connection) {
   if (!document) return error{errc::bad_value, document.error().detail};
   problem_list problems{*document};
   object_reader in{problems, document->root(), ""};
@@ -43,6 +43,7 @@ control_result control_backend::answer(const expected<json_document>& document, 
   if (progress) request.progress = std::move(progress);
   request.input = std::move(input);
   request.is_program = is_program;
+  request.connection = std::move(connection);
   try {
     return found->second.answer(request);
   } catch (const std::exception& e) {

@@ -38,8 +38,9 @@ struct control_request {
   int file = -1;     ///< an open file of the client, closed after the call; -1: none
   /// Sends a line before the answer. Returns false when the client has disconnected or cancelled. Thread-safe.
   std::function<bool(nlohmann::json)> progress = [](const nlohmann::json&) { return true; };
-  request_input input = {}; ///< empty if the client cannot write to this request
-  bool is_program = false;  ///< it has come through the client socket, so it lacks the owner's rights
+  request_input input = {};            ///< empty if the client cannot write to this request
+  bool is_program = false;             ///< it has come through the client socket, so it lacks the owner's rights
+  std::weak_ptr<void> connection = {}; ///< lives as long as the client's connection, if it has one
 
   /// Checks the arguments. Call it when all are read, before anything is done. Error: `bad_value` with every problem.
   expected<unit> check();
@@ -61,11 +62,11 @@ public:
   /// Answers one request line. Errors: those of the command; `bad_value` for a wrong request; `permission_denied` for a
   /// command that programs may not use.
   control_result answer(std::string_view line, int file = -1, std::function<bool(nlohmann::json)> progress = {},
-                        bool is_program = false, request_input input = {});
+                        bool is_program = false, request_input input = {}, std::weak_ptr<void> connection = {});
 
   /// Answers a request that is already parsed. The simulator hands over its requests in this form.
   control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
-                        bool is_program = false, request_input input = {});
+                        bool is_program = false, request_input input = {}, std::weak_ptr<void> connection = {});
 
   /// Lets the engines of programs finish their reliable calls, and delivers their answers. Call it before their sockets
   /// close, and then `stop`.

@@ -20,9 +20,11 @@ std::uint64_t channel_of(const expected<json>& line) {
   return found != line->end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
 }
 
-/// Returns false if a line certainly has no channel and hosts no engine, so that only the backend has to parse it.
+/// Returns false if a line certainly has no channel, hosts no engine and does not subscribe, so that only the backend
+/// has to parse it.
 bool may_concern_connection(const std::string& line) {
-  return line.find("channel") != line.npos || line.find("host_engine") != line.npos || line.find("\\u") != line.npos;
+  return line.find("channel") != line.npos || line.find("host_engine") != line.npos || line.find("\\u") != line.npos ||
+         line.find("topic_subscribe") != line.npos;
 }
 
 /// The rest of a node's memory is for its other work.
@@ -66,12 +68,13 @@ void control_connection::serve() {
   bool has_channels = false;
   while (true) {
     auto line = read(steady_now() + idle_max);
-    if (!line && line.error() == errc::timed_out && has_channels) continue;
+    if (!line && line.error() == errc::timed_out && (has_channels || has_subscribed_)) continue;
     if (!line) return;
     auto parsed = may_concern_connection(*line) ? parse_json(*line, request_depth_max) : expected<json>{json::object()};
     const auto number = channel_of(parsed);
     has_channels = has_channels || number != 0;
     if (parsed && parsed->is_object() && parsed->value("command", json{}) == "host_engine") has_engine_ = true;
+    if (parsed && parsed->is_object() && parsed->value("command", json{}) == "topic_subscribe") has_subscribed_ = true;
     if (number == 0 || parsed->contains("command")) parsed = json{}; // the backend parses a request itself
     if (number == 0) {
       if (!answer_in_order(*line)) return;
@@ -112,7 +115,9 @@ expected<std::string> control_connection::read(steady_time deadline) {
 
 bool control_connection::write(std::string line) {
   const std::lock_guard lock{write_mutex_};
-  if (lines_.write_line(std::move(line), steady_now() + (has_engine_ ? engine_write_max : write_max))) return true;
+  if (lines_.write_line(std::move(line),
+                        steady_now() + (has_engine_ || has_subscribed_ ? engine_write_max : write_max)))
+    return true;
   lines_.shut_down(); // nothing may follow half a line
   return false;
 }
@@ -126,7 +131,7 @@ bool control_connection::answer_in_order(const std::string& line) {
     if (parsed) return parsed;
     return json(json::value_t::discarded);
   };
-  return write(encode_reply(service_.backend.answer(line, file.get(), progress, service_.for_programs, input)));
+  return write(encode_reply(service_.backend.answer(line, file.get(), progress, service_.for_programs, input, alive_)));
 }
 
 expected<unit> control_connection::open_channel(std::uint64_t number, std::string line) {
@@ -166,7 +171,7 @@ void control_connection::run_channel(std::uint64_t number, channel& c, const std
     return c.cancelled == errc::none;
   };
   const auto input = [&](steady_time deadline) { return take_input(c, deadline); };
-  const auto reply = service_.backend.answer(line, file.get(), progress, service_.for_programs, input);
+  const auto reply = service_.backend.answer(line, file.get(), progress, service_.for_programs, input, alive_);
   file.reset();
   --service_.channels;
   {

@@ -61,6 +61,8 @@ private:
   control_service& service_;
   line_channel lines_;
   std::atomic<bool> has_engine_ = false;
+  std::atomic<bool> has_subscribed_ = false;                     ///< its reader may be busy for any time
+  const std::shared_ptr<void> alive_ = std::make_shared<unit>(); ///< see control_request::connection
   std::mutex write_mutex_;
   std::mutex mutex_;
   std::map<std::uint64_t, channel> channels_; ///< only the thread that reads adds and removes entries

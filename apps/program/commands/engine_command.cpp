@@ -60,7 +60,8 @@ std::string tries_in(const json& failed) {
 void print_failed_messages(command_context& c, const json& answer) {
   text_table table{{"time", "number", "source", "receiver", "reason", "body"}};
   for (const auto& m : answer.at("messages"))
-    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"), field(m, "number", "set aside"),
+    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"),
+               m.contains("retry_number") ? field(m, "retry_number") + " (set aside)" : field(m, "number", "set aside"),
                field(m, "source"), field(m, "receiver"), field(m, "reason"),
                m.contains("key") ? "holds the object \"" + field(m, "key") + "\"; " + tries_in(m)
                                  : field(m, "body", field(m, "bytes") + " bytes")});

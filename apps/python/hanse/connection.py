@@ -76,6 +76,7 @@ class Connection:
         self._channels: dict[int, Channel] = {}
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
+        self.closed: asyncio.Future[None] = self._loop.create_future()  # done after all its channels
         self._loop.add_reader(self._socket, self._read)
         _connections.add(self)
 
@@ -122,6 +123,7 @@ class Connection:
             self._loop.remove_writer(self._socket)
             for channel in self._channels.values():
                 channel.ended.set_result(why)
+            self.closed.set_result(None)
         self._channels.clear()
         self._socket.close()
 

@@ -206,19 +206,17 @@ class Context:
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
     def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None,
-                  on_gap: str | None = None, wait_for_replicas: bool = False) -> None:
+                  on_gap: str | None = None, wait_for_replicas: bool = True) -> None:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
         An event counts as a call of its publisher, so the engine's rules and the node's bans hold for it. The node logs
         `event_refused` for an event that they refuse. `checks_callers` cannot be False.
 
-        `on_gap` names a method that gets a `Gap` in place of the events that a kept topic has lost. It runs as a turn, and
-        takes no caller. Begin its name with "_", so that no message reaches it. The engine always waits for absent log replicas,
-        whatever `wait_for_replicas` says."""
-        step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history)}
-        if wait_for_replicas:
-            step["wait_for_replicas"] = True
+        `on_gap` names a method that gets a `Gap` in place of events that the engine will never get. It runs as a turn, and
+        takes no caller. Begin its name with "_", so that no message reaches it. `Topic.subscribe` explains `wait_for_replicas`."""
+        step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history),
+                "wait_for_replicas": bool(wait_for_replicas)}
         if on_gap is not None:
             step["on_gap"] = text_of(on_gap, "the name of a method")
             self._gap_methods.add(on_gap)
@@ -305,7 +303,10 @@ class DurableEngine(Engine):
                 except BaseException as e:  # the node waits for the end of each turn
                     log_failure(e, self.name, message, not message.get("one_way"))
                     self._report_own_misfit(e, message)
-                    turn.add({"do": "abort", **self._why_of(e)})
+                    abort: Line = {"do": "abort", **self._why_of(e)}
+                    if isinstance(e, Unhandled) and message.get("is_event") and self._handlers.are_named_by(message):
+                        abort["names_handler"] = True  # so the event becomes a dead letter
+                    turn.add(abort)
                     intact_in = turn.session if isinstance(e, Unhandled) else None
 
     def _report_own_misfit(self, failure: BaseException, message: Line) -> None:

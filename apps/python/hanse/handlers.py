@@ -13,7 +13,7 @@ from .connection import Line
 from .declared import Signature
 from .description import describe
 from .errors import BadValue, Error, is_answer, leaves_of
-from .values import DESCRIPTION_PROTOCOL, pack_results, unpack
+from .values import DESCRIPTION_PROTOCOL, msgpack, pack_results, unpack
 
 log = logging.getLogger("hanse")
 
@@ -72,6 +72,17 @@ class Handlers:
             return None
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
                         self.of_objects() if message.get("by_operator") else {})
+
+    def are_named_by(self, message: Line) -> bool:
+        """Returns whether a message begins with the name of a handler. The rest of its body need not be readable."""
+        body = bytes.fromhex(message["msgpack"])
+        reader = msgpack.Unpacker(max_buffer_size=len(body), max_map_len=0)
+        reader.feed(body)
+        try:
+            name = reader.unpack() if reader.read_array_header() else None
+        except (ValueError, msgpack.UnpackException):
+            return False
+        return isinstance(name, str) and name != "__call__" and name in self._by_name
 
     def check_state(self, key: str, stored: bytes) -> None:
         """Raises "schema_mismatch" unless a handler declares a type for this state."""

@@ -38,7 +38,7 @@ class Stream(AsyncGenerator[T, None]):
             self._check_loop()
             if not self._next:
                 self._next = asyncio.create_task(_next_of(self._source))
-                self._next.add_done_callback(_ignore_error)
+                self._next.add_done_callback(ignore_error)
             task = self._next
             await asyncio.wait([task])
             if task is self._next:
@@ -86,7 +86,7 @@ async def _next_of(source: Source) -> Any:
     return await source.__anext__()
 
 
-def _ignore_error(task: asyncio.Task[Any]) -> None:
+def ignore_error(task: asyncio.Task[Any]) -> None:
     """Keeps asyncio from reporting an error for which no caller comes back."""
     if not task.cancelled():
         task.exception()

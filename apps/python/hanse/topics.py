@@ -5,21 +5,25 @@ from __future__ import annotations
 import asyncio
 import collections
 import contextlib
+import functools
 import math
 import time
+import weakref
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, Protocol, TypeVar, overload
 
 from .connection import RETRY_SECONDS, Connection, Line, Link, result_of
 from .errors import BadType, BadValue, Error
-from .streams import Stream
+from .streams import Stream, ignore_error
 from .values import unpack
 
 Item = TypeVar("Item")
 
 WAIT_MS = 2000  # for events in one request; a node that stops waits for its requests
 JOIN_SECONDS = 20.0  # how long a new subscription waits for the topic's other nodes
+HISTORY_MAX = 1_000_000  # stands for all events
 FETCH_MAX = 4096  # events in one answer
 RENEW_SECONDS = 10.0  # half of the time for which a node with a full table remembers an unused topic
 
@@ -72,38 +76,80 @@ class Cursor:
 
 
 class Subscription:
-    """Follows a topic. If the node restarts, or ends the subscription because the program has paused, it subscribes again
-    with its cursor."""
+    """Follows a topic. The node keeps the subscription for as long as the connection lasts. If the node restarts, or ends
+    the subscription, it subscribes again with its cursor."""
 
     def __init__(self, link: Link, topic: str, history: int, cursor: str | None = None, gaps: bool = False,
-                 keeper_timeout: float | None = None, wait_for_replicas: bool = False):
+                 keeper_timeout: float | None = None, wait_for_replicas: bool = True):
         self.link = link
         self._waiting: Line = {} if keeper_timeout is None or keeper_timeout == math.inf else {
             "keeper_timeout_ms": _limit("keeper_timeout", keeper_timeout, 1000)}
-        if wait_for_replicas:
-            self._waiting["wait_for_replicas"] = True
+        self._waiting["wait_for_replicas"] = bool(wait_for_replicas)
         self.cursor: Cursor | None = None  # None until the node has accepted the subscription
         self._topic = topic
         self._history = history
         self._given_cursor = cursor
         self._yields_gaps = gaps
         self._opened: tuple[Connection, int] | None = None
+        self._opening: asyncio.Task[None] | None = None
+        self._on_closed = functools.partial(_resume, weakref.ref(self))  # weak, so that the program can drop the subscription
+        self._is_closed = False
         self._began_ms = 0
         self._has_place = cursor is not None  # the cursor was given, has come from the node, or has passed an item
         self._fetched: collections.deque[Line] = collections.deque()
         self._returned: tuple[str, int, int] | None = None  # the place of the last item, until the program has it
 
     async def open(self) -> None:
-        """Subscribes. Events wait at the node from now on."""
-        start: Line = {"history": self._history, "began_ms": self._began_ms}
-        if self._has_place:
-            start = {"cursor": str(self.cursor or self._given_cursor)}
+        """Subscribes. Events wait at the node from now on. If the caller is cancelled, that goes on, because only the node's
+        answer says how to unsubscribe."""
+        await asyncio.shield(self._begin_opening())
+
+    def _begin_opening(self) -> asyncio.Task[None]:
+        if not self._opening or self._opening.done():
+            self._opening = self.link.loop.create_task(self._subscribe())
+            self._opening.add_done_callback(ignore_error)  # the next read meets the same cause
+        return self._opening
+
+    async def _subscribe(self) -> None:
+        cursor = self._cursor_after_fetched()
+        start: Line = {"cursor": cursor} if cursor else {"history": self._history, "began_ms": self._began_ms}
         opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start, **self._waiting)
         assert self.link.current
         self._opened = self.link.current, opened["subscription"]
+        self.link.current.closed.add_done_callback(self._on_closed)
         self._topic = opened["topic"]
         self._began_ms = opened["began_ms"]
         self.cursor = self.cursor or Cursor(self._given_cursor or f"{self._topic};{0 if self._history else self._began_ms}")
+        if self._is_closed:
+            self.close()
+
+    def _cursor_after_fetched(self) -> str | None:
+        """Returns where the node has to continue, or None if the subscription has got neither a start nor an event."""
+        if not self.cursor:
+            return self._given_cursor
+        cursor, has_place = Cursor(str(self.cursor)), self._has_place or bool(self._returned)
+        if self._returned:
+            cursor.advance(*self._returned)
+        for item in self._fetched:
+            if "start" in item:
+                cursor, has_place = Cursor(item["start"]), True
+            elif place := _place_of(item):
+                cursor.advance(*place)
+                has_place = True
+        return str(cursor) if has_place else None
+
+    def resume(self) -> None:
+        """Subscribes again if the node has gone, so that its next incarnation collects events while the program is busy."""
+        if self._opened and (failure := self._opened[0].failure) and failure.code == "link_closed":
+            self._opened = None
+            self._begin_opening()
+
+    async def await_start(self) -> None:
+        """Waits briefly until the node has said where the history begins. Until then, the cursor stands for all of it."""
+        if not self._has_place and 0 < self._history < HISTORY_MAX:
+            await self._fetch(1)
+            if self._fetched and "start" in self._fetched[0]:
+                self._take(self._fetched.popleft())
 
     async def await_joined(self) -> None:
         """Waits until the node gets all that is published in the topic from now on."""
@@ -135,45 +181,46 @@ class Subscription:
     def close(self) -> None:
         """Unsubscribes without waiting, so a cancelled task can do it."""
         if self._opened and not self.link.loop.is_closed():
-            _unsubscribe(*self._opened)
-        self._opened = None
+            _unsubscribe(*self._opened, self._on_closed)
+        self._opened, self._is_closed = None, True
 
     def __del__(self) -> None:
         """Ends a subscription that the program has dropped. Any thread may collect it."""
         opened = getattr(self, "_opened", None)  # the constructor may have failed
         if opened and not opened[0].failure:
             with contextlib.suppress(RuntimeError):  # the event loop has ended
-                self.link.loop.call_soon_threadsafe(_unsubscribe, *opened)
+                self.link.loop.call_soon_threadsafe(_unsubscribe, *opened, self._on_closed)
 
-    async def _fetch(self) -> None:
+    async def _fetch(self, count: int = FETCH_MAX) -> None:
         if not self._opened:
             await self.open()
-        assert self._opened
-        connection, number = self._opened
-        try:
-            fetched = await result_of(connection.open(
-                {"command": "topic_events", "subscription": number, "count": FETCH_MAX, "wait_ms": WAIT_MS, "msgpack": True}))
-        except Error as e:
-            if e.code not in ("link_closed", "not_found"):  # the node ends a subscription that is idle for a minute
-                raise
-            self._opened = None
-            await asyncio.sleep(RETRY_SECONDS)
+        if not (opened := self._opened):  # the node has gone again
             return
-        self._fetched.extend(fetched["events"])
+        connection, number = opened
+        try:
+            channel = connection.open(
+                {"command": "topic_events", "subscription": number, "count": count, "wait_ms": WAIT_MS, "msgpack": True})
+            # The items must be here before `resume` looks at them, and this task may wake up later than that.
+            channel.ended.add_done_callback(functools.partial(_add_items, self._fetched))
+            await result_of(channel)
+        except Error as e:
+            if e.code not in ("link_closed", "not_found"):  # a node that is short of memory may end a subscription
+                raise
+            if self._opened is opened:
+                connection.closed.remove_done_callback(self._on_closed)
+                self._opened = None
+            await asyncio.sleep(RETRY_SECONDS)
 
     def _take(self, item: Line) -> Event | Gap | None:
         """Returns what the program gets for an item of the node's answer. Raises "missed" if that is a gap's error."""
         if "start" in item:
             self.cursor, self._has_place = Cursor(item["start"]), True
             return None
+        self._returned = _place_of(item)
         if "gap" not in item:
-            if item["causal"]:
-                self._returned = item["publisher"], item["epoch"], item["seq"]
             return Event(item["topic"], item["publisher"], item["seq"], item["published_ms"], _body_of(item))
         lost = item["gap"]
         gap = Gap(item["topic"], lost["publisher"], lost["epoch"], lost["first"], lost["last"], lost["reason"])
-        if item["kept"]:
-            self._returned = gap.publisher, gap.epoch, gap.last
         if self._yields_gaps:
             return gap
         if item["missed"]:
@@ -182,7 +229,25 @@ class Subscription:
         return None
 
 
-def _unsubscribe(connection: Connection, number: int) -> None:
+def _place_of(item: Line) -> tuple[str, int, int] | None:
+    """Returns the publisher, epoch and number to which an event or a gap moves the cursor."""
+    if lost := item.get("gap"):
+        return (lost["publisher"], lost["epoch"], lost["last"]) if item["kept"] else None
+    return (item["publisher"], item["epoch"], item["seq"]) if item["causal"] else None
+
+
+def _add_items(fetched: collections.deque[Line], ended: asyncio.Future[Line | Error]) -> None:
+    if not isinstance(answer := ended.result(), Error):
+        fetched.extend(answer["events"])
+
+
+def _resume(subscription: weakref.ref[Subscription], _: object) -> None:
+    if alive := subscription():
+        alive.resume()
+
+
+def _unsubscribe(connection: Connection, number: int, on_closed: Callable[[Any], None]) -> None:
+    connection.closed.remove_done_callback(on_closed)
     if not connection.failure:
         connection.open({"command": "topic_unsubscribe", "subscription": number})
 
@@ -285,19 +350,19 @@ class Topic:
 
     @overload
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False,
-                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events: ...
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = True) -> Events: ...
 
     @overload
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool,
-                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events | EventsAndGaps: ...
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = True) -> Events | EventsAndGaps: ...
 
     async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool = False,
-                        keeper_timeout: float | None = None, wait_for_replicas: bool = False) -> Events | EventsAndGaps:
+                        keeper_timeout: float | None = None, wait_for_replicas: bool = True) -> Events | EventsAndGaps:
         """Returns `history` earlier events and all that are published from now on, or all events after a `cursor`.
 
         With `gaps`, the stream has a `Gap` in the place of events that it will not get. Otherwise, it raises "missed" there,
         and goes on afterwards. It waits for an absent log replica that may have missing events, for at most `keeper_timeout` seconds.
-        A replica that has read a sync file speaks for those that it has not met since, unless you set `wait_for_replicas`."""
+        With `wait_for_replicas=False`, a replica that has read a sync file speaks for those that it has not met since."""
         if cursor is not None and not isinstance(cursor, str):
             raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
         subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps, keeper_timeout,
@@ -306,6 +371,7 @@ class Topic:
         try:
             await subscription.open()
             await subscription.await_joined()
+            await subscription.await_start()
         except BaseException:
             subscription.close()
             raise

@@ -25,6 +25,19 @@ bytes encode(const dead_letter_row& row);
 expected<dead_letter_row>
 decode_dead_letter_row(byte_view value); ///< errors: those of decode_fault and decode_envelope
 
+/// An entry in the list of the last inputs that have failed. An event that is no dead letter also has a number and its
+/// topic, so that an operator can retry it for as long as it is in the list.
+struct set_aside_row {
+  std::uint64_t count = 0; ///< of all entries so far
+  time_ms at_ms = 0;
+  identity source;
+  byte_view reason, body;
+  std::uint64_t number = 0;
+  identity topic;
+};
+
+expected<set_aside_row> decode_set_aside_row(byte_view value); ///< errors: those of msgpack_reader
+
 /// Returns at most `limit` messages whose numbers are above `after`, oldest first.
 expected<std::vector<given_up_message>> scan_dead_letters(const turn_rows& rows, std::uint64_t after,
                                                           std::size_t limit);
@@ -33,6 +46,7 @@ struct dead_letter {
   post message;  ///< as a new one
   identity node; ///< of its sender, if the engine had confirmed it
   turn_rows::list rows;
+  bool is_set_aside = false; ///< it is an event of a set_aside_row, which takes no quota
 
   bool is_for_object() const { return message.message.protocol == object_protocol(); }
   bool is_event() const { return node == message.message.destination; }
@@ -48,7 +62,11 @@ public:
   std::size_t keep(envelope message, fault_body why, const identity& node, std::uint64_t now_us);
 
   /// Adds a message to the list of the last ones that have failed, in the open turn. That is never its only copy.
-  void note_failed(const envelope& message, const error& why, time_ms now);
+  /// An event can be retried by its `number`, unless that is 0.
+  void note_failed(const envelope& message, const error& why, time_ms now, std::uint64_t number = 0);
+
+  /// Returns such an event, with the protocol of `pattern`. Error: `not_found`.
+  expected<dead_letter> read_skipped_event(std::uint64_t number, const envelope& pattern) const;
 
   expected<dead_letter> read(std::uint64_t number) const; ///< error: `not_found`
   expected<unit> erase(const dead_letter& kept);          ///< in the open turn

@@ -100,7 +100,7 @@ public:
   void send(post message);
   void defer(turn_action action);
   void set_result(const stream_ref& message, errc result);
-  void set_unreadable(const error& why);
+  void set_unreadable(const error& why, bool is_named_event = false);
   void set_refused(const envelope& stored, const error& why); ///< its handler has returned an error
   void spoil(error why);
 

@@ -554,8 +554,7 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   REQUIRE(engine->subscribe(topic, 0));
   REQUIRE(engine->commit());
   std::uint64_t missed = 0, seq = 0;
-  const auto listener = caf::actor_cast<topic_listener_actor>(
-      internal::make_event_sink(*core, engine, "a", [&missed](std::uint64_t count) { missed += count; }));
+  const auto listener = caf::actor_cast<topic_listener_actor>(internal::make_event_sink(*core, engine, "a"));
   const shared_bytes body{bytes((1 << 20) - 1024)};
   const auto events = [&](std::size_t count) {
     std::vector<topic_delivery> all;
@@ -564,18 +563,29 @@ TEST_CASE("a slow durable subscriber misses events beyond its queue and is told,
   };
   const auto take_all = [&] {
     std::size_t turns = 0;
-    for (; engine->begin_next(); ++turns) REQUIRE(engine->commit());
+    while (const auto in = engine->begin_next()) {
+      if (in->message.protocol == internal::gap_protocol()) {
+        const auto gap = *internal::read_gap(in->message);
+        CHECK(gap.reason == gap_reason::too_slow);
+        missed += gap.lost.last - gap.lost.first + 1;
+      } else {
+        ++turns;
+      }
+      REQUIRE(engine->commit());
+    }
     w.run_for(100);
     return turns;
   };
   const auto taken = w.call<void>(listener, events(100));
   w.run_for(1000);
-  CHECK(missed == 36);
   CHECK_FALSE(taken->has_value());
   CHECK(take_all() == 64);
+  CHECK(missed == 36);
   CHECK(taken->has_value());
-  CHECK(engine->push(events(64)) == 0);
+  w.call<void>(listener, events(64));
+  w.run_for(1000);
   CHECK(take_all() == 64);
+  CHECK(missed == 36);
   engine->close();
 }
 

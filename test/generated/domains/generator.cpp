@@ -602,8 +602,8 @@ private:
   std::vector<hanse::bytes> sent_;
 };
 
-/// Events expire before a file carries them. Each node of the site that reads it must get past them without their
-/// keeper.
+/// Events expire before a file carries them. Each node of the site that reads it can get past them without their
+/// keeper, if its subscriber does not wait for that keeper.
 void late_file(step& s) {
   auto& c = s.c;
   const auto &ship = s.any_guest(), &reader = *c.introducer;
@@ -625,7 +625,9 @@ void late_file(step& s) {
   if (s.one_in(2)) c.restart(reader);
   const auto& subscriber = s.any_of(site);
   auto& topics = *c.at(subscriber).topics;
-  const auto token = c.done(topics.open({.topic = topic_at(subscriber).id(), .history = 100}), "a member subscribes");
+  const auto token =
+      c.done(topics.open({.topic = topic_at(subscriber).id(), .history = 100, .wait_for_replicas = false}),
+             "a member subscribes");
   c.await("a site reads past expired events",
           [&] { return !c.done(topics.fetch(token, 100, 0), "it fetches").events.empty(); });
   topics.unsubscribe(token);

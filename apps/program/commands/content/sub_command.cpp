@@ -22,7 +22,7 @@ struct sub_options {
   std::uint32_t history = 0;
   std::uint64_t count = 0; ///< 0: no end
   time_ms keeper_timeout_ms = 0;
-  bool wait_for_replicas = false;
+  bool wait_for_replicas = true;
   bool gaps = false;
 };
 
@@ -49,7 +49,7 @@ expected<unit> write_cursor_file(const std::string& file, const std::string& cur
   return written;
 }
 
-/// Prints the events of a subscription. If the node ends it because the output has blocked for long, the printer
+/// Prints the events of a subscription. If the node ends it, for example for lack of memory, the printer
 /// subscribes again and continues after the last event that it has printed.
 class event_printer {
 public:
@@ -84,7 +84,7 @@ private:
     else
       request.update({{"domain", o_.domain}, {"tag", o_.tag}});
     if (o_.keeper_timeout_ms != 0) request["keeper_timeout_ms"] = o_.keeper_timeout_ms;
-    if (o_.wait_for_replicas) request["wait_for_replicas"] = true;
+    request["wait_for_replicas"] = o_.wait_for_replicas;
     if (has_place_)
       request["cursor"] = to_string(cursor_);
     else if (began_ms_ != 0)
@@ -248,8 +248,9 @@ void add_sub_command(CLI::App& parent, command_context& context) {
   sub.add_option("--keeper-timeout", wanted.keeper_timeout_ms,
                  "Milliseconds to wait for an absent log replica before its events become a gap; without it, wait")
       ->check(CLI::Range(time_ms{1}, wire_number_max));
-  sub.add_flag("--wait-for-replicas", wanted.wait_for_replicas,
-               "Wait for every absent log replica that may have missing events, also after a sync file was imported");
+  sub.add_flag("--wait-for-replicas,!--no-wait-for-replicas", wanted.wait_for_replicas,
+               "Wait for every absent log replica that may have missing events (the default), or not for those that "
+               "only sync files reach");
   sub.add_flag("--gaps", wanted.gaps, "With --json, print gaps among the events instead of on standard error");
   sub.add_option("--count", wanted.count, "End after this many events");
 }

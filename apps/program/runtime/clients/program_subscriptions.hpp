@@ -29,6 +29,7 @@ private:
   struct entry {
     topic_subscription subscription = 0;
     time_ms used_ms = 0;
+    std::weak_ptr<void> holder; ///< see subscribe_request
   };
 
   std::mutex mutex_;

@@ -8,6 +8,7 @@
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/json/json_members.hpp"
+#include "hanse/domains/history/event_content.hpp"
 #include "hanse/program/runtime/clients/client_lines.hpp"
 #include "hanse/program/runtime/clients/object_steps.hpp"
 #include "hanse/program/runtime/commands/json_body.hpp"
@@ -115,7 +116,7 @@ private:
   struct subscription_terms {
     std::uint32_t history = 0;
     std::string on_gap = {}; ///< empty: the program gets no gaps
-    bool wait_for_replicas = false;
+    bool wait_for_replicas = true;
   };
 
   /// What the open turn does to the subscription of one topic, if it commits.
@@ -142,6 +143,8 @@ private:
     program_.progress(std::move(note));
   }
 
+  bool is_event() const { return !message_.peer && message_.message.destination != id_; }
+
   void begin_turn() {
     while (turn_ == turn::none && !has_ended_) {
       auto next = engine_->begin_next();
@@ -158,7 +161,7 @@ private:
         continue;
       }
       const auto body = arguments_for_program(m);
-      if (const auto readable = check_body(body, body_size_max); !readable) {
+      if (const auto readable = check_body(body, is_event() ? event_content_max : body_size_max); !readable) {
         set_outcome_of_turn(*engine_, request_outcome::unhandled);
         engine_->abort(readable.error(), false);
         continue;
@@ -167,6 +170,7 @@ private:
       json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
       if (m.destination != id_) line["to"] = m.destination;
       if (m.kind != message_kind::ask) line["one_way"] = true;
+      if (is_event()) line["is_event"] = true;
       if (m.source == host_.id()) line["by_operator"] = true;
       add_deadline(line, message_, host_.services());
       if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
@@ -390,7 +394,7 @@ private:
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
     if (!step.value("checks_callers", true)) return internal::refusal_of_unchecked_events();
     changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(history), step.value("on_gap", ""),
-                                                step.value("wait_for_replicas", false)};
+                                                step.value("wait_for_replicas", true)};
     return ok();
   }
 
@@ -478,14 +482,17 @@ private:
   }
 
   expected<unit> end_turn(bool commits, const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late", "object_handlers"}));
+    HANSE_CHECK(check_keys(
+        step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late", "object_handlers", "names_handler"}));
     if (turn_ == turn::start) object_handlers_ = step.value("object_handlers", handler_names{});
     brought_key_.reset();
     if (const auto began_ms = std::exchange(began_ms_, 0);
         began_ms != 0 && shedder_ && step.value("outcome", "") != "unhandled")
       shedder_->note_handler(host_.services().now_ms() - began_ms);
     if (step.value("refuses_late", false) && !shedder_) shedder_.emplace();
-    if (!commits) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
+    // Without an outcome, the turn has failed rather than declined its event, which thus becomes a dead letter.
+    const bool is_named_event = turn_ == turn::message && is_event() && step.value("names_handler", false);
+    if (!commits && !is_named_event) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
     const auto done =
         commits ? commit(step) : error{errc_of(step.at("code").get<std::string>()), step.value("detail", "")};
     const auto ended = std::exchange(turn_, turn::none);

@@ -265,7 +265,8 @@ control_result topic_subscribe(const node_parts& n, program_subscriptions& of_pr
   request.began_ms = r.in.number("began_ms", 0, wire_number_max, 0);
   request.takes_notices = r.in.flag("notices");
   request.keeper_timeout_ms = r.in.number("keeper_timeout_ms", 0, wire_number_max, 0);
-  request.wait_for_replicas = r.in.flag("wait_for_replicas");
+  request.wait_for_replicas = r.in.flag("wait_for_replicas", true);
+  request.holder = r.connection;
   json answer{{"began_ms", request.began_ms == 0 ? now_ms : request.began_ms}};
   if (request.tag.empty()) {
     const auto cursor = r.in.text("cursor");
@@ -287,14 +288,15 @@ control_result topic_subscribe(const node_parts& n, program_subscriptions& of_pr
 }
 
 control_result topic_events(const node_parts& n, program_subscriptions& of_programs, control_request& r) {
-  auto subscription = r.in.number("subscription", 1, subscription_number_max, 1);
+  const auto number = r.in.number("subscription", 1, subscription_number_max, 1);
   const auto count = r.in.count("count", 1, topic_batch_max, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
   const auto as_msgpack = r.in.flag("msgpack");
   HANSE_CHECK(r.check());
-  if (r.is_program) {
-    HANSE_TRY(subscription, of_programs.find(subscription, n.node->services().now_ms()));
-  }
-  HANSE_TRY(const auto fetched, n.topics->fetch(subscription, count, wait_ms));
+  HANSE_TRY(const auto subscription, r.is_program ? of_programs.find(number, n.node->services().now_ms())
+                                                  : expected<topic_subscription>{number});
+  auto found = n.topics->fetch(subscription, count, wait_ms);
+  if (r.is_program && found.code() == errc::not_found) of_programs.close(*n.topics, number); // the node has ended it
+  HANSE_TRY(const auto fetched, std::move(found));
   fetched_items items{as_msgpack};
   for (const auto& e : fetched.events) items.add(e);
   json answer;

@@ -118,6 +118,7 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
     for (const auto& m : set_aside) {
       auto item = HANSE_MEMBERS(m, at_ms, source, reason);
       item["receiver"] = engine;
+      if (m.retry_number != 0) item["retry_number"] = m.retry_number;
       answer["messages"].push_back(with_failed_body(std::move(item), m.body));
     }
   }
