@@ -384,7 +384,8 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
       stream.has_start = true;
       if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
     }
-    const internal::replica_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas};
+    const internal::replica_wait wait{s.request.keeper_timeout_ms, s.request.wait_for_replicas,
+                                      static_cast<bool>(s.request.engine)};
     if (stream.has_start)
       log.machine->subscribe(token, stream.cursor, wait);
     else

@@ -100,7 +100,7 @@ bool log_fetch::is_awaited(const identity& node) const {
   if (reader_ == 0 || !is_stuck() || has_timed_out_ || replica == peers.replicas.end() || !replica->second)
     return false;
   // Another node's durable subscriber has promised this reader nothing, and may never return.
-  if (!insists_ && peers.is_absent_automatic(node)) return false;
+  if (!(insists_ && is_durable_) && peers.is_absent_automatic(node)) return false;
   const auto has_only_files_of_it = [&](const auto& other) {
     const auto& [id, facts] = other;
     const auto s = sources_.find(id);

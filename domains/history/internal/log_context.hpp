@@ -54,6 +54,7 @@ struct log_peers {
 struct replica_wait {
   time_ms timeout_ms = 0; ///< 0: none
   bool insists = false;
+  bool is_durable = false; ///< only a durable subscriber insists on automatic replicas, too
 };
 
 using publication_done = std::function<void(const expected<unit>&)>;

@@ -12,7 +12,8 @@ namespace hanse::internal {
 class log_fetch {
 public:
   log_fetch(log_context& context, std::uint64_t reader, replica_wait wait = {})
-      : context_(context), reader_(reader), timeout_ms_(wait.timeout_ms), insists_(wait.insists) {}
+      : context_(context), reader_(reader), timeout_ms_(wait.timeout_ms), insists_(wait.insists),
+        is_durable_(wait.is_durable) {}
 
   time_ms timeout_ms() const noexcept { return timeout_ms_; }
 
@@ -80,7 +81,7 @@ private:
   log_context& context_;
   const std::uint64_t reader_;
   const time_ms timeout_ms_;
-  const bool insists_;
+  const bool insists_, is_durable_;
   bool has_timed_out_ = false;
   std::map<identity, source> sources_;
   std::uint64_t last_rank_ = 0;
