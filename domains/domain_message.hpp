@@ -1,5 +1,5 @@
 // What members of a domain exchange after joining: bodies of "hanse.domain/1.0". They carry the messages of the
-// blocklace (protocols/blocklace/lace_sync.hpp). Layout: docs/reference/domains.md. This file also maps the channels of
+// blocklace (protocols/blocklace/lace_sync.hpp). Layout: `[1, 1, domain, bin]`. This file also maps the channels of
 // domain_node to their protocols.
 #pragma once
 

@@ -2,6 +2,18 @@
 
 #include "hanse/actors/base/node_core.hpp"
 
+// capacity.hpp lists most limits. These queues follow the bound on memory, too:
+//
+// - Messages that wait for links get a quarter, of which one link gets a share. Messages that wait for a node without a
+//   link get a 32nd for each node. Further messages fail with `queue_full`.
+// - Input of all links that is not handled yet gets an eighth. Beyond that, the node reads slowly.
+// - Large frames that have arrived in part get a 16th for direct links, and another for relayed links. Beyond that,
+//   their links take turns.
+// - The windows of circuits get an eighth at a relay, and an eighth at an end.
+// - Events that wait for one subscriber or for a large body get an eighth. Further events are missed and reported.
+// - Events that a topic's tree keeps for repairs get a 32nd.
+// - Membership blocks of a domain that wait for earlier ones get a 16th. Further blocks are fetched again.
+
 namespace hanse {
 
 pool_config default_node_limits() {

@@ -15,6 +15,27 @@
 
 #include <future>
 
+// The messages of `hanse.punch/1.0` are `[1, kind, other, host, port]`:
+//
+// 1. The dialling node asks the relay (kind 0), and the relay asks the other node (1).
+// 2. That node consents if the relay is one of its own, and if it has a link to the dialling node.
+// 3. The relay tells the dialling node (2) and the other (3) from which address the other one's link comes.
+// 4. For 2.5 s, each node connects there from the port of its link to the relay, and also listens on that port.
+//
+// At every other attempt, the dialling node adds its private address to kind 0. The relay passes that on only if both
+// links come from one IP address. If the address lies in the other node's own network, that node offers its address
+// (4), and the relay names these two in step 3.
+//
+// The handover needs `handover/1.0` in the peer's hello. The dialling side lists `relayed/1.0` in the hello of a
+// circuit's link, and `takes-over/1.0` in that of the direct one. Each side then sends new messages on the direct link.
+// On the circuit, it sends those that still wait, and then a ping with all bits set. When it has both sent and received
+// that ping, it says bye with `duplicate_link`. Only after that link has ended does it deliver what the direct one has
+// brought. If the circuit ends in another way, it closes the direct link, too.
+//
+// The node that has opened a circuit makes the first attempt to replace it after half a second. It tries `punch`, and
+// then the peer's other addresses. If all fail, it tries again after pauses that grow from 2 s to about 8.5 minutes.
+// Nodes never advertise a `punch` address.
+
 namespace hanse::internal {
 
 namespace {

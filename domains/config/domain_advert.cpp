@@ -1,5 +1,5 @@
 // The fields of a DomainAdvert, and its ticket. domain_config.cpp checks the fields, and
-// protocols/routing/internal/signed_payload.hpp encodes and signs them. Layout: docs/reference/domains.md.
+// protocols/routing/internal/signed_payload.hpp encodes and signs them.
 #include "hanse/domains/config/domain_advert.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
@@ -8,6 +8,32 @@
 #include "hanse/domains/config/invitation.hpp"
 #include "hanse/domains/migrations/domain_advert_0_1.hpp"
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
+
+// A DomainAdvert is `[payload, signature]`, both bin. The payload has at most 16,384 bytes, the whole at most 32,768.
+// The domain's identity signs the BLAKE2b-256 of `hanse-domain-advert-v1` and the payload. The signature is the byte
+// form of `message_signature`. The payload is
+//
+// `["domain-advert", 2, domain, version, name, stack, introducers, auth, permissions, join level, own stacks,
+// instances, successor]`
+//
+// Nodes also read layout 1, which lacks `successor`.
+//
+//   field        form
+//   domain       identity with a valid key
+//   version      number, not 0
+//   name         text ≤ 64 without control characters
+//   stack        `[membership, dissemination, storage]`, each `[protocol, [[key, value], …]]`
+//   introducers  ≤ 16 of `[node, node advert]`; each node once, with its own validly signed advert
+//   auth         0 none, 1 psk
+//   permissions  five levels ≤ 254: admit, expel, record, publish, store
+//   join level   uint, 2 to 254
+//   own stacks   boolean
+//   instances    ≤ 16 of `[name, nil / stack, introducers]`, strictly ascending by name; a stack only if own stacks is
+//                  true
+//   successor    nil / identity of another domain
+//
+// A protocol of a stack has at most 32 pairs. Their keys ascend strictly, and are formed like protocol names. Their
+// values are text ≤ 256 without control characters.
 
 namespace hanse {
 

@@ -1,5 +1,5 @@
 // DomainAdvert: a domain's configuration, signed by its owner (an individual or a group), also as a ticket to paste.
-// domain_advert_store.hpp keeps and exchanges adverts. Layout: docs/reference/domains.md.
+// domain_advert_store.hpp keeps and exchanges adverts. Layout: domain_advert.cpp.
 #pragma once
 
 #include "hanse/domains/config/domain_config.hpp"

@@ -2,7 +2,7 @@
 // Sans-IO. The highest version wins; older ones are refused. domains/search/domain_search.hpp finds nodes that have an
 // advert.
 //
-// Bodies of "hanse.domain-advert/1.0", arrays that begin with kind and format version (docs/reference/domains.md):
+// Bodies of "hanse.domain-advert/1.0", arrays that begin with kind and format version:
 //   ask    [1, 1, domain, version]   asks for an advert newer than this version; 0: the sender has none
 //   tell   [2, 1, advert]            the answer; members also send it to each other when the advert changes
 #pragma once

@@ -1,5 +1,12 @@
 #include "hanse/domains/config/domain_protocols.hpp"
 
+// If `own_stacks` is true, instances may use different protocols:
+//
+// - Instances with different dissemination protocols still merge. But events pass between them only when nodes compare
+//   what they have, which takes seconds.
+// - Instances with different storage protocols exchange content through `blocks/1`, which their nodes run in addition
+//   to their own protocol.
+
 namespace hanse {
 
 expected<time_ms> remove_silent_ms(const protocol_stack& stack) {

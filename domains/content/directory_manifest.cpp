@@ -1,10 +1,19 @@
 // A manifest has version 1, which release 0.2 reads, whenever it fits into it. Version 2 is a head and a row of pages,
-// because one value of the codec has at most 1 MiB. docs/reference/content.md describes both.
+// because one value of the codec has at most 1 MiB.
 #include "hanse/domains/content/directory_manifest.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+
+// Version 1 is `["hanse-directory", 1, [entry, …]]`. An entry is `[name, kind, mode, size, capability]`: text of 1 to
+// 255 bytes; 0 for a file or 1 for a directory; uint ≤ 511 (0777); number; `bin 66`. There are at most 8192 entries,
+// strictly ascending by name, and the whole has at most 1 MiB. A name is not `.` or `..` and has no `/`, `\` or control
+// characters. A directory's capability is that of its manifest.
+//
+// Version 2 is `["hanse-directory", 2, [page, …]]`. A directory has this form if and only if it does not fit into the
+// first. There are at most 128 pages. A page is a `bin` that holds `[entry, …]` with 2048 entries; the last one has 1
+// to 2048. Here a name is `bin` and may have any bytes but `/` and zero.
 
 namespace hanse {
 

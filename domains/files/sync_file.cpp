@@ -7,6 +7,24 @@
 
 #include <algorithm>
 
+// A file is a sequence of frames. Each has the magic `\x89hanse-news-1\n`, a length in four bytes, a body, and the
+// body's BLAKE2b hash. After damage, a reader goes on at the next magic. The first body has the seed of the file's key,
+// in one sealed box for each member, so the file is useless without it. Each other body is a *part*, sealed for that
+// key in pieces of 512 KiB: `[domain, writer, number, kind, subject, [item, …]]`, followed by the writer's signature.
+// Parts are numbered, so a missing one is noticed.
+//
+//   kind  subject                   items
+//   0                               the writer's heads of the blocklace, and a summary of its values. In a successor's
+//                                     file with all members and values, its advert and those of its predecessors follow
+//   1                               hashes of the statements about topics that it has, and the records of log replicas
+//   2     a topic                   its cursor, and the cursors before and after its holes; nothing if it does not keep
+//                                     the topic
+//   3                               blocks and values
+//   4                               statements about topics
+//   5     a topic                   events
+//   6     the root of some content  its blocks
+//   7                               none; the file ends here
+
 namespace hanse::internal {
 
 namespace {

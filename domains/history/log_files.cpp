@@ -1,4 +1,4 @@
-// The events of a kept topic in a sync file. Layout: docs/reference/offline.md.
+// The events of a kept topic in a sync file. Layout: domains/files/sync_file.cpp.
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/domains/history/internal/kept_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

@@ -4,6 +4,18 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// The bodies are arrays `[kind, 1, domain, nonce, …]` of at most 131,072 bytes. The newcomer chooses a new nonce
+// (`bin 32`) for each try, and all messages of this try repeat it.
+//
+//   kind  body       further fields
+//   1     request    version of the newcomer's advert, instance (text ≤ 64, may be empty)
+//   2     challenge  `bin 32`
+//   3     answer     proof, `bin 32`
+//   4     accept     level 1 to 254, nil / proof `bin 32`, DomainAdvert, ≤ 16 node adverts of members
+//   5     refuse     code uint ≤ 255 not 0, text ≤ 256, retry after (ms ≤ 600,000), DomainAdvert or empty bin
+//   6     leave
+//   7     left
+
 namespace hanse {
 
 namespace {

@@ -1,5 +1,5 @@
 // The messages between an introducer and a node that wants to join or leave a domain: bodies of "hanse.join/1.0".
-// Layout: docs/reference/domains.md.
+// Layout: join_message.cpp.
 //
 //   requester                         introducer
 //     join_request        ->                           version of the advert that it has

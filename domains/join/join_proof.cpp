@@ -1,6 +1,10 @@
 // Every part of a proof has a fixed length, so that no two statements have the same bytes.
 #include "hanse/domains/join/join_proof.hpp"
 
+// The MAC in join_proof.hpp is BLAKE2b-256. Its key is the BLAKE2b-256 of `hanse-psk-v1` and the pre-shared key. The
+// role is one byte: 1 in the newcomer's proof and 2 in the introducer's. The channel is 32 bytes of the link's TLS
+// exporter with the label `EXPORTER-Channel-Binding` and an empty context (RFC 9266). A challenge accepts one answer.
+
 namespace hanse {
 
 namespace {

@@ -1,11 +1,22 @@
 // A domain's checkpoints: what the owner signs, which payloads are dropped, and how archives are made here and taken
-// from others. See docs/reference/blocklace.md, "Checkpoints" and "Archives". The host stores and fetches archives.
+// from others. See docs/reference/blocklace.md, "Checkpoints and archives". The host stores and fetches archives.
 #include "hanse/domains/membership/domain_lattice.hpp"
 
 #include "hanse/domains/values/internal/shared_values.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+
+// The owner's signature names the checkpoint's past. Otherwise a member could repeat the signature on top of other
+// blocks, to save what an expulsion has cancelled, or to get a new share.
+//
+// An archive is content of the domain. It consists of the text `hanse-archive-v1` and the blocks as `bin`, in the order
+// of acceptance, without the payloads that its checkpoint makes superfluous. A member keeps all headers, so the graph,
+// the ranks and the state after a restart stay the same. It also keeps operations on members, because the validity of
+// later blocks depends on them.
+//
+// A block without payload is never sent and is refused when it arrives, since a peer could otherwise drop the payload
+// of a Revoke. Only an archive may contain such blocks, because the owner signed which payloads are missing there.
 
 namespace hanse {
 

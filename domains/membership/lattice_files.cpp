@@ -1,5 +1,5 @@
 // The blocks and values in a sync file. Nobody can be asked, so the writer goes by the
-// holdings that the other site has described in its last file. Layout: docs/reference/offline.md.
+// holdings that the other site has described in its last file. Layout: domains/files/sync_file.cpp.
 #include "hanse/domains/membership/domain_lattice.hpp"
 #include "hanse/domains/values/internal/shared_values.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

@@ -5,6 +5,32 @@
 
 #include <algorithm>
 
+// A payload is `[kind, 1, time, …]`. The time is that of the author's clock and is only displayed.
+//
+//   kind          fields, and who may write it
+//   1 configure   signed DomainAdvert bin ≤ 48 KiB
+//                 Written by members, and introducers that it names; invalid unless the advert verifies.
+//   2 add         member bin 33, level ≤ 254, value bin ≤ 16 KiB
+//                 Written by levels that `admit` allows; the new level and the member's present level must be above the
+//                   author's.
+//   3 put         key text 1–256, value bin ≤ 16 KiB
+//                 Written by levels that `record` allows.
+//   4 remove      key text or bin 33
+//                 Written by levels that `record` allows for a text key. A member is removed by itself, or by levels
+//                   that `expel` allows if the member's level is above the author's.
+//   5 revoke      member bin 33
+//                 Written by levels that `expel` allows if the member's level is above the author's. In `blocklace/2`,
+//                   introducers also revoke nodes that are no members.
+//   6 ack         no fields
+//                 Written by members; it changes nothing.
+//   7 checkpoint  version, past bin 32, archive bin 0 or 66, signature bin ≤ 16384
+//                 Written by members.
+//   8 inherit     signed DomainAdvert of a predecessor, bin ≤ 48 KiB
+//                 Written by introducers, in `blocklace/2`.
+//
+// A checkpoint is valid only if `past` is the name of the block's own past (lace_graph::past_name), and the domain has
+// signed the BLAKE2b-256 of `["hanse-checkpoint-v2", domain, version, past, archive]`.
+
 namespace hanse {
 
 namespace {

@@ -6,6 +6,66 @@
 
 #include <algorithm>
 
+// The rules, which the functions below implement.
+//
+// A level is *above* another if its number is larger. The owner has level 0, and introducers that the newest advert
+// names have level 1. The *newest advert* of a set of blocks is the one with the highest version, then the highest
+// hash. It determines the permissions and introducers that apply in that set. An advert is in the past of a block if a
+// Configure with it is.
+//
+// A member may write a block if the table in map_op.cpp allows it in the state of the block's past. In addition, the
+// headers and payloads of its blocks that no checkpoint in that past covers must fit its quota.
+//
+// The state is defined for any set S of blocks that contains the pasts of its blocks. A node's current state is that of
+// all blocks that it has accepted.
+//
+// Terms:
+//
+// - The rank of an operation is its author's level in the operation's past. A Configure that names its author as
+//   introducer has at most rank 1, unless a standing cut other than a Remove has the same advert in its past.
+// - The limit of an operation is the largest level that could have written it there.
+// - The authority of an operation is the Add or Configure that gave its author the level.
+// - The height of a block is 1 + the largest height among the blocks that it points at.
+// - The power of a member in S is the level that its key can still use, if only on old branches. It is 1 if an advert
+//   in S names the member as introducer and no standing cut other than a Remove has the newest advert in its past.
+//   Otherwise it is the level of the last change if that is an Add, else the smallest level that an Add in S gave the
+//   member, else 255.
+// - A cut takes power away from a member, its target. Cuts are a Revoke, which leaves level 255 (none); a Remove of a
+//   member, which leaves level 254; and an Add whose level is above the member's power in the Add's past.
+//
+// Which operations stand:
+//
+// - A cut C cancels an operation o that its target wrote iff
+//   - C and o are concurrent,
+//   - C's rank is at most o's,
+//   - the level that C leaves is above o's limit,
+//   - if o is a cut too, C comes first by (rank, Removes before others, height, id), and
+//   - no checkpoint in S has o in its past but not C.
+// - An operation stands in S iff no standing cut in S cancels it and its authority stands. This is well-founded,
+//   because only earlier cuts can cancel a cut, and an authority has a smaller rank than the operations that it
+//   authorises.
+//
+// Members and registers:
+//
+// - A standing Add is overruled if a concurrent standing Add, Remove or Revoke of the same member wins over it by the
+//   rules below and leaves a larger level.
+// - The last change of a member in S is the standing Add, Remove or Revoke of it that is not overruled and in the past
+//   of no other such operation. If there are several, the first of these rules that decides applies:
+//   1. The smallest rank wins.
+//   2. A Revoke or an Add that is a cut wins over another Add, and that wins over a Remove.
+//   3. Among cuts other than Removes, the one that leaves the larger level wins.
+//   4. The largest (height, id) wins.
+// - An introducer that the newest advert names has level 1, unless a standing cut other than a Remove has that advert
+//   in its past, or a standing Remove of it has every Configure of that advert in its past.
+// - Everybody else has the level of the last change if that is an Add. A node that only an older advert names, and that
+//   has no last change, has the join level. All others are not members.
+// - A register has the value of the standing Put with the largest (height, id) among those that are in the past of no
+//   other standing Put or Remove of the same key.
+//
+// In p2panda-auth, two managers that remove each other are both out. In Hanse, one decision wins. Matrix orders
+// conflicting decisions by power level and then by clock. iroh-docs and Willow keep the newest entry of each key and
+// author, as Hanse does, but let a later erasure remove a value that it has not seen.
+
 namespace hanse {
 
 namespace {

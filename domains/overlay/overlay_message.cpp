@@ -3,6 +3,25 @@
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
+//   body          array, and its meaning below it
+//   hello         [1, 1, domain, chosen, state]
+//                 `chosen`: the sender has chosen the receiver as a neighbour. If `state` differs from its own, the
+//                   receiver sends a summary
+//   summary       [2, 1, domain, [mark, …]]
+//                 at most 4096 marks without bulletins; asks for newer ones
+//   news          [3, 1, domain, [mark, …]]
+//                 passes on new marks, and answers a summary
+//   dial request  [4, 1, domain, member, caller]
+//                 asks `member` to open a link to `caller`. A node passes it on if it comes from the caller and the
+//                   member has a link
+//
+// A mark is `[member, version, away, bulletin or empty bin]`, with version 0 if no bulletin is known. The higher
+// version counts, and of equal versions the mark that says away. `state` is the BLAKE2b-256 of `hanse-overlay-v1` and
+// of member, version and away of all marks, ascending, without those that have version 0 and are not away. A bulletin
+// is signed like other adverts, but with the context `hanse-bulletin-v1`. Its payload is
+// `["bulletin", 1, domain, member, version, roster]`. The roster is a bin of at most 160 KiB that is empty or holds
+// `[version, [topic, …]]`.
+
 namespace hanse {
 
 namespace {

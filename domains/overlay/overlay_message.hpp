@@ -1,4 +1,4 @@
-// Bodies of "hanse.overlay/1.0", and the signed bulletins in them. Layout: docs/reference/domains.md.
+// Bodies of "hanse.overlay/1.0", and the signed bulletins in them. Layout: overlay_message.cpp.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"

@@ -5,6 +5,16 @@
 
 #include <algorithm>
 
+// An entry counts if the permission `record` allows its author's power, or the level with which the author has left.
+// The entries of other authors stay on the disk, and count again if their author regains the right.
+//
+// If a new advert narrows `record`, the earlier permission still decides which entries count until an introducer
+// repeats that advert in a second Configure. An introducer does so by itself when it has the current values.
+//
+// Before a node takes the right to write from an author, it signs that author's values again, with the next stamp. Such
+// an entry names its *original* as a `seen`, and whatever replaces the original replaces it, too. If an author dated an
+// entry too far ahead, it signs the entry again with the present date. The new entry names the old one as its original.
+
 namespace hanse::internal {
 
 namespace {

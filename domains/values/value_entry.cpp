@@ -6,6 +6,20 @@
 
 #include <algorithm>
 
+// An entry is `[key, author, stamp, [seen, …], nil / value, nil / original, signature bin 64]`. Without a value, it is
+// the *tombstone* of an erasure. The author signs the BLAKE2b-256 of `hanse-value-v1`, the domain, and the entry
+// without its last 64 bytes. The first 16 bytes of that hash are the entry's id.
+//
+// The *stamp* is the author's time in microseconds, or just above the stamps of the entries that the author has seen.
+//
+// An entry replaces the earlier entries of its author, and those that `seen` names. Each `seen` is
+// `[stamp, the first 8 bytes of an author's key as a number]`, and names the newest replaced entry of another author.
+// There are at most 8, descending. A full list also stands for all older entries.
+//
+// A key has the value with the largest (stamp, id) that no entry replaces. A node keeps the newest entry of each of the
+// last 8 authors of a key. So an erasure removes a value that it has not seen only if eight other authors have written
+// later. A replaced entry goes when the entry that replaces it is 30 days old.
+
 namespace hanse::internal {
 
 namespace {

@@ -3,6 +3,17 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+//   kind       body, and its meaning below it
+//   9 summary  [9, 1, root, since, is reply, wants reply]
+//              goes with each root of the blocklace. The sender has the values of an instance that was founded at
+//                `since`
+//   10 ask     [10, 1, number, time, page bytes, [[range, wants entries, [id, …]], …]]
+//              asks for the hashes of the parts of up to 64 ranges, or for their entries other than these
+//   11 answer  [11, 1, number, [entry, …], [[range, hash], …], early]
+//              the ranges are still to be asked for. `early` counts entries that are dated too far ahead of `time`
+//   12 news    [12, 1, [entry, …]]
+//              new entries, which travel like new blocks
+
 namespace hanse::internal {
 
 namespace {

@@ -3,6 +3,11 @@
 
 #include <algorithm>
 
+// The *place* of a key is the first 64 bits of the BLAKE2b-256 of `hanse-value-place-v1`, the domain and the key. A
+// *range* is `first, depth`: the places that begin with `depth` hexadecimal digits of `first`. Hashes are cut to 16
+// bytes, and that of an empty range is zeros. A range with at most 16 entries hashes `hanse-value-leaf-v1` and their
+// ids, by place and key, the latest first. A larger one hashes `hanse-value-range-v1` and the hashes of its 16 parts.
+
 namespace hanse::internal {
 
 namespace {

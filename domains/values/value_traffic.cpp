@@ -4,6 +4,13 @@
 
 #include <algorithm>
 
+// A node verifies each entry before it uses it, with one exception. An introducer may set any value anyway, so a large
+// answer of one counts at once, and is verified in the background.
+//
+// If the clocks of all members were ahead and have been set back, the domain already holds entries from the future.
+// These entries keep their timestamps, and each node dates its new writes after the latest timestamp that it holds. A
+// node that lacks such an entry accepts it from an introducer, provided that the timestamp is at most ten years ahead.
+
 namespace hanse::internal {
 
 namespace {

@@ -4,6 +4,23 @@
 
 #include <algorithm>
 
+// A block is `[header bin ≤ 4096, signature bin 64, payload bin ≤ 65536]`. If compaction dropped the payload, its size
+// (uint) takes its place.
+//
+// The header is an array of seven fields:
+//
+//   #  field            form                  rule
+//   0  context          text                  `hanse-block-v1`
+//   1  domain           bin 33                blocks of other domains are refused; they do not count as proof of a fork
+//   2  creator          bin 33                an individual
+//   3  seq              uint                  1, 2, … of this creator
+//   4  own predecessor  nil / bin 32          nil iff seq is 1
+//   5  pointers         array of ≤ 64 bin 32  strictly ascending, without the own predecessor
+//   6  payload hash     bin 32                BLAKE2b-256 of the payload
+//
+// The *id* of a block is the BLAKE2b-256 of the header's bytes. The creator signs the id with a single signature.
+// test/domains/vectors/blocklace.json has vectors.
+
 namespace hanse {
 
 bytes encode(const block_header& h) {

@@ -1,6 +1,6 @@
 // A block of a blocklace: header, signature and payload, and their bytes and ids.
-// lace_graph.hpp has the rules between blocks; blocklace.hpp decides which are accepted. Layout:
-// docs/reference/blocklace.md. Source: Almeida & Shapiro, "The Blocklace" (arXiv 2402.08068).
+// lace_graph.hpp has the rules between blocks; blocklace.hpp decides which are accepted. Layout: block.cpp.
+// Source: Almeida & Shapiro, "The Blocklace" (arXiv 2402.08068).
 #pragma once
 
 #include "hanse/crypto/signatures/signature.hpp"

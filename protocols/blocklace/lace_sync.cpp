@@ -5,6 +5,39 @@
 #include <algorithm>
 #include <bit>
 
+// The messages are arrays `[kind, 1, …]`. They travel in bodies of `hanse.domain/1.0` (domains/domain_message.hpp).
+//
+//   kind       body, and its meaning below it
+//   1 root     [1, 1, hash bin 32]
+//              hash of all creators and their tips
+//   2 buckets  [2, 1, n ≤ 10, hashes bin 16·2^n]
+//              the answer to a root that differs
+//   3 vector   [3, 1, n, mask, reply?, archive?, [[creator, [seq, tip, …]], …]]
+//              the tips in the buckets that differ
+//   4 want     [4, 1, [id, …]]
+//              requests at most 256 blocks
+//   5 blocks   [5, 1, more?, [block, …]]
+//              blocks in the order in which the sender accepted them
+//   6 tip ask  [6, 1]
+//              asks for the sender's newest block that the receiver has
+//   7 tip      [7, 1, nil / block]
+//              the answer to a tip ask
+//   8 archive  [8, 1, checkpoint bin ≤ 65536]
+//              the blocks that the receiver lacks are in the archive that this operation names
+//
+// In a vector, `reply?` says whether the sender expects a vector in return, and `archive?` whether it would fetch an
+// archive.
+//
+// A *tip* is a block that is in the past of no other block of its creator. A creator that forked may have several.
+//
+// - The root is the BLAKE2b-256 of `hanse-lace-root-v1` and, for each creator in ascending order, its 33 bytes and the
+//   ids of its tips by descending (seq, id).
+// - A creator is in bucket (key byte 0 + 256 · key byte 1) mod 2^n. A bucket's hash is computed like the root over the
+//   creators in it, but with `hanse-lace-bucket-v1`, and cut to 16 bytes.
+// - Bucket i is in the vector iff bit i mod 8 of byte i / 8 of the mask is set.
+//
+// A node requests a missing predecessor at most four times, so a forged pointer costs little.
+
 namespace hanse {
 
 namespace {

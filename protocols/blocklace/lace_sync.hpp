@@ -1,14 +1,14 @@
 // How the members of a domain exchange blocks. New blocks go to all members at once, or from neighbour to neighbour if
 // the domain has an overlay. The rest is found by comparing what two members have. Sans-IO. Messages may be lost,
-// repeated and reordered. See docs/reference/blocklace.md.
+// repeated and reordered. Layout: lace_sync.cpp.
 //
 // The cost of a comparison depends on the difference. Members first compare a root hash over the tips of all creators.
 // If it differs, they compare a hash for each bucket of creators, and then the tips {creator: [seq, id]} in the buckets
 // that differ. Finally both send the blocks above the other's tips, in the order of acceptance. When a block points at
 // unknown ones, this node asks for those by id (want).
 //
-// A peer that lacks many blocks below a checkpoint is pointed to its archive (docs/reference/blocklace.md, "Archives").
-// This machine does not read archives. It only passes on the voucher, which is the operation that names the archive.
+// A peer that lacks many blocks below a checkpoint is pointed to its archive. This machine does not read archives.
+// It only passes on the voucher, which is the operation that names the archive.
 #pragma once
 
 #include "hanse/crypto/random.hpp"

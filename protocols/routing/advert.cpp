@@ -8,6 +8,13 @@
 #include <algorithm>
 #include <charconv>
 
+// The version of the protocol `hanse.durable` is the engine's generation: (major − 1) × 65,536 + minor, where 0 means
+// unknown. If two adverts of an engine have different known generations, the higher generation wins, whatever their
+// versions. If generation and version are the same, the advert with the higher node identity wins.
+//
+// The protocol `hanse.incarnation-ID/1.N`, in a node's advert and in its hello, says that the node was restored N
+// times. The decimal ID is the milliseconds of the last restore times 2^20, plus a random number.
+
 namespace hanse {
 
 namespace {

@@ -3,6 +3,16 @@
 #include "hanse/crypto/hash.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// A node sends only its own adverts unasked, and passes on those that it learns later. To get the other adverts, a peer
+// puts a summary, `["advert-summary", 1, bin 512]`, into an adverts frame, as bin like an advert. If the node has
+// adverts of others in buckets that differ, it answers with its own and these, 1024 at most. So 512 zero bytes ask for
+// all. A node ends its first adverts on a link with a summary, which a peer may ignore. A node of a large network may
+// answer with fewer adverts, or none.
+//
+// The 512 bytes are 64 sums of 8 bytes, one for each bucket of adverts. An advert's bucket is the second byte of the
+// advertised identity modulo 64. A sum is the XOR of one value for each advert in the bucket: the first 8 bytes of the
+// BLAKE2b-256 of `the identity's 33 bytes ‖ the advert's version as a msgpack integer`.
+
 namespace hanse {
 
 namespace {

@@ -4,6 +4,11 @@
 
 #include <algorithm>
 
+// An engine that admits only some callers advertises an empty name, and the protocol `hanse.hidden/1.0` followed by
+// those of its protocols that begin with `hanse.`. Its node sends a peer that may call it a second advert with the same
+// version, and with the real name and protocols. A receiver keeps that one only from the engine's node, and never
+// passes it on. A peer that ignores it can still call the engine by its identity.
+
 namespace hanse {
 namespace {
 

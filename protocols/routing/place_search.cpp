@@ -8,6 +8,10 @@
 #include <bit>
 #include <utility>
 
+// A *place* is the first 64 bits of the BLAKE2b-256 of `hanse-place-v1` and an identity. An *alias* is the byte `02`
+// and the BLAKE2b-256 of `hanse-alias-v1` and the identity. A *proof* is the byte `02` and the BLAKE2b-256 of
+// `hanse-seeker-v1`, the identity and the asking node.
+
 namespace hanse {
 
 namespace {

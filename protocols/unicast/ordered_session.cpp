@@ -9,6 +9,56 @@
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// A node offers sessions if it answers a probe whose handler is 2 with an empty array. In a session, a barrier whose
+// handler is 3 only asks for room: a node that has room may answer it before the actor has handled the earlier
+// messages.
+//
+// A *chunk* is a reliable tell of `hanse.session/1.0` from node to node. Its numbers are big-endian:
+//
+//   bytes  field
+//   1      0: data; 1: the session has ended, and a fault follows; 2: a receipt
+//   8      the random number of the sender's half, not 0
+//   8      the number of the receiver's half, or 0 if the sender has not heard it
+//   8      the offset of the data; in a receipt, the number of bytes that have arrived
+//
+// A receiver ignores data at another offset than the next. It answers a chunk of a session that it does not have with
+// an end, unless the chunk begins one: its offset and the receiver's number are 0.
+//
+// Each side chooses the route of its own chunks: the direct link if there is one, and otherwise an own peer that
+// forwards them. The stream confirms a direct chunk, and a *receipt* confirms a forwarded one. After a change of the
+// route, a side sends all unconfirmed chunks again. If the peer sends no receipts, the route stays as it has begun, and
+// the session ends with any node that has forwarded for it.
+//
+// The data is a sequence of *frames*: 4 bytes for the length of head and body, 1 byte for the calls in a burst, the
+// head, and the body. The head is `[kind, number, from, to, protocol, ttl, deadline]`. Nil in `from` or `to` stands for
+// the node, and in `protocol` for `hanse.actors`. `ttl` is 0 unless a request has a deadline.
+//
+// The `number` of a hello has feature flags: 1 if its sender reads homes, and 2 if it sends receipts. A node refuses a
+// hello that lacks one of them. A node with own peers sends no message before it has the peer's hello. For an own peer
+// that reads homes, a head may have an eighth field: a binary with the *homes* of the frame's sender and handles, one
+// after the other. A home is `[node, name, process, id]`. `name` is the actor's reference or the engine's identity.
+// `process` is CAF's node id as text, or empty for the frame's sender. As the sender in a call header, the reference
+// `01 00 … 00` stands for a caller that is no actor, and yet is not anonymous.
+//
+// If another actor than the callee answers such a peer, the body of the reply or fault begins with a call header whose
+// sender is that actor. The sender is `01 00 … 00` if the node does not know who has answered.
+//
+//   kind                               body
+//   0 tell, 1 ask, 2 reply, 3 fault    as in an envelope, of any size. An answer repeats the `number` of its ask
+//   4 hello, the first frame           `[proof, process]`: a MAC of both nodes under the secret of the own system, or
+//                                        no bytes, and CAF's node id as text
+//   5 welcome, after the peer's hello  the reference of the actor that finds and spawns actors, or 16 zeros for a peer
+//                                        outside the own system
+//   6 signer                           the signature of the engine `from` over both nodes and the sender's number. It
+//                                        precedes that engine's first message. Both sides forget earlier signers at
+//                                        each 1024th
+//   7 find                             none. The reply is an empty array if `to` is an engine that has signed, or an
+//                                        own peer to which the node forwards. Otherwise it has no bytes
+//   8 watch                            none. It asks for the `down` of the engine `to`
+//   9 down                             the reason why the handles of the engine `from` end
+//   10 forward                         the signature of the node `from`, and a chunk of its session with `to`
+//   11 lost                            none. The session with `from` has ended, so the node forwards to `from` no more
+
 namespace hanse::internal {
 namespace {
 

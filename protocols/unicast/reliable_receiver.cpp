@@ -9,6 +9,10 @@
 
 #include <algorithm>
 
+// An ack that travels alone costs a signature. So a caller that has sent its last message within interactive_gap_ms of
+// a reply sends the ack of the next reply with its next message, or after ack_delay_ms. It does not wait if the reply
+// has deps or 4 KiB, or if its node stops.
+
 namespace hanse::internal {
 
 namespace {

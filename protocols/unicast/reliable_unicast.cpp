@@ -5,6 +5,23 @@
 
 #include <algorithm>
 
+// A lasting cause travels as a dep whose seq is 2^63 - 1. In place of the epoch, it has the number of a message in a
+// durable engine's outbox. A durable receiver refuses a message with `cancelled` while its mark for the cause's source
+// is below that number, and the sender repeats the message.
+//
+// The sibling word 16 asks the source or the destination of causes how far they are settled, and the word 17 answers.
+// Both are unreliable, and their payload is `[[[source, destination, number], …]]`.
+//
+// The limit behind the reason `crowd` counts all unacknowledged messages from one sender to one receiver as one cause.
+// If both engines are durable, those messages count as two causes. So five durable engines that all keep calling each
+// other reach the limit: they form 20 pairs of sender and receiver, which count as 40 causes. When a message has too
+// many causes, the node gives priority to the causes that have the same receiver as the message.
+//
+// The count for `plain_engine` can be too high. Suppose that Alice sends a deposit to the bank and tells Bob, who tells
+// Carol. Alice and Bob are durable, but Carol is not. Bob cannot see whether Alice has had to resend the deposit. So
+// Bob's node increments the metric if the deposit is still unacknowledged after 3 s, even if the messages are then
+// handled in order.
+
 namespace hanse {
 
 class reliable_unicast::impl {

@@ -4,6 +4,88 @@
 
 #include <algorithm>
 
+// A node sends call headers only to nodes whose advert lists `hanse.actors`. A body may begin with a call header: the
+// bytes `c1 68 63 01`, a length of two bytes (big-endian), and an array of that length. The arguments follow it. A
+// reader skips fields that it does not know, up to 15 fields in all. It refuses a call with a second header
+// (`bad_value`).
+//
+//   #   field               meaning, with the type in parentheses
+//   0   kind                (uint) see the next table
+//   1   target              (nil or bin 16) a reference of the destination node; nil for an engine
+//   2   sender              (false, true or identity) no sender; the source of the envelope; or another engine or node
+//   3   sender's reference  (nil or bin 16) at that node
+//   4   handler             (uint) two hashes of the type names
+//   5   types               (nil or text ≤ 4096) the names themselves with semicolons between them; the answer then
+//                             names its types, too
+//   6   transfer            (nil or bin 16) the name of the pieces that hold the arguments
+//   7   number              (uint) optional, with 8: the number of a durable engine's reliable message. Its low 52 bits
+//                             follow the sender's microseconds, and the others count those of its restores at which all
+//                             nodes that it knew advertised `hanse.actors/1.2`, and all later ones. It is later than
+//                             another if it is higher, or its low bits are
+//   8   previous            (uint) the number of its last message to this destination that has no outcome yet, or 0
+//   9   named               (lineage) optional, with 10: the namers of the receiver. Fields 7 and 8 are then 0 if the
+//                             sender is not durable
+//   10  passed              (array ≤ 33 of [identity or nil, lineage]) the namers of the sender and of each handle in
+//                             the body, listed by its engine or node; nil stands for all of them
+//   11  conversation        (uint) optional, with 12: the ask is the question of a durable object, or the message
+//                             answers one. 0 means none
+//   12  index               (uint) of the question in that conversation
+//   13  deadline            (bool) optional: the ask's time to live is its caller's deadline. The same holds for every
+//                             ask without a header
+//   14  form                (uint) optional: with 1, a reliable tell is handled when it leaves the mailbox. With 2, it
+//                             is also a burst: the arguments of up to 128 calls follow, each as bin. Only a receiver
+//                             that has answered a probe with `[true]` gets bursts
+//
+// Field 4 holds two 32-bit FNV-1a hashes of the type names, which are joined by commas. One hash covers the names as
+// they are. The other covers them without namespaces, and with `#` for each number type.
+//
+// A *lineage* is `[hops, [id, node]…]` with a uint ≤ 65,535 and up to 16 *namers*, the parties of the delegation chain.
+// Nil in place of an identity stands for an unknown one. An *error* is
+// `[fault body as bin, a body with the caf::error as bin]`; either may be empty.
+//
+//   kind                      after the header, and the meaning below it
+//   0 call                    arguments or results
+//   1 failure                 error
+//                             a reply: the handler returned this
+//   2 probe, 3 barrier        nothing
+//                             an ask that is answered at once, or when the actor has handled all earlier messages
+//   4 link, 5 unlink, 6 exit  for exit: error
+//                             an ask in the name of the sender
+//   7 hold, 8 release         up to 4096 references
+//                             the source node uses them, or has stopped; a hold lasts an hour
+//   9 down                    error
+//                             the actor `target` of the source node has ended
+//   10 piece                  [number, bin ≤ 262,144]
+//                             an ask with a part of the arguments of `transfer`
+//   11 answer                 nothing, or [fault body as bin, results as bin]; after a fault, the results are empty or
+//                               [outcome]
+//                             a reply: the question is accepted; or a reliable tell with its outcome
+//   12 sibling                [word, change, key, number, index, count, bin]
+//                             a tell with a part of what engines that share keys tell each other
+//
+// The source of a CAF stream numbers its messages from 1 in field 7. If they are unreliable, it sends a probe behind
+// them, with the last number and the argument `[the reader's flow id]`. The reader's node answers with the fault
+// `truncated` if it lacks one of them.
+//
+// A durable engine numbers its reliable messages by its clock in microseconds. A message keeps its number when it is
+// repeated in another stream. The receiver remembers a sender for 14 days, and settles these messages without handling
+// them:
+//
+//   the message                                       is settled with
+//   has a number that the receiver has handled        success, or `replayed` for an ask
+//   has a previous that the receiver has not handled  `queue_full`
+//   is older than the receiver remembers              `in_doubt`
+//
+// After each 4 MiB of unreliable tells to an engine, an actor or a member of a domain, a node sends that receiver a
+// barrier without a sender. It holds further tells back while 16 MiB have no answer. Any fault but `queue_full` counts
+// as an answer.
+//
+// A reply `[size]` sets a smaller window. A barrier with 1 in field 4 asks for that reply at once, and confirms
+// nothing. If too much waits for an engine already, its node answers an ask with the fault `queue_full`.
+//
+// An answer whose field 4 is not 0 has nothing after the header. In a tell it is a notice
+// (protocols/turn/internal/stored_answers.hpp). In a reply, the value 1 says that the engine understands notices.
+
 namespace hanse {
 
 namespace {

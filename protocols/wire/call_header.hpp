@@ -1,6 +1,6 @@
 // What typed actors say about a message beyond its arguments: which actor sends it, which handler it is for, and
 // whether it is a call at all. The header stands before the arguments in the body of an envelope. The router removes it
-// for receivers that do not read it. Layout: docs/reference/wire.md.
+// for receivers that do not read it. Layout: call_header.cpp.
 #pragma once
 
 #include "hanse/protocols/wire/envelope.hpp"

@@ -3,6 +3,15 @@
 #include "hanse/crypto/sha256.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// An engine's advert also says which node hosts the engine. But it cannot replace a delegation, because an advert never
+// expires. Each batch carries all its delegations, about 110 bytes each. Both nodes could cache them to save these
+// bytes, but would then have to keep their caches synchronised.
+//
+// When an engine moves, its former node may still hold a valid delegation. A peer that knows of the move refuses the
+// former node at once. Other peers refuse the former node when the delegation expires. The delegation expires a minute
+// after the last message that it covers has expired. Clock differences between the nodes can add up to four minutes. No
+// protocol can stop a former node that has kept the engine's private key.
+
 namespace hanse {
 
 namespace {

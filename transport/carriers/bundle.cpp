@@ -1,4 +1,4 @@
-// The codec of bundles and of the names of their files. Layout: docs/reference/transports.md "Bundles".
+// The codec of bundles and of the names of their files.
 #include "hanse/transport/carriers/spool.hpp"
 
 #include "hanse/crypto/encryption/sealed_box.hpp"
@@ -7,6 +7,20 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <charconv>
+
+// A bundle has two parts:
+//
+//   bytes  field
+//   5      `HNSB`, version 2
+//   rest   a sealed box of libsodium (`crypto_box_seal`) for the recipient's key, converted to X25519
+//
+// The box contains `[fields, signature 64]` in canonical msgpack, and fields are `[sender 33, recipient 33, created ms,
+// expires ms, [advert, …], payload]`. The sending node signs the BLAKE2b-256 of `hanse-bundle-v1` and the fields, like
+// the hash of a single message.
+//
+// - The adverts (at most 64 and 16 KiB) are those that the recipient needs to check and answer the messages: of the
+//   sender and its engines.
+// - The payload is the signed payload that a link would carry, so engines' messages keep their own signatures.
 
 namespace hanse {
 

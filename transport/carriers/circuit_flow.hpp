@@ -1,5 +1,5 @@
 // The flow control of one end of a circuit. Each end grants the other a window, and raises it when the other asks. The
-// sender uses as much of it as the path needs. Layout of the acks: docs/reference/transports.md.
+// sender uses as much of it as the path needs. Layout of the acks: circuit_message.cpp.
 #pragma once
 
 #include "hanse/protocols/wire/path.hpp"

@@ -2,6 +2,24 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// The messages are those of `hanse.circuit/1.0` between an end and the relay:
+// `[1, forwarded, other, number, kind, value, data]`. An end sends `forwarded` as false, and the far end as `other`.
+// The relay passes the message on with true, and with its sender as `other`. The dialling end chooses the circuit's
+// `number` at random. An open is an ask, so that its sender learns of a refusal. All others are tells.
+//
+//   kind     value and data
+//   0 open   value: 0
+//            data: empty
+//   1 data   value: how many bytes came before; a gap ends the circuit
+//            data: bin ≤ 32 KiB; the relay may cut and join them
+//   2 ack    value: how many bytes the receiver has taken; an end sends at most the granted window beyond that
+//            data: `[granted, wanted]`
+//   3 close  value: an error code
+//            data: its detail, or empty
+//
+// An ack names two windows: the one that its sender grants, and the one that its sender wants. Each grows from 128 KiB
+// to at most 8 MiB, and never shrinks. A node grants at most 128 MiB to all its circuits together.
+
 namespace hanse::internal {
 
 namespace {

@@ -1,4 +1,4 @@
-// The messages of hanse.circuit/1.0, between an end of a circuit and its relay. Layout: docs/reference/transports.md.
+// The messages of hanse.circuit/1.0, between an end of a circuit and its relay. Layout: circuit_message.cpp.
 #pragma once
 
 #include "hanse/transport/carriers/circuit_flow.hpp"

@@ -1,7 +1,7 @@
 // spool://DIRECTORY: sends messages as files that somebody carries, between nodes without a common network. A bundle is
 // one signed payload (protocols/wire/message_batch.hpp), signed again by the sending node and sealed to the receiving
 // node. It is a file whose name tells the receiver and the expiry. The host reads and writes the files.
-// Layout: docs/reference/transports.md "Bundles".
+// Layout: bundle.cpp.
 //
 // A message lives for an hour at most, but a bundle for up to thirty days. So the receiver checks the expiry of the
 // bundle, and the lifetime of its messages begins when the bundle is opened.

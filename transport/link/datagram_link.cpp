@@ -2,6 +2,15 @@
 
 #include <algorithm>
 
+// The ALPN is `hanse-datagram/1`, and the extended master secret is required. ../session/dtls_session.hpp has the
+// suite, the certificates and the cookies.
+//
+// Each datagram contains one fragment of a message. The kinds are 1 hello, 2 data, 3 adverts, 4 ping, 5 pong, 6 bye and
+// 7 ack. The number grows by one with each message, and repetitions keep it.
+//
+// Only hello and adverts are repeated, until the receiver sends an `ack` with their number (4 bytes). `data` that
+// arrives before the other side's hello is dropped.
+
 namespace hanse {
 
 namespace {

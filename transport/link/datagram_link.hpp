@@ -1,6 +1,6 @@
 // The link machine over datagrams: one authenticated DTLS session with one node. link.hpp does the same over a stream.
 // Data is unreliable and unordered. Hello and adverts are repeated until they are acknowledged, one at a time, because
-// the messages that follow depend on them. Layout: docs/reference/transports.md "Datagrams".
+// the messages that follow depend on them. Layout: datagram_link.cpp.
 #pragma once
 
 #include "hanse/transport/link/fragments.hpp"

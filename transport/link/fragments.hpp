@@ -1,7 +1,6 @@
 // Cuts messages that are larger than a datagram into fragments, and reassembles them. A message is lost if one of its
 // fragments is lost.
-// Fragment: kind u8 | number u32 | index u8 | count u8 | piece, numbers big-endian. docs/reference/transports.md
-// "Datagrams".
+// Fragment: kind u8 | number u32 | index u8 | count u8 | piece, numbers big-endian.
 #pragma once
 
 #include "hanse/crypto/bytes.hpp"

@@ -5,6 +5,17 @@
 
 #include <algorithm>
 
+// The bodies of `hanse.monitor/1.0` are tells between two nodes:
+//
+//   body                                  meaning
+//   ["watch", engine]                     asks the node of an engine to report when the engine ends
+//   ["unwatch", engine]                   ends that
+//   ["restart", engine]                   the engine runs again after an exception, without its state. If `engine` is
+//                                           the sending node, that has taken the receiver for gone
+//   ["down", engine, code, reason]        the report, with code uint ≤ 255 as in a fault, and text as bin ≤ 512
+//   ["down", engine, code, reason, exit]  the same for a node that advertises `hanse.actors`, with the exit reason as
+//                                           an *error* (protocols/wire/call_header.cpp) in bin ≤ 16,384
+
 namespace hanse {
 
 constexpr std::size_t remembered_breaks_max = 4096;

@@ -17,10 +17,10 @@ void drop_loopback_addresses(std::vector<weighted_address>& addresses);
 /// Returns the one address of a node that suits a stranger best. Precondition: there is one.
 const std::string& address_for_strangers(const std::vector<weighted_address>& addresses);
 
-/// circuit://RELAY: byte streams through a relay. Layout: docs/reference/transports.md "Circuits".
+/// circuit://RELAY: byte streams through a relay. Layout: transport/carriers/circuit_message.cpp.
 std::shared_ptr<basic_transport> make_circuit_transport(bool is_simulated);
 
-/// punch://RELAY: direct links through NATs. Layout: docs/reference/transports.md "Direct links through NATs".
+/// punch://RELAY: direct links through NATs. Layout: ../punching.cpp.
 std::shared_ptr<basic_transport> make_punch_transport(const relay_settings& relay);
 
 } // namespace hanse::internal

@@ -1,5 +1,5 @@
 // The identity that an actor has in its own process. Own peers send it along with each handle and sender, so that the
-// actor's proxies have the same `id()` and `node()`. Layout: protocols/unicast/README.md.
+// actor's proxies have the same `id()` and `node()`. Layout: protocols/unicast/ordered_session.cpp.
 #pragma once
 
 #include "hanse/protocols/wire/call_header.hpp"

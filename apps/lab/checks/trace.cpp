@@ -133,6 +133,8 @@ void trace_log::write_chrome(std::ostream& out, const std::vector<std::string>& 
   out << "\n],\"otherData\":{\"left_out\":" << left_out_ << "}}\n";
 }
 
+// The hash is equal for equal runs, but it leaves out the messages and events of the user's engines. To compare those,
+// compare the files of `--record`.
 void trace_hash::add(const trace_record& r) {
   put(block_, r.at, static_cast<std::uint8_t>(r.what), r.node, r.x, r.y);
   ++records_;

@@ -44,6 +44,7 @@ std::vector<action> cut_off_some(const occurrence& o) {
 }
 
 std::vector<action> draw_partition(const occurrence& o) {
+  // A partition that follows an engine event is centred on the node that has reported the event.
   if (o.rule.mode < partition_mode::one && !o.rule.follows_events()) return cut_off_some(o);
   const bool one_way = o.rule.mode == partition_mode::asymmetric;
   std::vector<action> blocks;

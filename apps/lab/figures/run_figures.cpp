@@ -4,6 +4,9 @@
 #include <algorithm>
 #include <cmath>
 
+// The traffic of a run is sampled. So if a node crashes, `messages` and `bytes` miss its traffic of at most half an
+// interval. A real process with `"testing": false` counts its adverts in `bytes` rather than in `advert_bytes`.
+
 namespace hanse::app {
 namespace {
 

@@ -13,6 +13,21 @@
 #include <iterator>
 #include <set>
 
+// How a run with processes differs from a simulation:
+//
+// - Invariants are checked after the work and after the last step, from each node's file `NODE.testimony`.
+// - A fault may hit a node while it shuts down. A simulation treats such a node as down.
+// - All members enter a domain before the work begins, and a liar has entered before it lies. The work becomes steps,
+//   which may fail under faults. `domain_check` and `topic_check` judge it.
+// - Faults of messages begin and end up to 100 ms late. Faults of disks act just before the real commit.
+// - A twin crashes with its node, and a program has no twin.
+// - A link's rate limits only what arrives.
+// - A node gets another port at each start, and the runner tells its peers.
+// - Engine events are read from the logs. On several hosts and after a `clock_jump`, the nodes' own clocks decide which
+//   of them is the last.
+// - A step `run` may set a disk back, so `adverts_monotonic` and `no_false_proof` then count only if `expect` names
+//   them.
+
 namespace hanse::app {
 
 namespace fs = std::filesystem;

@@ -15,6 +15,13 @@
 
 #include <algorithm>
 
+// A twin runs the engines that its node starts with. It only listens, except during a *split*. A split puts each other
+// node with the first copy, with the twin, with both, or alone, and acts like a partition between the sides. In a
+// schedule, `nodes` and `with_twin` are the two sides. A node in neither list hears both copies, and a node in both
+// lists is cut off.
+//
+// The `pick` of a misdeed seeds the choice of the field and, with `some_handlers`, of the handlers.
+
 namespace hanse::test {
 
 using sim::misdeed_kind;

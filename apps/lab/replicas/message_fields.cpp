@@ -7,6 +7,10 @@
 
 #include <algorithm>
 
+// `change` alters a number by one, flips a bit of a text or of bytes, adds or removes an item of a list, or puts in a
+// value that the replica has seen before. The replica signs its own values again. It can replace what others have
+// signed only as a whole.
+
 namespace hanse::test {
 namespace {
 

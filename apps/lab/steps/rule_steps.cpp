@@ -8,6 +8,10 @@
 
 #include <algorithm>
 
+// A mesh takes time and memory in the square of the nodes. So simulated nodes can instead find each other's adverts in
+// one shared table, and dial when they first send. That handshake takes no virtual time and counts in no figure, but it
+// does not cross a partition.
+
 namespace hanse::app {
 
 using nlohmann::json;

@@ -1,5 +1,5 @@
 // Members of a blocklace with three liars among them, under the acceptance rules of Almeida & Shapiro, "The Blocklace"
-// (arXiv 2402.08068v4, section 5), or under changed ones. apps/lab/trials/README.md explains rules and results.
+// (arXiv 2402.08068v4, section 5), or under changed ones. apps/lab/trials/liars.md explains rules and results.
 #pragma once
 
 #include <cstdint>

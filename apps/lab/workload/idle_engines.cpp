@@ -1,6 +1,9 @@
 // See internal/idle_engines.hpp.
 #include "hanse/lab/workload/internal/idle_engines.hpp"
 
+// The simulator checks `idle_answers` only in scenarios that have neither steps nor engines, whose links are fast, and
+// whose only faults are `slow`, `stuck` and `failing`.
+
 namespace hanse::sim {
 
 // Every engine with such a handler would advertise these protocols, so the arguments are ones that no user would

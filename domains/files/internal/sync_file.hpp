@@ -1,6 +1,6 @@
 // The container of a sync file, which carries a domain's changes. It has a key of its own, which is sealed for each
 // member. Each part is signed by the writer and sealed for that key, so damage costs only the parts that it hits.
-// Layout: docs/reference/offline.md.
+// Layout: ../sync_file.cpp.
 #pragma once
 
 #include "hanse/crypto/keys.hpp"

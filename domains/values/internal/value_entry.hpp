@@ -1,5 +1,5 @@
-// One member's newest word on one key: a value, or a tombstone if it has erased the key. Layout:
-// docs/reference/blocklace.md.
+// One member's newest word on one key: a value, or a tombstone if it has erased the key.
+// Layout: ../value_entry.cpp.
 #pragma once
 
 #include "hanse/crypto/hash.hpp"

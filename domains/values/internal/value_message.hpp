@@ -1,5 +1,5 @@
 // The messages by which members exchange the entries of values. They travel like those of the blocklace, and continue
-// their numbers. Layout: docs/reference/blocklace.md.
+// their numbers. Layout: ../value_message.cpp.
 #pragma once
 
 #include "hanse/domains/values/internal/value_table.hpp"

@@ -1,6 +1,6 @@
 // One ordered session between two nodes that have loaded hanse::remoting, as a connection between two Erlang nodes is.
 // Each side writes *frames* of any size into one sequence of bytes, and sends that in *chunks* through its reliable
-// stream to the other node. So what arrives is a prefix of what was sent. Layout: ../README.md.
+// stream to the other node. So what arrives is a prefix of what was sent. Layout: ../ordered_session.cpp.
 //
 // Each side gives its half of a session a random number, and each chunk names both halves. A chunk with another number
 // shows that its sender has ended the last session, so the receiver ends that one before it reads the chunk.

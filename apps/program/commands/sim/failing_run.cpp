@@ -9,6 +9,9 @@
 #include <deque>
 #include <span>
 
+// A candidate replaces the failure if it fails in the same *place*. A place is an invariant, one limit or error of one
+// step, or the lines of Python that have raised an exception.
+
 namespace hanse::app {
 namespace {
 

@@ -16,6 +16,17 @@
 #include <nlohmann/json.hpp>
 #include <sstream>
 
+// No messages are lost in these experiments. They differ from the originals as follows.
+//
+// - hyparview: A node whose passive view is dead asks any member. Neighbours notice a failure at once, as when
+//   connections break.
+// - plumtree: We have read the paper's hops from its figures, to about one hop. The paper measures reliability right
+//   after failures, so that figure is not compared with our mean.
+//
+// In the paper, a link joins the tree if the link would have saved 7 hops for one message. That rule deepens trees,
+// because one sender's shortcut is a detour for most other senders. So Hanse asks for 3 hops in four messages in a row.
+// The parameters `optimisation_hops=7` and `optimisation_payloads=1` select the paper's rule.
+
 namespace hanse::app {
 namespace {
 
@@ -186,7 +197,7 @@ expected<experiment> gossipsub_experiment(const reproduce_arguments& a) {
 }
 
 /// Propositions 5.4 (honest members end with the same blocks) and 5.5 (they stop accepting blocks of a liar), by the
-/// paper's rules and with some of them changed. apps/lab/trials/README.md explains the changes.
+/// paper's rules and with some of them changed. apps/lab/trials/liars.md explains the changes.
 expected<experiment> blocklace_experiment(const reproduce_arguments& a) {
   using rule = figure::rule;
   experiment e{{}, "rounds", "accepted blocks of a liar", {}};

@@ -5,6 +5,10 @@
 #include <cerrno>
 #include <sys/socket.h>
 
+// A stream loses no bytes, so a loss is a delay, as with TCP. A lost packet of 1,448 bytes arrives after 200 ms, or 400
+// ms later if it is lost again, and so on. The bytes behind it wait. The headers of TCP and IP do not count towards a
+// rate.
+
 namespace hanse::app {
 namespace {
 
