@@ -821,7 +821,8 @@ void link_shell::end(const error& why) {
   ended_ = true;
   if (up_) services_->expiry->forget_peer(peer_);
   pass_on_waiting();
-  if (socket_ && socket_->is_drained()) socket_.reset();
+  // A node that stops has waited for its last bytes already, and the socket's thread must not outlive the node.
+  if (socket_ && (socket_->is_drained() || probe_.next_timer() != UINT64_MAX)) socket_.reset();
   if (far_) compat::send(self_, caf::actor_cast<link_actor>(far_), closed_atom_v, std::string{});
   set_far(nullptr);
   const bool is_grave = (why == errc::wrong_peer && !peers_.may_change_identity) ||

@@ -170,7 +170,7 @@ class Harbour(Case):
             self.skipTest("it needs nft")
         clients = {10: self.client_of_a_pier(), 100_000: self.process()}
         self.assertEqual(self.do(clients[100_000], "visit 7000"), "a")
-        subprocess.run(["nft", "table ip cut { chain all { type filter hook input priority 0; policy drop; }; }"], check=True)
+        subprocess.run(["nft", "table ip cut { chain line { type filter hook input priority 0; policy drop; }; }"], check=True)
         self.addCleanup(subprocess.run, ["nft", "delete table ip cut"], check=True)
         for count, client in clients.items():
             self.do(client, f"post {count}")

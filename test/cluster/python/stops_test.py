@@ -78,6 +78,33 @@ class Stops(NodeTest):
         self.assertIn(LOSS, (self.folder / "log").read_text())
         self.assertTrue(all(isinstance(result, hanse.Error) for result in await calls))
 
+    async def test_what_waits_in_a_durable_outbox_is_not_lost_and_delays_no_stop(self) -> None:
+        class Sink:
+            async def put(self, caller: str, data: bytes) -> None:
+                pass
+
+        sink = (await self.client.engine("sink/1.0", name="sink")(Sink)).identity
+
+        class Sender:
+            def __init__(self, context) -> None:
+                self.context = context
+
+            def go(self, caller: str) -> None:
+                for size in 10, SIZE:
+                    self.context.send(sink, "sink/1.0", "put", bytes(size))
+
+        node = await self.connect()
+        sender = (await node.durable_engine("sender/1.0", name="sender")(Sender)).identity
+        await node.remote(sink, "sink/1.0", reliable=True).put(b"")
+        os.kill(self.client_pid, signal.SIGSTOP)
+        self.addCleanup(os.kill, self.client_pid, signal.SIGCONT)
+        await node.remote(sender, "sender/1.0", reliable=True).go()
+        began = time.monotonic()
+        await self.shell("node", "stop")
+        self.assertLess(time.monotonic() - began, 10)
+        self.assertEqual(self.server.poll(), 0)
+        self.assertNotIn(LOSS, (self.folder / "log").read_text())
+
 
 if __name__ == "__main__":
     unittest.main()
