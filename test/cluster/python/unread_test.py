@@ -37,7 +37,8 @@ class Unread(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
         self.owner = await self.start()
-        self.news = await (await self.owner.create_domain("lab")).topic("news")
+        self.lab = await self.owner.create_domain("lab")
+        self.news = await self.lab.topic("news")
 
     async def publish(self, *numbers):
         for number in numbers:
@@ -56,10 +57,9 @@ class Unread(NodeTest):
         self.assertEqual(await take(await self.news.subscribe(cursor=cursor), 2), [2, 3])
 
     async def test_a_shell_resumes_without_the_history_that_it_did_not_want(self):
-        await self.publish(0, 1)
-        await self.owner.stop()
-        self.owner = await self.start()
-        self.news = await (await self.owner.domain("lab")).topic("news")
+        witness, other = await self.news.subscribe(), await self.start("b")
+        await (await (await other.join(self.lab.ticket)).topic("news")).publish(1)
+        await take(witness, 1)
         await self.publish(2, 3)
         words = "--json", "sub", "news", "--cursor", self.folder / "cursor", "--history", 1, "--count", 1
         self.assertEqual(json.loads(await self.shell(*words))["body"], [3])

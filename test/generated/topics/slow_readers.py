@@ -90,8 +90,9 @@ class Story:
         await self.read(self.draw.choice(self.readers), self.draw.randint(1, 5))
 
     async def resume(self):
-        """A program ends, and its next run goes on from the cursor."""
+        """A program ends, and its next run goes on from the cursor. That needs the events in the node's memory."""
         reader = self.draw.choice(self.readers)
+        await self.read(reader, self.first_in_memory - reader.next_owed)
         earlier, reader.events = reader.events, await reader.site.topic.subscribe(cursor=reader.events.cursor)
         await earlier.aclose()
 
