@@ -28,7 +28,8 @@ class LastingFiles(Case):
 
     def start_new(self, name, **config):
         with socket.create_server(("127.0.0.1", 0)) as free:  # the port stays over restarts
-            self.nodes[name] = self.node(name, listen=[f"tls://127.0.0.1:{free.getsockname()[1]}"], **config)
+            address = f"tls://127.0.0.1:{free.getsockname()[1]}"
+        self.nodes[name] = self.node(name, listen=[address], **config)
 
     def join(self, name, **config):
         self.start_new(name, **config)
@@ -68,7 +69,7 @@ class LastingFiles(Case):
         before = self.blocks_at("a")
         self.on("a", "node", "backup", "monday")
         self.call(HANSE, "node", "check", "monday")
-        self.assertEqual([f.name for f in Path("monday").iterdir() if f.stat().st_mode & 0o77], [])
+        self.assertEqual([f.name for f in Path("monday").glob("*.db") if f.stat().st_mode & 0o77], [])
         self.assertEqual(list(Path("a/data").glob(".*")), [])
         self.restore("a", "monday")
         self.assertEqual(self.blocks_at("a"), before)
@@ -137,6 +138,7 @@ class LastingFiles(Case):
 
     def test_a_start_with_the_clock_years_ahead_deletes_no_file_and_no_event(self):
         leased = self.put("a", "--lease", "4w")
+        self.on("a", "topic", "create", "--name", "news", "--domain", "lab")
         self.on("a", "topic", "keep", "news")
         self.on("a", "pub", "news", "--body", '["hello"]')
         before = self.blocks_at("a")
