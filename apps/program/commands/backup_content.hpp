@@ -1,8 +1,8 @@
-// Carries the stored files of a running node into a backup. The node sends its blocks with their leases, and a copy of
-// the record of its puts. The backup gets the same two databases as that of a stopped node.
+// Writes the stored files of a running node into a backup. The node sends its blocks with their leases, and a copy of
+// the record of its puts (runtime/commands/content_pieces.hpp). The backup gets the same two databases as that of a
+// stopped node.
 #pragma once
 
-#include "hanse/actors/blocks.hpp"
 #include "hanse/actors/blocks/block_database.hpp"
 
 #include <nlohmann/json.hpp>
@@ -11,12 +11,7 @@
 
 namespace hanse::app {
 
-/// Gives `take` the pieces with all that a node stores at this moment. Needs room in `data_dir` for a copy of puts.db.
-/// Returns the number of damaged blocks, whose leases are in the pieces without their bytes.
-expected<std::uint64_t> read_content(node_blocks& blocks, const std::filesystem::path& data_dir,
-                                     const std::function<expected<unit>(const nlohmann::json&)>& take);
-
-/// Writes the pieces of read_content to blocks.db and puts.db in a folder.
+/// Writes those pieces to blocks.db and puts.db in a folder.
 class content_writer {
 public:
   explicit content_writer(std::filesystem::path folder) : folder_(std::move(folder)) {}

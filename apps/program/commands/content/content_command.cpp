@@ -1,6 +1,5 @@
 // hanse put, hanse get: content in and out of a domain, from files, directories and pipes. hanse block …, hanse spool
 // ls: what a node stores of it.
-#include "hanse/actors/blocks.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
@@ -133,9 +132,9 @@ std::string_view advice_for_refusal(const std::string& refusal) {
 
 /// Content that lacks replicas stays at the node, so its capability is printed in spite of the error.
 void fail_to_put(command_context& c, const put_options& o, const error& why) {
-  const auto left = content_left_by(why);
-  if (!left) return c.fail_to_ask("put " + o.what, why);
-  if (!c.json) c.out << to_urn(*left) << std::endl;
+  const auto left = why.detail.rfind("urn:eris:"); // the error ends with it
+  if (why != errc::threshold_not_met || left == std::string::npos) return c.fail_to_ask("put " + o.what, why);
+  if (!c.json) c.out << why.detail.substr(left) << std::endl;
   c.fail("put " + o.what, {why.code, why.detail + "\n       " + std::string{advice_for_refusal(why.detail)}});
 }
 
