@@ -143,6 +143,9 @@ struct remote_options {
   bool reports_failures = false;
   /// Whether `ttl_ms` stands still while a slow link makes progress. None: only with the default `ttl_ms`.
   std::optional<bool> is_patient = {};
+  /// For requests to a group or a domain that are safe to repeat: if a member is late or lost, the next one gets the
+  /// request, too. Such a request cannot be `reliable`.
+  bool hedged = false;
   friend bool operator==(const remote_options&, const remote_options&) = default;
 };
 

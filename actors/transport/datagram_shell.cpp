@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -18,13 +19,14 @@ void resolve_in_background(caf::blocking_actor* self, const caf::actor& owner,
   const auto cancelled = watch_owner(self, owner);
   std::vector<bytes> all;
   error why{errc::no_address, "no dtls:// address of it is known"};
-  for (auto a = addresses.rbegin(); a != addresses.rend(); ++a) {
-    auto found = resolve_datagram_host(a->host, a->port, private_allowed, cancelled);
+  for (const auto& a : addresses) {
+    auto found = resolve_datagram_host(a.host, a.port, private_allowed, cancelled);
     if (found)
       std::move(found->begin(), found->end(), std::back_inserter(all));
     else
       why = found.error();
   }
+  std::ranges::reverse(all); // the resolver lists the addresses of a name best first
   self->demonitor(owner);
   internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(owner), [then, all, why] { then(all, why); });
 }

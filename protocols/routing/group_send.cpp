@@ -20,13 +20,38 @@ bool is_silence(errc code) noexcept {
          code == errc::no_route;
 }
 
+/// Whether each member reaches the threshold alone, also in nested groups.
+bool is_any_member_enough(const route& r) {
+  return std::ranges::all_of(r.members, [&r](const route& m) {
+    return m.weight >= r.threshold && (m.what != route::kind::group || is_any_member_enough(m));
+  });
+}
+
 } // namespace
 
 group_send::group_send(const route& r, time_ms expires_ms)
     : expires_ms_(expires_ms),
-      one_needed_(r.members.size() == 1 || r.pattern == delivery::anycast || r.pattern == delivery::unicast) {
+      one_needed_(r.members.size() == 1 || r.pattern == delivery::anycast || r.pattern == delivery::unicast),
+      is_anycast_(one_needed_ && is_any_member_enough(r)) {
   assert(r.what == route::kind::group && !r.members.empty());
-  add(r, 0);
+  if (is_anycast_) {
+    groups_.emplace_back();
+    add_flat(r);
+  } else {
+    add(r, 0);
+  }
+}
+
+/// The nesting of an anycast only orders its members.
+void group_send::add_flat(const route& r) {
+  for (const auto& m : r.members) {
+    if (m.what == route::kind::group) {
+      add_flat(m);
+      continue;
+    }
+    groups_.front().children.push_back({false, leaves_.size()});
+    leaves_.push_back({0, 1, m.destination, m.next_hop, m.what == route::kind::local || m.connected});
+  }
 }
 
 std::size_t group_send::add(const route& r, std::size_t above) {
@@ -64,12 +89,13 @@ void group_send::advance(std::size_t index, time_ms now, group_effects& out) {
     if (done_ || g.now == answered || g.now == failed) return;
     g.now = std::max(g.now, waiting);
     if (weight_in(g, {answered}) >= g.threshold) return settle(index, answered, now, out);
-    if (weight_in(g, {answered, waiting, late, again, unused}) < g.threshold) return settle(index, failed, now, out);
-    if (weight_in(g, {answered, waiting}) >= g.threshold || !send_next(index, now, out)) break;
+    if (weight_in(g, {answered, waiting, overdue, late, again, unused}) < g.threshold)
+      return settle(index, failed, now, out);
+    if (weight_in(g, {answered, waiting, overdue}) >= g.threshold || !send_next(index, now, out)) break;
   }
   // A nested group whose members are all late is late itself, so its neighbours get copies as well.
   auto& g = groups_[index];
-  const bool late_now = weight_in(g, {answered, waiting}) < g.threshold;
+  const bool late_now = weight_in(g, {answered, waiting, overdue}) < g.threshold;
   const auto before = std::exchange(g.now, late_now ? late : waiting);
   if (index != 0 && before == waiting && late_now) advance(g.above, now, out);
 }
@@ -97,10 +123,39 @@ bool group_send::send_next(std::size_t index, time_ms now, group_effects& out) {
 void group_send::send(std::size_t member, time_ms now, group_effects& out) {
   auto& m = leaves_[member];
   m.now = state::waiting;
+  m.sent_ms = now;
   ++m.tries;
   const auto left = expires_ms_ > now ? expires_ms_ - now : 0;
   m.due_ms = now + (m.linked ? left / 2 : std::min<time_ms>(left / 2, group_unlinked_timeout_ms));
-  out.push_back(group_copy{member, m.destination, m.node});
+  out.push_back(copy_for(member));
+}
+
+group_copy group_send::copy_for(std::size_t member) const {
+  const auto& m = leaves_.at(member);
+  return {member, m.destination, m.node};
+}
+
+std::vector<std::size_t> group_send::spares() const {
+  std::vector<std::size_t> found;
+  for (std::size_t i = 0; i < leaves_.size(); ++i)
+    if (leaves_[i].now == state::unused || leaves_[i].now == state::again) found.push_back(i);
+  std::ranges::sort(found, {}, [this](std::size_t i) { return std::pair{leaves_[i].sent_ms, i}; });
+  return found;
+}
+
+void group_send::move(std::size_t member, std::size_t spare, time_ms now, group_effects& out) {
+  assert(is_anycast_ && !done_);
+  auto& m = leaves_.at(member);
+  m.now = state::again;
+  m.due_ms = 0;
+  --m.tries; // the member has not seen it, and may come back at any time
+  send(spare, now, out);
+}
+
+void group_send::hedge(std::size_t member, time_ms now, group_effects& out) {
+  assert(is_overdue(member));
+  leaves_[member].now = state::late;
+  advance(0, now, out);
 }
 
 void group_send::settle(std::size_t index, state outcome, time_ms now, group_effects& out) {
@@ -122,7 +177,7 @@ void group_send::answered(std::size_t member, shared_bytes body, time_ms now, gr
 void group_send::failed(std::size_t member, fault_body fault, time_ms now, group_effects& out) {
   if (done_ || member >= leaves_.size()) return;
   auto& m = leaves_[member];
-  if (m.now != state::waiting && m.now != state::late) return;
+  if (m.now != state::waiting && !is_late(member)) return;
   const bool is_of_handler = outcome_of(fault) == request_outcome::failed;
   const bool may_try = !is_of_handler && is_transient(fault.code) && m.tries < group_tries_max;
   m.now = may_try ? state::again : state::failed;
@@ -156,7 +211,7 @@ void group_send::tick(time_ms now, group_effects& out) {
   if (now >= expires_ms_) return finish(why_not(), out);
   for (auto& m : leaves_) {
     if (m.due_ms > now) continue;
-    if (m.now == state::waiting) m.now = state::late;
+    if (m.now == state::waiting) m.now = is_anycast_ ? state::overdue : state::late;
     if (m.now == state::again) m.due_ms = 0; // ready for another try, so it needs no timer
   }
   // Deepest groups first, so that each level sees the results of those below it.

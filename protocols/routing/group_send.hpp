@@ -45,7 +45,11 @@ using group_effects = std::vector<group_effect>;
 ///   * a fault, when too few members are left or the message has expired. If one receiver was needed, this is its own
 ///     fault (`timed_out` if it said nothing), otherwise `threshold_not_met` with the last member's fault in its text;
 ///   * the error of a handler, if one receiver was needed.
-/// So anycast and quorumcast may reach more members than the threshold requires. A route has at most 64 members.
+/// So quorumcast may reach more members than the threshold requires. A route has at most 64 members.
+///
+/// Anycast differs, because a second copy could run a second handler: a late member keeps the only copy. The owner of
+/// the machine knows whether that copy has left the node and whether the sender allows another. It then calls `move`
+/// or `hedge`. It must not report a fault that leaves the copy in doubt, unless the sender allows another copy.
 class group_send {
 public:
   /// `r` must be of kind group and have members. The message expires at `expires_ms`.
@@ -62,17 +66,30 @@ public:
   /// A member's copy waits for a link to its node, although the route said that there was one.
   void unlinked(std::size_t member, time_ms now);
 
+  /// Anycast only: the copy of `member` was taken back before it left. `spare` gets one, and `member` becomes a spare.
+  void move(std::size_t member, std::size_t spare, time_ms now, group_effects& out);
+
+  /// Anycast only: the next member gets a copy beside that of `member`, which must be overdue.
+  void hedge(std::size_t member, time_ms now, group_effects& out);
+
   void tick(time_ms now, group_effects& out);
   std::optional<time_ms> next_timer() const;
 
   bool done() const noexcept { return done_; }
-  bool is_late(std::size_t member) const { return leaves_.at(member).now == state::late; }
+  bool is_anycast() const noexcept { return is_anycast_; } ///< one answer of any member completes the message
+  bool is_overdue(std::size_t member) const { return leaves_.at(member).now == state::overdue; }
+  bool is_late(std::size_t member) const { return is_overdue(member) || leaves_.at(member).now == state::late; }
   std::size_t members() const noexcept { return leaves_.size(); }
+  group_copy copy_for(std::size_t member) const;
+
+  /// Returns the members that could get a copy: the unused ones by rank, then those that were tried longest ago.
+  std::vector<std::size_t> spares() const;
 
 private:
   enum class state : std::uint8_t {
     unused,
     waiting, ///< a copy is under way
+    overdue, ///< a copy of an anycast is under way and late, and no other member gets one
     late,    ///< a copy is under way but late, so another member gets one
     again,   ///< failed; may be tried again
     answered,
@@ -91,6 +108,7 @@ private:
     state now = state::unused;
     std::size_t tries = 0;
     time_ms due_ms = 0; ///< waiting: when it is late; again: when it may be tried
+    time_ms sent_ms = 0;
   };
   struct group {
     std::size_t above = 0; ///< itself: the root
@@ -101,6 +119,7 @@ private:
   };
 
   std::size_t add(const route& r, std::size_t above);
+  void add_flat(const route& r);
   state state_of(const child& c) const { return c.group ? groups_[c.index].now : leaves_[c.index].now; }
   std::uint32_t weight_of(const child& c) const { return c.group ? groups_[c.index].weight : leaves_[c.index].weight; }
   std::uint64_t weight_in(const group& g, std::initializer_list<state> states) const;
@@ -115,6 +134,7 @@ private:
   std::vector<group> groups_; ///< the root first
   time_ms expires_ms_;
   bool one_needed_; ///< any single member reaches the threshold, or there is only one
+  bool is_anycast_;
   bool done_ = false;
   std::vector<member_answer> answers_;
   fault_body last_fault_;

@@ -88,6 +88,7 @@ struct post {
   identity next_hop = {}; ///< if set, only this node gets the message
   bool dials = true;      ///< false: dropped if there is no link
 
+  bool hedged = false;           ///< an unreliable ask to a group or a domain that a second member may handle, too
   bool delays_stop = false;      ///< a clean stop waits for its outcome while it moves; see stop_timer.hpp
   bool ends_with_link = false;   ///< an unreliable ask that fails at once with the link on which it has left
   bool is_repeated = false;      ///< its sender tries again after a refusal, so it leaves the reserve to other messages

@@ -137,6 +137,7 @@ public:
   route_explanation explain(route_request request) const;
 
   /// How the members of groups and domains have answered. The group table keeps it up to date.
+  member_status status_of(const route_candidate& member, const route_request& request) const override;
   member_history& history() noexcept { return history_; }
   member_history::service service_of(const identity& destination, const protocol_id& protocol) const;
 
@@ -282,7 +283,6 @@ private:
   expected<way> way_to(const identity& node, const route_request& request) const override;
   bool has_datagram_link(const identity& node) const override { return datagram_links_.contains(node); }
   bool is_away(const identity& node) const override;
-  member_status status_of(const route_candidate& member, const route_request& request) const override;
   bool takes_bundles(const identity& node) const override;
 
   expected<route> decide_and_explain(route_request request, route_explanation* why) const;

@@ -12,14 +12,17 @@ bool is_lost(errc code) {
   return code == errc::expired || code == errc::timed_out || code == errc::unreachable || code == errc::link_closed;
 }
 
-/// The outcome of a reliable message whose copy may have been handled, and has failed.
-answer outcome_after_delivery(answer a) {
-  const bool is_unsaid = a.fault->code == errc::engine_down && a.fault->outcome != request_outcome::failed;
+/// The outcome of a message whose only copy may have been handled, and has failed.
+answer outcome_after_delivery(answer a, bool is_reliable) {
+  const auto code = a.fault->code;
+  if (outcome_of(*a.fault) == request_outcome::failed || code == errc::in_doubt) return a;
+  if (!is_reliable && code == errc::timed_out) return a; // as for an unreliable request to one engine
+  const bool is_unsaid = code == errc::engine_down;
   if (!a.from || is_unsaid) a.fault = fault_of({errc::in_doubt, a.fault->detail + "; it may have been handled"});
   return a;
 }
 
-/// Whether another member should get an unreliable call after this fault of an engine. An engine of a foreign peer
+/// Whether another member should get a hedged call after this fault of an engine. An engine of a foreign peer
 /// states no outcome, so its handler's errors with these codes are taken for refusals.
 bool may_pass_on(const fault_body& fault) {
   constexpr std::array refusals{
@@ -76,6 +79,9 @@ expected<unit> group_table::start(const post& p, bool awaits_domain) {
     return error{errc::bad_value, "an answer goes to the one who asked"};
   if (e.idempotency_key())
     return error{errc::constraint, "an idempotency key is for one engine: a repetition may go to another member"};
+  if (p.hedged && p.reliable)
+    return error{errc::constraint,
+                 "a reliable call is handled at most once, so it cannot be hedged; choose one of the two"};
   if (scope_.limits.group_messages.is_reached_by(entries_.size()))
     return error{errc::queue_full, "too many messages to groups and domains are under way"};
   entry g;
@@ -107,6 +113,7 @@ void group_table::find_members(message_id id) {
   history_.count_message(g.service);
   if (g.is_to_domain) consider_trial(g, id, decided->members.front());
   g.machine.emplace(*decided, e.expires_ms());
+  if (g.is_hedged()) history_.earn_hedge(g.service);
   group_effects effects;
   g.machine->start(now, effects);
   perform(id, std::move(effects));
@@ -149,7 +156,7 @@ void group_table::perform(message_id id, group_effects effects) {
     a.trace = g.original.message.trace;
     return end(id, std::move(a));
   }
-  set_timer(id, g, g.waits_for_only_copy() ? g.original.message.expires_ms() : g.machine->next_timer());
+  set_timer(id, g, g.machine->next_timer());
 }
 
 post group_table::copy_of(const entry& e, message_id id, const group_copy& copy) const {
@@ -158,7 +165,7 @@ post group_table::copy_of(const entry& e, message_id id, const group_copy& copy)
   p.message.id = 0;
   p.message.routing.key = 0;
   p.reliable = e.original.reliable && !e.is_to_domain;
-  if (e.is_for_one_member()) {
+  if (e.replaces_stream()) {
     p.is_patient = e.original.is_patient || (p.message.kind == message_kind::tell && !e.is_trial);
     p.delays_stop = e.original.delays_stop;
     p.message.kind = message_kind::ask;
@@ -186,11 +193,11 @@ std::optional<post> group_table::next_copy() {
 bool group_table::sent(message_id group, std::size_t member, message_id copy) {
   const auto i = entries_.find(group);
   if (i == entries_.end()) return false;
-  i->second.copies[member] = copy;
+  i->second.copies[member] = i->second.last[member].id = copy;
   return true;
 }
 
-void group_table::ended(message_id group, std::size_t member, answer a, bool has_left) {
+void group_table::ended(message_id group, std::size_t member, answer a) {
   const auto i = entries_.find(group);
   if (i == entries_.end()) return;
   auto& g = i->second;
@@ -201,10 +208,9 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   g.may_be_handled |= !a.fault || a.fault->code == errc::in_doubt;
   const bool is_refused = a.fault && outcome_of(*a.fault) == request_outcome::unhandled;
   g.is_unhandled &= is_refused;
-  if (g.is_for_one_member()) {
-    if (!a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
-    if (a.fault && has_left && !(is_refused && a.from)) return end(group, outcome_after_delivery(std::move(a)));
-  }
+  if (g.replaces_stream() && !a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
+  if (g.has_one_copy() && a.fault && !is_refused)
+    return end(group, outcome_after_delivery(std::move(a), g.original.reliable || g.is_trial));
   if (g.is_to_domain && a.fault && a.from && !is_from_node && !may_pass_on(*a.fault)) return end(group, std::move(a));
   group_effects effects;
   if (a.fault)
@@ -212,6 +218,88 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   else
     g.machine->answered(member, std::move(a.body), scope_.now(), effects);
   perform(group, std::move(effects));
+}
+
+// --- copies that have not left, and second copies ---
+
+/// Whether the member's copy waits in the pool or in its stream, from where it can be taken back. An unreliable copy
+/// that waits for a route fails by itself soon.
+bool group_table::is_unsent(const entry& g, std::size_t member) const {
+  const auto copy = g.copies.find(member);
+  const auto* r = copy == g.copies.end() ? nullptr : requests_.get(copy->second);
+  return r && !r->may_be_handled && (r->copies > 0 || r->reliable);
+}
+
+std::optional<std::size_t> group_table::dialable_spare(const entry& g) const {
+  for (const auto spare : g.machine->spares())
+    if (!directory_.undialable(g.machine->copy_for(spare).node)) return spare;
+  return std::nullopt;
+}
+
+/// Precondition: `is_unsent`.
+void group_table::withdraw(entry& g, std::size_t member) {
+  const auto id = g.copies.extract(member).mapped();
+  withdrawals_.push_back({id, *requests_.take(id)});
+  auto& copy = g.last.at(member);
+  copy.is_open = false;
+  history_.refused(g.service, copy.member);
+}
+
+void group_table::avoid_undialable() {
+  std::vector<std::pair<message_id, std::size_t>> stuck;
+  for (const auto& [id, g] : entries_)
+    for (const auto& [member, copy] : g.copies)
+      if (g.is_anycast() && is_unsent(g, member) && directory_.undialable(g.last.at(member).node))
+        stuck.emplace_back(id, member);
+  std::ranges::sort(stuck); // the order of a hash table varies
+  for (const auto& [id, member] : stuck) {
+    auto& g = entries_.at(id);
+    const auto spare = dialable_spare(g);
+    if (!spare) continue;
+    withdraw(g, member);
+    group_effects effects;
+    g.machine->move(member, *spare, scope_.now(), effects);
+    perform(id, std::move(effects));
+  }
+}
+
+/// A copy that still waits for its link moves on. While no member can be dialled, it visits them in turn, so that each
+/// is dialled again. A copy that has left gets a second one beside it if the call is hedged, and the budget allows it.
+void group_table::replace_overdue(entry& g, group_effects& effects) {
+  auto& machine = *g.machine;
+  for (std::size_t member = 0; member < machine.members() && !machine.done(); ++member) {
+    if (!machine.is_overdue(member)) continue;
+    const auto spares = machine.spares();
+    if (spares.empty()) return;
+    if (is_unsent(g, member)) {
+      withdraw(g, member);
+      machine.move(member, dialable_spare(g).value_or(spares.front()), scope_.now(), effects);
+    } else if (g.is_hedged() && history_.take_hedge(g.service)) {
+      machine.hedge(member, scope_.now(), effects);
+    }
+  }
+}
+
+// --- what the members have shown ---
+
+/// Returns the other members that could have taken the message.
+std::vector<identity> group_table::others_than(const entry& g, const identity& member) const {
+  const auto request = request_of(g.original.message);
+  std::vector<identity> others;
+  for (std::size_t i = 0; i < g.machine->members(); ++i) {
+    const auto other = g.machine->copy_for(i);
+    const auto node = other.node ? other.node : other.destination;
+    const auto status = directory_.status_of({other.destination, node}, request);
+    if (other.destination != member && status.has_engine && !status.is_unreachable) others.push_back(other.destination);
+  }
+  return others;
+}
+
+void group_table::answered_late(message_id copy, const identity& node) {
+  const auto i = missed_.find(copy);
+  if (i == missed_.end() || i->second.node != node) return;
+  history_.answered_late(i->second.service, i->second.member);
+  missed_.erase(i);
 }
 
 void group_table::note_outcome(const entry& g, const sent_copy& copy, const answer& a) {
@@ -228,8 +316,10 @@ void group_table::note_outcome(const entry& g, const sent_copy& copy, const answ
 }
 
 void group_table::note_missed(const entry& g, const sent_copy& copy) {
-  history_.missed(g.service, copy.member, copy.at_us);
+  history_.missed(g.service, copy.member, copy.at_us, others_than(g, copy.member));
   blame(copy.node);
+  if (missed_.size() >= missed_copies_max) missed_.erase(missed_.begin());
+  missed_[copy.id] = {g.service, copy.member, copy.node ? copy.node : scope_.self};
 }
 
 /// Failures alone never give a node the bad reputation that would cost it its place. It could not earn that back,
@@ -258,7 +348,7 @@ void group_table::note_unanswered(const entry& g) {
 
 void group_table::unlinked(message_id group, std::size_t member) {
   const auto i = entries_.find(group);
-  if (i == entries_.end() || !i->second.machine || i->second.is_for_one_member()) return;
+  if (i == entries_.end() || !i->second.machine) return;
   i->second.machine->unlinked(member, scope_.now());
   set_timer(group, i->second, i->second.machine->next_timer());
 }
@@ -268,8 +358,8 @@ std::vector<message_id> group_table::copies_at(const identity& node) const {
   for (const auto& [id, g] : entries_)
     for (const auto& [member, copy] : g.copies) {
       const auto* r = requests_.get(copy);
-      // The only copy of a message stays while it waits for a link, because the next link would send it.
-      if (r && r->handed_to == node && !r->reliable && (r->may_be_handled || !g.is_for_one_member()))
+      // An anycast's copy that waits for a link is moved if the link does not come.
+      if (r && r->handed_to == node && !r->reliable && !g.has_one_copy() && (r->may_be_handled || !g.is_anycast()))
         lost.push_back(copy);
     }
   std::ranges::sort(lost);
@@ -315,7 +405,7 @@ void group_table::set_timer(message_id id, entry& e, std::optional<time_ms> due)
   if (due) timers_.emplace(e.timer_ms, id);
 }
 
-/// Sends more copies if members are late, and looks again for members that were unknown.
+/// Replaces members that are late, and looks again for members that were unknown.
 void group_table::tick() {
   const auto now = scope_.now();
   while (!timers_.empty() && timers_.begin()->first <= now) {
@@ -326,13 +416,19 @@ void group_table::tick() {
       find_members(id);
       continue;
     }
-    if (g.waits_for_only_copy()) { // its request may wait much longer, but the next message must not go there
+    const bool is_over = now >= g.original.message.expires_ms();
+    if (is_over && g.is_anycast()) // so that the caller learns that it may ask again
+      for (std::size_t member = 0; member < g.machine->members(); ++member)
+        if (is_unsent(g, member)) withdraw(g, member);
+    if (is_over &&
+        g.waits_for_only_copy()) { // its request may wait much longer, but the next message must not go there
       for (const auto& [member, copy] : g.last)
-        if (copy.is_open) history_.overdue(g.service, copy.member, copy.at_us);
+        if (copy.is_open) history_.overdue(g.service, copy.member, copy.at_us, others_than(g, copy.member));
       continue;
     }
     group_effects effects;
     g.machine->tick(now, effects);
+    if (g.is_anycast()) replace_overdue(g, effects);
     perform(id, std::move(effects));
   }
 }

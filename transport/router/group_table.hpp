@@ -2,9 +2,12 @@
 // a group_send machine decides which members get a copy. Copies are posted like any message, and their outcome is
 // reported here. A copy for a domain stays addressed to the domain, and its next hop is the member. Part of router.hpp.
 //
-// A reliable message to a domain needs no stream. It has one copy at a time, which is a request. The next member gets
-// one only if that copy has not left this node, or if the member's node has refused it. An unreliable
-// one-way message goes the same way as a *trial* while it is unknown whether its member serves the domain.
+// A message that needs one member has one copy at a time. The next member gets a copy only if that one is known to be
+// unhandled: it was refused, or it was taken back before it left this node. Only a hedged request may have two copies,
+// within a budget. This is the design of gRPC's retries (gRFC A6).
+//
+// A reliable message to a domain needs no stream, because its only copy is a request. An unreliable one-way message
+// goes the same way as a *trial* while it is unknown whether its member serves the domain.
 #pragma once
 
 #include "hanse/protocols/routing/group_send.hpp"
@@ -14,9 +17,16 @@
 namespace hanse {
 
 inline constexpr std::uint32_t route_patience_ms = 2000; ///< how long a message waits for its destination's advert
+inline constexpr std::size_t missed_copies_max = 1024;   ///< whose late answers still shorten a member's pause
 
 class group_table {
 public:
+  /// A copy whose request has ended, and that must never leave this node.
+  struct withdrawal {
+    message_id id = 0;
+    pending_request request;
+  };
+
   /// All three must outlive the table.
   group_table(router_scope& scope, directory& known, request_table& requests)
       : scope_(scope), directory_(known), requests_(requests), history_(known.history()) {}
@@ -25,20 +35,27 @@ public:
   /// that identity to be found. Errors: `bad_value`, `constraint`, `queue_full`.
   expected<unit> start(const post& p, bool awaits_domain = false);
 
-  /// Returns the next copy to post. Call it after every other function.
+  /// Return the copies to take back, and the next one to post. Call both, in this order, after every other function.
+  std::vector<withdrawal> take_withdrawals() { return std::exchange(withdrawals_, {}); }
   std::optional<post> next_copy();
 
   /// Reports that a copy was sent with the id `copy`. Returns false if the message has ended meanwhile.
   bool sent(message_id group, std::size_t member, message_id copy);
 
-  /// Reports that a copy was answered, acknowledged or failed. `has_left`: it may have reached the member.
-  void ended(message_id group, std::size_t member, answer a, bool has_left = false);
+  /// Reports that a copy was answered, acknowledged or failed.
+  void ended(message_id group, std::size_t member, answer a);
+
+  /// `node` has replied to a request that has ended, which may be a copy that a member has missed.
+  void answered_late(message_id copy, const identity& node);
+
+  /// A link has come up or a dial has failed. Moves the copies that wait for an undialable node to better members.
+  void avoid_undialable();
 
   /// The link that the route was based on has gone, so the copy waits in the pool for another one.
   void unlinked(message_id group, std::size_t member);
 
   /// Returns the copies that went to a node whose link is gone. The caller fails them, so that other members get copies
-  /// at once. Reliable copies are left out, because their streams retransmit them.
+  /// at once. Left out are reliable copies, which their streams retransmit, and the only copy of a message.
   std::vector<message_id> copies_at(const identity& node) const;
 
   void tick();
@@ -52,6 +69,11 @@ private:
     identity node; ///< none: this node, or unknown
     time_us at_us = 0;
     bool is_open = true;
+    message_id id = 0;
+  };
+  struct missed_copy {
+    member_history::service service;
+    identity member, node;
   };
   struct entry {
     post original;
@@ -65,9 +87,12 @@ private:
     time_ms since_ms = 0;
     time_ms timer_ms = 0; ///< 0: not set
 
-    bool is_for_one_member() const { return is_to_domain && (original.reliable || is_trial); }
+    bool is_anycast() const { return machine && machine->is_anycast(); }
+    bool is_hedged() const { return is_anycast() && original.hedged && original.message.kind == message_kind::ask; }
+    bool has_one_copy() const { return is_anycast() && !is_hedged(); }
+    bool replaces_stream() const { return is_to_domain && (original.reliable || is_trial); }
     bool waits_for_only_copy() const {
-      return is_for_one_member() && std::ranges::any_of(last, [](const auto& copy) { return copy.second.is_open; });
+      return replaces_stream() && std::ranges::any_of(last, [](const auto& copy) { return copy.second.is_open; });
     }
   };
 
@@ -77,6 +102,11 @@ private:
   void perform(message_id id, group_effects effects);
   post copy_of(const entry& e, message_id id, const group_copy& copy) const;
   void consider_trial(entry& g, message_id id, const route& first);
+  bool is_unsent(const entry& g, std::size_t member) const;
+  std::optional<std::size_t> dialable_spare(const entry& g) const;
+  void withdraw(entry& g, std::size_t member);
+  void replace_overdue(entry& g, group_effects& effects);
+  std::vector<identity> others_than(const entry& g, const identity& member) const;
   void note_outcome(const entry& g, const sent_copy& copy, const answer& a);
   void note_missed(const entry& g, const sent_copy& copy);
   void blame(const identity& node);
@@ -91,6 +121,8 @@ private:
   std::unordered_map<message_id, entry> entries_;
   std::set<std::pair<time_ms, message_id>> timers_;
   std::deque<post> copies_;
+  std::vector<withdrawal> withdrawals_;
+  std::map<message_id, missed_copy> missed_;
 };
 
 } // namespace hanse

@@ -177,6 +177,7 @@ static void peer_up(router_parts& r, const identity& peer) {
       r.streams.destination_reachable(engine, r.now(), fx, true);
   });
   with_monitors(r, [&](auto& fx) { r.watched.peer_up(peer, fx); });
+  lost_calls::peer_up(r, peer);
   r.scope.out.peers.push_back({peer, true});
 }
 
@@ -285,6 +286,7 @@ static void peer_down(router_parts& r, const identity& peer) {
   for (const auto& lost : {r.groups.copies_at(peer), r.requests.ending_with_link(peer)})
     for (const auto id : lost)
       outcomes::settle(r, id, failed(0, fault_of({errc::unreachable, "the link to its node broke"})));
+  lost_calls::peer_down(r, peer);
   dial_for_answers(r, peer);
   r.scope.out.peers.push_back({peer, false});
 }
@@ -315,6 +317,10 @@ void perform(router_parts& r, pool_effects&& fx) {
     r.known.not_dialled(peer, why);
     r.lookup.unreachable(peer);
     outcomes::unsent(r, r.connections.take_reroutable(peer, r.now()), {errc::link_closed, "not dialled"});
+  }
+  if (!fx.up.empty() || !fx.exhausted.empty()) {
+    r.groups.avoid_undialable();
+    sending::send_copies(r);
   }
   std::ranges::move(fx.failed, std::back_inserter(out.not_dialled));
   if (r.copies.is_fenced())

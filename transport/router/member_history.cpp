@@ -19,6 +19,20 @@ void member_history::load::pause(time_ms now, time_ms at_least_ms) {
   paused_until = now + std::max(pause_ms, at_least_ms);
 }
 
+void member_history::load::end_pause() {
+  failures = 0;
+  pause_ms = paused_until = 0;
+  is_silent = false;
+}
+
+/// Whether this member has done no better than one that has kept a call waiting since `since_us`.
+bool member_history::load::is_behind(time_us since_us, time_us now) const {
+  if (answered_us > since_us) return false;
+  const auto half_us = (now - since_us) / 2;
+  const bool has_just_missed = missed_us > answered_us && missed_us + half_us >= since_us;
+  return has_just_missed || (is_silent && now / 1000 < paused_until) || (open > 0 && awaited_us + half_us <= now);
+}
+
 const member_history::load* member_history::find(const service& s, const identity& member) const {
   const auto known = services_.find(s);
   if (known == services_.end()) return nullptr;
@@ -55,12 +69,14 @@ member_status member_history::status_of(const service& s, const identity& member
   status.open_calls = known->open;
   status.last_turn = known->last_copy;
   if (known->open > 0) status.silence_us = scope_.now_us - known->awaited_us;
-  if (known->answers == 0) return status;
-  const auto [quickest, slowest] = std::ranges::minmax(
-      std::span{known->latest}.first(std::min<std::uint64_t>(known->answers, known->latest.size())));
-  status.answer_us = quickest;
-  status.slowest_answer_us = slowest;
-  const auto allowed_ms = std::max(3 * slowest / 1000 + stall_margin_ms, known->first_unanswered_ttl_ms / 10);
+  auto allowed_ms = known->first_unanswered_ttl_ms / 2;
+  if (known->answers > 0) {
+    const auto [quickest, slowest] = std::ranges::minmax(
+        std::span{known->latest}.first(std::min<std::uint64_t>(known->answers, known->latest.size())));
+    status.answer_us = quickest;
+    status.slowest_answer_us = slowest;
+    allowed_ms = std::max(3 * slowest / 1000 + stall_margin_ms, known->first_unanswered_ttl_ms / 10);
+  }
   status.is_stalled = is_on_trial && known->unanswered >= 2 && now > known->first_unanswered_us / 1000 + allowed_ms;
   return status;
 }
@@ -90,24 +106,59 @@ void member_history::answered(const service& s, const identity& member, time_us 
   known.latest[known.answers++ % known.latest.size()] = scope_.now_us - sent_us;
   known.note_answer(scope_.now_us);
   known.serves_until = scope_.now() + served_memory_ms;
-  known.failures = 0;
-  known.pause_ms = known.paused_until = 0;
+  known.answered_us = scope_.now_us;
+  known.newest_answered_call_us = std::max(known.newest_answered_call_us, sent_us);
+  known.end_pause();
 }
 
 void member_history::failed(const service& s, const identity& member) {
   auto& known = close_copy(s, member);
   known.note_answer(scope_.now_us);
+  known.is_silent = false;
   if (++known.failures >= member_failures_max) known.pause(scope_.now(), 0);
 }
 
-void member_history::missed(const service& s, const identity& member, time_us sent_us) {
+void member_history::missed(const service& s, const identity& member, time_us sent_us,
+                            std::span<const identity> others) {
   close_copy(s, member);
-  overdue(s, member, sent_us);
+  overdue(s, member, sent_us, others);
 }
 
-void member_history::overdue(const service& s, const identity& member, time_us sent_us) {
+void member_history::overdue(const service& s, const identity& member, time_us sent_us,
+                             std::span<const identity> others) {
+  auto& known = load_of(s, member);
+  if (known.newest_answered_call_us > sent_us) return; // the call was slow, and the member works
+  known.missed_us = scope_.now_us;
+  const auto is_behind = [&](const identity& other) {
+    const auto* of_other = find(s, other);
+    return of_other && of_other->is_behind(sent_us, scope_.now_us);
+  };
+  if (!others.empty() && std::ranges::all_of(others, is_behind)) {
+    // The cause is common to all. If pauses stayed, the first member to recover would get the load of all.
+    for (auto& [id, each] : services_[s].members)
+      if (each.is_silent) each.end_pause();
+    return;
+  }
   const auto waited_ms = (scope_.now_us - sent_us) / 1000;
-  load_of(s, member).pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
+  known.is_silent = true;
+  known.pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
+}
+
+void member_history::answered_late(const service& s, const identity& member) {
+  auto& known = load_of(s, member);
+  if (known.is_silent) known.paused_until = std::min(known.paused_until, scope_.now() + known.pause_ms);
+}
+
+void member_history::earn_hedge(const service& s) {
+  auto& credit = services_[s].hedge_credit;
+  credit = std::min(credit + 1, saved_hedges_max * calls_per_hedge);
+}
+
+bool member_history::take_hedge(const service& s) {
+  auto& credit = services_[s].hedge_credit;
+  if (credit < calls_per_hedge) return false;
+  credit -= calls_per_hedge;
+  return true;
 }
 
 void member_history::refused(const service& s, const identity& member) {

@@ -24,8 +24,12 @@ inline constexpr time_ms served_memory_ms = 5000; ///< how long an answer proves
 /// A member is stalled if it has got two calls since its last answer, and the first has waited three times as long as
 /// its slowest recent answer took, plus this margin. That call must also have used a tenth of its time, because a
 /// caller that expects a long job allows much time. Smaller: long jobs cost a member its place. Larger: more calls wait
-/// for one that hangs.
+/// for one that hangs. A member that has never answered may use half of the call's time.
 inline constexpr time_ms stall_margin_ms = 500;
+
+/// Each hedged call to a service earns a tenth of a second copy, and so many copies can be saved up. Larger: a service
+/// that has paused gets more extra work just when it must catch up. Smaller: fewer calls get past a member that hangs.
+inline constexpr std::uint32_t calls_per_hedge = 10, saved_hedges_max = 10;
 
 class member_history {
 public:
@@ -50,13 +54,20 @@ public:
   // For each copy, call `sent`, and then one of the others. A member is an engine of a group, or a node of a domain.
   void sent(const service& s, const identity& member, time_ms ttl_ms);
   void answered(const service& s, const identity& member, time_us sent_us);
-  void refused(const service& s, const identity& member);                 ///< or it was not reached
-  void failed(const service& s, const identity& member);                  ///< its engine has answered with an error
-  void missed(const service& s, const identity& member, time_us sent_us); ///< it has not answered in time
+  void refused(const service& s, const identity& member); ///< or it was not reached
+  void failed(const service& s, const identity& member);  ///< its engine has answered with an error
+  void missed(const service& s, const identity& member, time_us sent_us, std::span<const identity> others);
   void abandoned(const service& s, const identity& member);
 
-  /// Begins the member's pause as `missed` does, while the copy stays open.
-  void overdue(const service& s, const identity& member, time_us sent_us);
+  /// The member has not answered in time, and the copy stays open; `missed` also closes it. The member is paused unless
+  /// it has answered a later call, or the `others` that could have taken the call are all behind, too.
+  void overdue(const service& s, const identity& member, time_us sent_us, std::span<const identity> others);
+
+  /// The answer to a missed call has come after all. So the member is slow rather than hanging, and its pause is short.
+  void answered_late(const service& s, const identity& member);
+
+  void earn_hedge(const service& s); ///< for each hedged call
+  bool take_hedge(const service& s); ///< returns whether the budget allows a second copy
 
   /// Whether the member has shown lately that one of its engines serves the domain.
   bool has_served(const service& s, const identity& member) const;
@@ -74,12 +85,18 @@ private:
     time_ms refuses_until = 0, serves_until = 0;
     std::uint32_t failures = 0; ///< in a row, up to member_failures_max
     time_ms pause_ms = 0, paused_until = 0;
+    bool is_silent = false;                 ///< its pause is for a missed call, and not for errors
+    time_us answered_us = 0, missed_us = 0; ///< when it has last answered a call, and missed one
+    time_us newest_answered_call_us = 0;    ///< when the newest call that it has answered was sent
 
     void note_answer(time_us now);
     void pause(time_ms now, time_ms at_least_ms);
+    void end_pause();
+    bool is_behind(time_us since_us, time_us now) const;
   };
   struct service_load {
     std::uint64_t messages = 0;
+    std::uint32_t hedge_credit = saved_hedges_max * calls_per_hedge; ///< in calls
     std::map<identity, load> members;
   };
 

@@ -19,7 +19,7 @@ void settle(router_parts& r, message_id id, answer&& a) {
   if (!a.fault && extends_stop(r, *request)) r.stop.confirmed(request->handed_to, r.now());
   if (a.fault && is_lost_in_stop(r, *request, a.fault->code)) r.stop.note_loss();
   if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
-  r.groups.ended(request->group, request->member, std::move(a), request->may_be_handled);
+  r.groups.ended(request->group, request->member, std::move(a));
   sending::send_copies(r); // the group may try its next member
 }
 
@@ -133,6 +133,7 @@ static void refused_there(router_parts& r, message_id id, const fault_body& faul
 void take_answer(router_parts& r, const inbound& in) {
   const auto& m = in.message;
   const auto* request = r.requests.get(m.in_reply_to);
+  if (!request && m.kind == message_kind::reply) r.groups.answered_late(m.in_reply_to, in.peer);
   if (!request || request->source != m.destination) return r.scope.drop(errc::not_found); // it has ended, or never was
   const bool from_asked =
       request->destination == m.source || (request->any_at_node && in.peer && in.peer == request->handed_to);
@@ -178,6 +179,7 @@ void retry(router_parts& r) {
     p.reply_to = std::move(request.reply_to);
     p.is_patient = request.is_patient;
     p.ends_with_link = request.ends_with_link;
+    p.hedged = request.hedged;
     p.message = std::move(*request.retry);
     p.message.id = 0;
     const auto expires = p.message.expires_ms();

@@ -100,6 +100,7 @@ static bool is_from_host(const router_parts& r, const inbound& in) {
 
 static void check_host(router_parts& r, inbound&& in) {
   r.scope.trace(in.message, "receive", [&] { return to_short_string(in.peer); });
+  r.owed.note_arrival(in.peer, in.message, r.now());
   if (is_from_host(r, in)) return screen(r, std::move(in));
   reject(r, in, {errc::not_hosted, "its source is not advertised at the node that sent it"});
 }
@@ -417,6 +418,7 @@ static void to_node(router_parts& r, inbound&& in) {
   if (m.protocol.major != node_protocol().major)
     return reject(r, in, {errc::unsupported_version, "this node speaks " + to_string(node_protocol())});
   if (m.kind == message_kind::tell && m.body.empty()) return; // see start_notices.hpp
+  if (lost_calls::take_inquiry(r, in)) return;
   msgpack_reader request{split_call(m.body.view()).arguments};
   request.array_exactly(1);
   const bool is_ping = request.text(8) == "ping";

@@ -12,6 +12,7 @@ void count_copy(pending_request& request, const identity& node) {
   // The incarnations of two different nodes cannot be compared.
   if (std::exchange(request.handed_to, node) != node) request.incarnation.reset();
   ++request.copies;
+  request.link_lost_ms = 0;
 }
 
 } // namespace
@@ -64,7 +65,10 @@ const pending_request* request_table::delivered_locally(message_id id, const ide
 const pending_request* request_table::copy_returned(message_id id) {
   auto* request = entry(id);
   // The count may be 0 already: `copies_withdrawn` resets it, also for a copy that had yet to reach the pool.
-  if (request && request->copies > 0 && --request->copies == 0) request->may_be_handled = false;
+  if (request && request->copies > 0 && --request->copies == 0) {
+    request->may_be_handled = false;
+    request->link_lost_ms = 0;
+  }
   return request;
 }
 
@@ -124,6 +128,24 @@ std::vector<message_id> request_table::link_up(const identity& node, std::uint64
 void request_table::link_down(const identity& node) {
   for (auto& [id, r] : requests_)
     if (r.handed_to == node) r.patience_ms = 0;
+}
+
+bool request_table::mark_link_lost(const identity& node, time_ms now) {
+  bool has_any = false;
+  for (auto& [id, r] : requests_) {
+    if (!r.is_plain_call || r.handed_to != node || !r.may_be_handled || !r.incarnation) continue;
+    r.link_lost_ms = now;
+    has_any = true;
+  }
+  return has_any;
+}
+
+std::vector<message_id> request_table::take_link_lost(const identity& node) {
+  std::vector<message_id> ids;
+  for (auto& [id, r] : requests_)
+    if (r.handed_to == node && std::exchange(r.link_lost_ms, 0) != 0) ids.push_back(id);
+  std::ranges::sort(ids);
+  return ids;
 }
 
 // --- the outcome ---
@@ -192,6 +214,14 @@ std::vector<message_id> request_table::ending_with_link(const identity& node) co
   std::vector<message_id> ids;
   for (const auto& [id, r] : requests_)
     if (r.ends_with_link && r.may_be_handled && r.handed_to == node) ids.push_back(id);
+  std::ranges::sort(ids);
+  return ids;
+}
+
+std::vector<message_id> request_table::without_link_since(time_ms latest_ms) const {
+  std::vector<message_id> ids;
+  for (const auto& [id, r] : requests_)
+    if (r.link_lost_ms != 0 && r.link_lost_ms <= latest_ms) ids.push_back(id);
   std::ranges::sort(ids);
   return ids;
 }

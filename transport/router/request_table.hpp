@@ -61,6 +61,10 @@ struct pending_request {
   std::uint32_t patience_ms = 0; ///< state: a patient ask waits this long after the last progress of its link
   identity charged = {};         ///< of a reliable message: the node of its destination
   std::optional<std::uint64_t> incarnation = {}; ///< state: of the node that got the last copy over a link
+  bool hedged = false;                           ///< see post
+  bool is_plain_call = false;                    ///< an unreliable ask of a program, which lost_calls.cpp looks after
+  transport_preferences transport = {};          ///< the ways by which its answer may come
+  time_ms link_lost_ms = 0; ///< state: when the link broke on which a plain call had left; 0: its node has a link
 
   /// Whether no copy has reached an engine or is on its way to one.
   bool is_unsent() const noexcept { return copies == 0 && !may_be_handled; }
@@ -117,6 +121,12 @@ public:
   std::vector<message_id> link_up(const identity& node, std::uint64_t incarnation = 0);
   void link_down(const identity& node); ///< the progress of a later link says nothing about the requests so far
 
+  /// The link to `node` has broken. Returns whether plain calls have left on it, or on an earlier one.
+  bool mark_link_lost(const identity& node, time_ms now);
+
+  /// `node` has a link again. Returns the calls that were marked, and clears their marks.
+  std::vector<message_id> take_link_lost(const identity& node);
+
   /// The engine was not at the expected node. It may be moving, so the request is sent again later.
   void retry_later(message_id id, time_ms now) { retries_.emplace_back(now + resolve_again_ms, id); }
 
@@ -144,6 +154,7 @@ public:
   /// Returns asks that expired without an answer. Reliable messages are ended by their streams.
   std::vector<message_id> overdue(time_ms now) const;
   std::vector<message_id> ending_with_link(const identity& node) const;
+  std::vector<message_id> without_link_since(time_ms latest_ms) const;
   time_ms awaited_until(const identity& node) const; ///< when the last ask that `node` may answer expires; 0: none
   std::vector<message_id> all() const;
   std::size_t count_delaying_stop() const;

@@ -63,6 +63,7 @@ static void tend(router_parts& r) {
   r.tended_ms = r.now();
   sending::tend_windows(r);
   outcomes::end_overdue(r);
+  lost_calls::end_unreachable(r);
   with_monitors(r, [&](auto& fx) { r.watched.tend(r.now(), fx); });
   for (const auto& engine : r.watchers.take_unwatched(r.now()))
     (void)placing::remove_engine(r, engine, {errc::engine_down, "no other node holds a handle to it"});
@@ -181,6 +182,7 @@ void router::tick() {
   with_monitors(r, [&](auto& fx) { r.watched.renew(now, fx); });
   if (now < r.swept_ms + replay_sweep_ms) return;
   r.ids.replays().sweep(now);
+  r.owed.sweep(now);
   for (auto& old : r.idempotent.sweep(now)) r.scope.write(std::move(old));
   r.swept_ms = now;
 }

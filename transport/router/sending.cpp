@@ -288,6 +288,9 @@ static bool expect_outcome(router_parts& r, post& p, const account& charged) {
   }
   request.delays_stop = p.delays_stop;
   request.ends_with_link = p.ends_with_link;
+  request.hedged = p.hedged;
+  request.is_plain_call = lost_calls::is_plain_call(p);
+  request.transport = e.transport;
   request.reliable = p.reliable;
   request.group = p.group;
   request.member = p.member;
@@ -383,8 +386,23 @@ static void start_group(router_parts& r, post p) {
   outcomes::fail_post(r, p, started.error());
 }
 
+/// Removes a copy from every place at which it may wait for a link.
+static void take_back(router_parts& r, message_id id, const pending_request& request) {
+  const auto is_copy = [id](const outbound& m) { return m.message.id == id; };
+  auto& batches = r.scope.out.to_links;
+  for (auto batch = batches.begin(); batch != batches.end();) {
+    const bool has_emptied = std::erase_if(batch->messages, is_copy) != 0 && batch->messages.empty();
+    batch = has_emptied ? batches.erase(batch) : std::next(batch);
+  }
+  r.connections.withdraw(request.handed_to, id);
+  if (!request.reliable) return;
+  const error why{errc::cancelled, "it has not left, and another member may get it"};
+  with_streams(r, [&](auto& fx) { r.streams.give_up(request.source, request.destination, id, why, r.now(), fx); });
+}
+
 /// Each copy begins the way again, with an id of its own.
 void send_copies(router_parts& r) {
+  for (const auto& [id, request] : r.groups.take_withdrawals()) take_back(r, id, request);
   while (auto copy = r.groups.next_copy()) {
     const auto& e = copy->message;
     const bool stays_here = !copy->next_hop && r.known.domain(e.destination);
@@ -501,6 +519,7 @@ static void forward(router_parts& r, envelope&& e, const route& way) {
     again.token = request->token; // the group answers the sender
     again.is_patient = request->is_patient;
     again.delays_stop = request->delays_stop;
+    again.hedged = request->hedged;
     again.reply_to = r.requests.take(e.id)->reply_to;
   }
   if (e.stream && r.known.domain(e.destination)) { // the stream would repeat it, and each copy would be handled
@@ -594,6 +613,7 @@ static const key_pair* prepare_to_leave(router_parts& r, const identity& node, e
     return nullptr;
   }
   grant_callbacks_to(r, node, e);
+  if (!by_carrier) r.owed.note_leaving(node, e, r.now()); // a carrier may still deliver it after a link has broken
   if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(r.known.adverts(), node)) {
     if (const auto removed = remove_call_header(e); !removed) {
       outcomes::refuse(r, e, removed.error());

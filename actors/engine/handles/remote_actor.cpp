@@ -215,6 +215,7 @@ const remote_actor::binding& remote_actor::bind(const engine_interface& interfac
   p.message.transport.patient |= options.is_patient.value_or(options.ttl_ms == ttl_default_ms);
   p.reliable = options.reliable;
   p.traced = options.traced;
+  p.hedged = options.hedged;
   ++binding_count_;
   return bindings_.emplace_back(binding{interface, std::move(p), next_burst_key()});
 }

@@ -10,7 +10,7 @@ void bern_answers_when_rome_is_cut_off(hanse::test::world& w) {
   for (const auto* name : {"bern", "rome"})
     w.expect(w[name].spawn_engine<forecast_actor, forecaster>({.serves = {domain}}).has_value(), "an engine starts");
   w.expect(w["oslo"].set_trust(w["rome"].id(), 200).has_value(), "oslo trusts rome");
-  const auto anyone = w["oslo"].remote<forecast_actor>(domain);
+  const auto anyone = w["oslo"].remote<forecast_actor>(domain, {.hedged = true});
   const auto who_answers = [&] {
     const auto answer = w.ask<std::tuple<std::string, std::int32_t>>(anyone, std::string{"Lisbon"});
     return answer ? std::get<0>(*answer) : "nobody";

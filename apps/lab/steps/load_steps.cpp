@@ -34,13 +34,14 @@ struct call_plan {
   step_receiver to;
   std::string protocol;
   bool reliable = false;
+  bool hedged = false;
   bool any_security = false;
   std::vector<std::string> no_effect; ///< an error that contains one of these texts says that the call had no effect
   std::shared_ptr<const std::set<std::string>> checked_protocols;
 
   explicit call_plan(step_reader& r)
       : to(r.receiver()), protocol(r.in.protocol("protocol")), reliable(r.in.flag("reliable")),
-        any_security(r.in.flag("any_security")), no_effect(r.in.texts("no_effect")),
+        hedged(r.in.flag("hedged")), any_security(r.in.flag("any_security")), no_effect(r.in.texts("no_effect")),
         checked_protocols(r.names.checked_protocols) {
     if (std::ranges::count(no_effect, "") > 0) r.in.problem("no_effect", "an empty text is part of every error");
     r.names.called_protocols.push_back(protocol);
@@ -123,7 +124,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     keep_line();
     if (journal.is_traced) draw("call", from.node, "call " + to_line(body));
     return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security,
-                keeps_line ? &exact_reply : nullptr);
+                keeps_line ? &exact_reply : nullptr, plan.hedged);
   };
   made.reply = send();
   auto& reply = made.reply;

@@ -266,7 +266,7 @@ std::string compact(const json& value) {
 }
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
-                    const json& body, bool reliable, bool any_security, std::string* exact_reply) {
+                    const json& body, bool reliable, bool any_security, std::string* exact_reply, bool hedged) {
   json request; // a list in braces would build and destroy an array for each key
   request["command"] = "send";
   request["destination"] = to;
@@ -275,6 +275,7 @@ control_result call(step_work& w, const endpoint& from, const std::string& to, c
   request["follow_trace"] = false;
   request["timeout_ms"] = w.scope.left().count();
   if (reliable) request["reliable"] = true;
+  if (hedged) request["hedged"] = true;
   if (any_security) request["any_security"] = true;
   if (exact_reply) request["exact_reply"] = true;
   if (!from.engine.empty()) request["from"] = from.engine;

@@ -163,7 +163,7 @@ std::string compact(const nlohmann::json& value);
 /// gets its msgpack in hexadecimal.
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
                     const nlohmann::json& body, bool reliable = false, bool any_security = false,
-                    std::string* exact_reply = nullptr);
+                    std::string* exact_reply = nullptr, bool hedged = false);
 
 /// Calls `look` until it returns an empty text. Other texts say what is missing. The last one becomes the error.
 expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look);

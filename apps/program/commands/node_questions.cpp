@@ -241,6 +241,9 @@ void add_send(CLI::App& program, command_context& context) {
   s.add("--key", "key", "Messages to a group or domain with the same key go to the same member");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
   auto* expect_reply = s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
+  s.add_flag("--hedged", "hedged", "The call is safe to repeat: if a member of a group or domain is late, ask another")
+      ->needs(expect_reply)
+      ->excludes(reliable);
   auto* key = s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
                                    "A number from 1; the engine handles only one of the caller's requests with it")
                   ->needs(expect_reply);

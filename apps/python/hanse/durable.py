@@ -253,7 +253,7 @@ class DurableEngine(Engine):
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
-               idempotency_key: int | None = None) -> Remote:
+               idempotency_key: int | None = None, hedged: bool = False) -> Remote:
         raise Error("permission_denied", "a durable engine sends in its handlers, with context.send()")
 
     def _called(self, session: Session, call: Line) -> None:

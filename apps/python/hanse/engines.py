@@ -77,12 +77,12 @@ class Engine:
         return str(self._announced().get("address", ""))
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
-               idempotency_key: int | None = None) -> Remote:
+               idempotency_key: int | None = None, hedged: bool = False) -> Remote:
         """Like `Node.remote`, but this engine is the caller.
 
         The receiver handles only one of this engine's calls with the same `idempotency_key`, and gives them all the same answer.
         That holds after the program's restart, too, so this engine needs a name or a key."""
-        return Remote(lambda: self, engine, protocol, timeout, reliable, idempotency_key)
+        return Remote(lambda: self, engine, protocol, timeout, reliable, idempotency_key, hedged)
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, and to the checks of a scenario. Raises "link_closed" while the

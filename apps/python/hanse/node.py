@@ -149,13 +149,14 @@ class Node:
         return lambda make: self._client.add(DurableEngine(self._link, make, protocols, name, options, self._named, known))
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
-               idempotency_key: int | None = None) -> Remote:
+               idempotency_key: int | None = None, hedged: bool = False) -> Remote:
         """Returns an engine on any node, by identity, name or address. `protocol` is by default the first one that it
-        advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain.
+        advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain. If the calls are
+        safe to repeat, pass `hedged=True`: a second engine then gets a call that the first leaves unanswered for half of `timeout`.
 
         A call with an `idempotency_key` raises "bad_config", because this caller ends with the program. Use `remote` of an
         engine with a name for it."""
-        return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key)
+        return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key, hedged)
 
     async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, open: bool = False) -> Domain:
         """Creates a domain that this node owns, or returns the one that it has created under this name. A new domain is

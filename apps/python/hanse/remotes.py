@@ -25,7 +25,7 @@ STRANGER = 3  # the standing of an engine on a node that this node does not know
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # a message's longest time to live
 IDEMPOTENCY_KEY_MAX = 2**63 - 1
-MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
+MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "in_doubt", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
 
@@ -65,7 +65,7 @@ class Remote:
     """An engine to call. `await remote.add(3)` calls its handler `add`, `await remote("text")` the one without a name."""
 
     def __init__(self, caller: Callable[[], OwnEngine], engine: Receiver, protocol: str, timeout: float, reliable: bool,
-                 idempotency_key: int | None = None):
+                 idempotency_key: int | None = None, hedged: bool = False):
         if isinstance(engine, type) and not hasattr(engine, "protocols") and not hasattr(engine, "identity"):
             raise TypeError(f"{engine.__name__} is a class; a handle needs the identity, name or address of an engine that runs")
         self._caller = caller
@@ -74,6 +74,7 @@ class Remote:
         self._timeout = timeout
         self._reliable = reliable
         self._idempotency_key = idempotency_key
+        self._hedged = hedged
         self._interface = _GONE  # the latest description, for an answer whose engine can no longer be asked
 
     def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
@@ -96,7 +97,7 @@ class Remote:
                 raise BadType("bad_type", "the engine has no identity yet; await it before you pickle a handle to it")
             protocol = protocol or next(iter(engine.protocols), "")
             engine = engine.identity if engine._announcement else engine.name
-        return Remote, (self._caller, engine, protocol, self._timeout, self._reliable, self._idempotency_key)
+        return Remote, (self._caller, engine, protocol, self._timeout, self._reliable, self._idempotency_key, self._hedged)
 
     async def __call__(self, *values: Any, handler: str | None = None) -> Any:
         """Returns None, one value, or a tuple of several. `handler` chooses among handlers of a C++ engine that the values
@@ -121,7 +122,7 @@ class Remote:
             async with asyncio.timeout(timeout):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
                                                    "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key,
-                                                   **traces.member()})
+                                                   **({"hedged": True} if self._hedged else {}), **traces.member()})
         except TimeoutError:
             route.is_doubtful = True
             if self._reliable:

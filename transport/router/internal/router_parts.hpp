@@ -8,6 +8,7 @@
 #include "hanse/transport/router/internal/flow_control.hpp"
 #include "hanse/transport/router/internal/known_nodes.hpp"
 #include "hanse/transport/router/internal/monitors.hpp"
+#include "hanse/transport/router/internal/owed_answers.hpp"
 #include "hanse/transport/router/internal/stop_timer.hpp"
 #include "hanse/transport/router/internal/stored_ids.hpp"
 #include "hanse/transport/router/internal/waiting_messages.hpp"
@@ -48,6 +49,7 @@ struct router_parts {
   backlog_table backlogs; ///< what waits for engines here
   request_table requests; ///< whose senders wait for an outcome
   group_table groups;     ///< messages to several receivers
+  owed_answers owed;      ///< the requests of other nodes that are still open here
   reliable_unicast streams;
   idempotency_table idempotent;
 

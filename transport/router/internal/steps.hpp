@@ -37,6 +37,15 @@ void retry(router_parts& r);
 void end_overdue(router_parts& r);
 } // namespace outcomes
 
+/// Unreliable calls whose link has broken.
+namespace lost_calls {
+bool is_plain_call(const post& p);
+void peer_down(router_parts& r, const identity& peer);
+void peer_up(router_parts& r, const identity& peer);
+void end_unreachable(router_parts& r);
+bool take_inquiry(router_parts& r, const inbound& in); ///< or its result; returns false for any other message
+} // namespace lost_calls
+
 /// From a link to an engine, a service, a waiting request, or the node itself.
 namespace receiving {
 void take_messages(router_parts& r, const identity& peer, std::vector<inbound> messages);

@@ -60,6 +60,7 @@ expected<post> post_of_program(const identity& source, const json& call) {
     return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
   m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
   p.reliable = call.value("reliable", false);
+  p.hedged = call.value("hedged", false);
   return p;
 }
 

@@ -166,8 +166,8 @@ private:
 
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
   expected<unit> take_call(const json& item) {
-    HANSE_CHECK(check_keys(
-        item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "idempotency_key", "traceparent"}));
+    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "hedged",
+                                  "idempotency_key", "traceparent"}));
     const auto id = item.value("id", std::uint64_t{0});
     std::unique_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};

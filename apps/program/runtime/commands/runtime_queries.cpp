@@ -247,6 +247,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   const auto follows_trace = r.in.flag("follow_trace", true), reports_failure = r.in.flag("report_failure");
   auto wishes = read_constraints(r.in);
   p.reliable = r.in.flag("reliable");
+  p.hedged = r.in.flag("hedged");
   if (p.reliable && r.in.flag("unreliable"))
     r.in.problem("unreliable", "a message is reliable or unreliable, not both");
   const auto idempotency_key = r.in.number("idempotency_key", 1, wire_number_max, 0);

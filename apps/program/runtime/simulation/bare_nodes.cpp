@@ -30,7 +30,7 @@ private:
     const auto& given = read_body_keys(r.in);
     const milliseconds timeout{r.in.number("timeout_ms", 0, ttl_max_ms, 10'000)};
     const auto wants_exact_reply = r.in.flag("exact_reply"), is_reliable = r.in.flag("reliable");
-    for (const auto* key : {"expect_reply", "follow_trace", "any_security"}) (void)r.in.flag(key);
+    for (const auto* key : {"expect_reply", "follow_trace", "any_security", "hedged"}) (void)r.in.flag(key);
     HANSE_CHECK(r.check());
     const auto& core = *node_->core();
     HANSE_TRY(const auto source, from.empty() ? node_->id() : core.catalog->find(core, from));

@@ -1,0 +1,125 @@
+// Ends the unreliable calls whose link has broken, as soon as their answers can no longer be expected.
+//
+// The break alone says little: a handler that is still working answers over the next link. So the node dials again.
+//
+//   the peer                          the call
+//   cannot be dialled for a while     ends, unless a carrier can bring its answer
+//   has restarted                     ends
+//   is back, and still has the call   goes on waiting
+//   is back, and does not have it     ends, because the call or its answer was lost with the link
+//
+// The node asks to tell the last two apart. Hanse 0.9 cannot be asked, so a call to it waits for its timeout. A durable
+// engine outlives its node's absence and restart, so only the last row ends a call to it.
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/transport/router/internal/steps.hpp"
+#include "hanse/transport/router/release.hpp"
+
+namespace hanse::internal::lost_calls {
+
+/// How long a call outlives its link while the dials fail. Smaller: a short outage ends calls whose answers would have
+/// come. Larger: the callers of a node that has crashed wait longer.
+constexpr time_ms lost_link_grace_ms = 5000;
+
+constexpr std::size_t inquired_calls_max = 1024; ///< in one message
+constexpr std::uint16_t first_inquired_release = 10;
+
+/// The node's own protocols have their own timeouts and repetitions.
+bool is_plain_call(const post& p) {
+  const auto& e = p.message;
+  if (e.kind != message_kind::ask || p.reliable) return false;
+  if (p.group || !e.protocol.name.starts_with("hanse.")) return true;
+  if (e.protocol.name != actors_protocol().name) return false;
+  const auto call = read_call(e.body.view());
+  return call && call->header.kind == call_kind::call;
+}
+
+/// A group learns that its member was not reached. `in_doubt` would count as a missed call, and pause the member.
+static void end_call(router_parts& r, message_id id, const std::string& why) {
+  const auto* request = r.requests.get(id);
+  if (!request) return;
+  const auto detail = "the call or its answer was lost with its link, and " + why;
+  const auto failure =
+      request->group ? error{errc::unreachable, detail} : error{errc::in_doubt, detail + "; it may have been handled"};
+  outcomes::settle(r, id, failed(0, fault_of(failure)));
+}
+
+static bool is_for_durable_engine(const router_parts& r, const pending_request& request) {
+  return !request.group && is_durable(r.known.adverts(), request.destination);
+}
+
+static void send_ids(router_parts& r, const identity& peer, std::string_view word, std::span<const message_id> ids) {
+  while (!ids.empty()) {
+    const auto some = ids.first(std::min(ids.size(), inquired_calls_max));
+    ids = ids.subspan(some.size());
+    auto p =
+        note_to(r.self(), peer, node_protocol(), shared_bytes{encode_array(word, list_of(some, inquired_calls_max))});
+    p.next_hop = peer;
+    p.dials = false; // the next link begins with a new inquiry
+    sending::send(r, std::move(p));
+  }
+}
+
+void peer_down(router_parts& r, const identity& peer) {
+  if (r.requests.mark_link_lost(peer, r.now()) && !r.links.contains(peer))
+    r.connections.hurry(peer, r.now() + lost_link_grace_ms + router_tend_ms, r.now());
+}
+
+void peer_up(router_parts& r, const identity& peer) {
+  const auto* link = r.links.find(peer);
+  if (!link) return;
+  const auto id_floor = link->far.id_floor; // only an earlier life of the peer has accepted ids up to here
+  std::vector<message_id> inquired;
+  for (const auto id : r.requests.take_link_lost(peer)) {
+    const auto* request = r.requests.get(id);
+    if (id > id_floor)
+      inquired.push_back(id);
+    else if (request && !is_for_durable_engine(r, *request))
+      end_call(r, id, "its node has restarted");
+  }
+  const auto* advert = r.known.adverts().node(peer);
+  if (advert && has_release(advert->value, first_inquired_release)) send_ids(r, peer, "awaited", inquired);
+}
+
+static bool has_carrier_for_answer(router_parts& r, message_id id, const pending_request& request) {
+  envelope awaited;
+  awaited.transport = request.transport;
+  awaited.sent_ms = r.now();
+  awaited.ttl_ms = static_cast<std::uint32_t>(std::max(request.expires_ms, r.now() + 1) - r.now());
+  if (r.known.has_slow_way(request.handed_to, awaited)) return true;
+  const auto decided = r.known.decide({request.handed_to, {}, awaited.transport, id, 0, awaited.ttl_ms});
+  return decided && !decided->by.carrier.empty();
+}
+
+/// A peer without an address is not dialled, and dials this node when it has the answer.
+void end_unreachable(router_parts& r) {
+  for (const auto id : r.requests.without_link_since(r.now() - lost_link_grace_ms)) {
+    const auto* request = r.requests.get(id);
+    if (request && r.known.undialable(request->handed_to) && !r.known.addresses_of(request->handed_to).empty() &&
+        !is_for_durable_engine(r, *request) && !has_carrier_for_answer(r, id, *request))
+      end_call(r, id, "its node cannot be reached");
+  }
+}
+
+/// The answers that have waited for the new link have left before the result of the inquiry, so they arrive first.
+bool take_inquiry(router_parts& r, const inbound& in) {
+  const auto& m = in.message;
+  if (m.kind != message_kind::tell || m.source != in.peer) return false;
+  msgpack_reader body{m.body.view()};
+  body.array_exactly(2);
+  const auto word = body.text(8);
+  std::vector<message_id> ids;
+  read_values(body, list_of(ids, inquired_calls_max));
+  if (!body.finish() || (word != "awaited" && word != "lost")) return false;
+  if (word == "awaited") {
+    std::erase_if(ids, [&](message_id id) { return r.owed.may_owe(in.peer, id, r.now()); });
+    send_ids(r, in.peer, "lost", ids);
+    return true;
+  }
+  for (const auto id : ids)
+    if (const auto* request = r.requests.get(id);
+        request && request->is_plain_call && request->may_be_handled && request->handed_to == in.peer)
+      end_call(r, id, "its node does not have it any more");
+  return true;
+}
+
+} // namespace hanse::internal::lost_calls
