@@ -46,9 +46,10 @@ void topic_shell::unread::restore(const std::vector<record>& rows) {
 void topic_shell::unread::expire() {
   const auto now = shell_.now();
   if (now < expiry_ms_) return;
+  const auto passed_ms = shell_.core_->services->expiry_ms();
   std::vector<record> erased;
   for (auto& [topic, items] : items_)
-    for (; !items.empty() && items.begin()->second.saved_ms + unread_age_ms <= now; items.erase(items.begin()))
+    for (; !items.empty() && items.begin()->second.saved_ms + unread_age_ms <= passed_ms; items.erase(items.begin()))
       erased.push_back(unread_record(topic, items.begin()->first, {}));
   std::erase_if(items_, [](const auto& entry) { return entry.second.empty(); });
   if (!erased.empty()) shell_.write(std::move(erased));

@@ -19,6 +19,7 @@ DAY_S = 86_400
 class LastingFiles(Case):
     def setUp(self):
         super().setUp()
+        self.assertTrue(os.path.exists(OTHER_CLOCK))  # the loader would only warn
         self.nodes = {}
         self.start_new("a")
         self.call(HANSE, "id", "new", "--no-passphrase", "--out", "lab.key")
