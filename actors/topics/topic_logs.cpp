@@ -149,9 +149,7 @@ bool topic_shell::logs::has_last_copy(const identity& topic) {
     else if (k.has_disk || !shell_.memory_.outlives_node)
       return false;
   }
-  if (!is_replica || shell_.machine().is_removed(topic)) return false;
-  const auto log = touch_reviewed(topic);
-  return !log || !*log || (*log)->log().totals().events != 0 || !(*log)->is_current();
+  return is_replica && !shell_.machine().is_removed(topic); // even with an empty log, as others may hold events for it
 }
 
 bool topic_shell::logs::may_have_events(const identity& topic) const {
