@@ -112,13 +112,22 @@ void topic_shell::place_subscription(std::uint64_t token, const topics_effects& 
   auto* resumed = known != s.streams.end() && known->second.is_resumed ? &known->second : nullptr;
   const bool lacks_start = s.request.history != 0 && s.request.history < topic_history_max &&
                            (resumed ? !resumed->has_start : s.request.takes_notices);
-  if (lacks_start) {
+  // Events that wait for a large body are in no queue yet, so a start could not include them.
+  if (lacks_start && contents_.waiting(topic) == 0) {
     auto start = start_of_history(token, s, replay);
     if (resumed) {
-      resumed->cursor = start;
       resumed->has_start = true;
+      resumed->cursor.since_ms = start.since_ms;
+      for (const auto& [chain, seq] : start.marks) resumed->cursor.pass(chain, seq);
     }
-    if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(topic, {std::move(start)}, false));
+    // The events of this node come even before it has joined. The start goes ahead of those that still wait, and must
+    // not take a subscriber back behind the others. A durable engine moves its cursor only when it commits.
+    if (!s.request.engine)
+      for (const auto& [place, taken] : s.taken) start.pass(place.second, taken.range.last);
+    if (s.request.takes_notices) {
+      enqueue(token, s, delivery_of_notice(topic, {std::move(start)}, false));
+      if (!s.events.empty()) std::rotate(s.events.begin(), s.events.end() - 1, s.events.end());
+    }
   }
   if (resumed) unread_.hand_to(token, s, *resumed);
 }
@@ -127,36 +136,39 @@ void topic_shell::place_subscription(std::uint64_t token, const topics_effects& 
 /// resumed one counts back from its beginning.
 topic_cursor topic_shell::start_of_history(std::uint64_t token, const subscription& s,
                                            const topics_effects& replay) const {
-  const auto& topic = s.request.topic;
-  const auto stored = machine_->node.stored_events(topic);
-  auto first = stored.end();
+  topic_cursor start{s.request.topic, s.began_ms};
+  std::set<chain_key> chains;
+  const auto include = [&](const chain_key& chain, std::uint64_t seq, time_ms published_ms) {
+    if (!chains.insert(chain).second) return;
+    if (seq > 1)
+      start.pass(chain, seq - 1);
+    else // only the date can include a chain from its beginning
+      start.since_ms = std::min(start.since_ms, published_ms);
+  };
+  const auto stored = machine_->node.stored_events(start.topic);
+  for (const auto& [place, taken] : s.taken) {
+    const auto is_first = [&range = taken.range](const multicast_deliver& d) {
+      return d.event.chain == range.chain && d.event.seq == range.first;
+    };
+    const auto first = std::ranges::find_if(stored, is_first);
+    include(place.second, taken.range.first, first == stored.end() ? 0 : first->event.published_ms);
+  }
+  for (const auto& e : s.events)
+    if (e.is_causal) include({e.publisher, e.epoch}, e.seq, e.published_ms);
   if (s.request.began_ms != 0) {
-    first = std::ranges::find_if(stored, [&s](const auto& d) { return d.event.published_ms >= s.began_ms; });
+    auto first = std::ranges::find_if(stored, [&s](const auto& d) { return d.event.published_ms >= s.began_ms; });
     for (auto left = s.request.history; left > 0 && first != stored.begin();)
       if ((--first)->event.mode != event_mode::join) --left;
+    for (; first != stored.end(); ++first) include(first->event.chain, first->event.seq, first->event.published_ms);
   } else {
-    const auto oldest = std::ranges::find_if(replay, [&](const auto& effect) {
-      const auto* d = std::get_if<topic_deliver>(&effect);
-      return d && d->to && d->event.mode != event_mode::unreliable && std::ranges::count(*d->to, token) != 0;
-    });
-    if (oldest != replay.end()) {
-      first = std::ranges::find(stored, std::get<topic_deliver>(*oldest).id, &multicast_deliver::id);
-      if (first == stored.end()) first = stored.begin(); // the multicast has dropped it already
-    }
+    for (const auto& effect : replay)
+      if (const auto* d = std::get_if<topic_deliver>(&effect);
+          d && d->to && d->event.mode != event_mode::unreliable && std::ranges::count(*d->to, token) != 0)
+        include(d->event.chain, d->event.seq, d->event.published_ms);
   }
-  topic_cursor start{topic, s.began_ms};
-  std::set<chain_key> chains;
-  for (auto d = stored.begin(); d != stored.end(); ++d) {
-    const auto& e = d->event;
-    const bool is_oldest = chains.insert(e.chain).second;
-    if (d < first)
-      start.pass(e.chain, e.seq);
-    else if (is_oldest && e.seq > 1)
-      start.pass(e.chain, e.seq - 1);
-    else if (is_oldest) // only the date can include a chain from its beginning
-      start.since_ms = std::min(start.since_ms, e.published_ms);
-  }
-  for (const auto& old : unread_.after({topic}))
+  for (const auto& d : stored)
+    if (!chains.contains(d.event.chain)) start.pass(d.event.chain, d.event.seq);
+  for (const auto& old : unread_.after({start.topic}))
     if (old.published_ms < s.began_ms && !chains.contains(old.range.chain)) start.pass(old.range.chain, old.range.last);
   return start;
 }
