@@ -232,17 +232,20 @@ TEST_CASE("slow lines: the answers of an engine arrive although it has ended mea
 
 TEST_CASE("an actor that an own peer has got leaves CAF's registry when nobody has its handle any more") {
   crew c{test::seed(), {.adjust = share_secret}};
-  caf::actor_addr child;
-  c.in("a", [&child](hand& self) {
-    compat::request(&self, self.known["hub"], caf::infinite, caf::spawn_atom_v).then([&child](const caf::actor& got) {
-      child = got.address();
-    });
+  const auto count_registered = [&system = c.w.actors()] {
+    std::size_t count = 0;
+    for (caf::actor_id id = 1; id <= system.latest_actor_id(); ++id) count += system.registry().get(id) ? 1 : 0;
+    return count;
+  };
+  c.w.run_for(45'000);
+  const auto before = count_registered();
+  c.in("a", [](hand& self) {
+    compat::request(&self, self.known["hub"], caf::infinite, caf::spawn_atom_v).then([](const caf::actor&) {});
   });
   c.w.run_for(1000);
-  const auto id = std::exchange(child, nullptr).id();
-  CHECK(c.w.actors().registry().get(id));
+  CHECK(count_registered() == before + 1);
   c.w.run_for(45'000);
-  CHECK(!c.w.actors().registry().get(id));
+  CHECK(count_registered() == before);
 }
 
 TEST_CASE("slow lines: an actor that goes on sending does not keep its node from stopping") {
