@@ -191,6 +191,40 @@ class Cursors(NodeTest):
         await self.publish(3, 4)
         self.assertEqual(await take(await self.news.subscribe(history=10), 1), [3])
 
+    async def test_a_batch_that_is_published_in_part_fails_and_says_how_far_it_has_come(self):
+        full = await self.start("full", blocks={"quota_bytes": 100_000})
+        plain = await (await full.create_domain("shed")).topic("plain")
+        events = await plain.subscribe()
+        reader, writer = await asyncio.open_unix_connection(self.folder / "full/data/control.sock")
+        self.addCleanup(writer.close)
+        batch = [msgpack.packb(event).hex() for event in ([0], [1], [2, os.urandom(300_000)], [3])]  # the large one finds no room
+        writer.write(json.dumps({"command": "topic_publish", "topic": "plain", "batch": batch}).encode() + b"\n")
+        self.assertEqual(json.loads(await reader.readline()), {"done": False, "published": 2})
+        self.assertEqual(json.loads(await reader.readline())["error"]["code"], "truncated")
+        await plain.publish("end")
+        self.assertEqual(await take(events, 3), [0, 1, "end"])
+
+    async def test_the_shell_sends_only_the_rest_of_a_batch_again(self):
+        published = []
+
+        async def serve(reader, writer):
+            """Takes two events of each batch. It says so in turn as today's node does, and as one of 0.9."""
+            request = json.loads(await reader.readline())
+            events = request.get("batch") or [request[key] for key in request.keys() & {"msgpack"}]
+            published.extend(msgpack.unpackb(bytes.fromhex(event))[0] for event in events[:2])
+            lines = [{"done": True, "ok": True, "result": {}}]
+            if len(events) > 2 and len(published) % 4:
+                lines = [{"done": False, "published": 2}, {"done": True, "ok": False, "error": {"code": "truncated"}}]
+            elif len(events) > 2:
+                lines[0]["result"] = {"published": 2, "refused": {"code": "queue_full"}}
+            writer.writelines(json.dumps(line).encode() + b"\n" for line in lines)
+            writer.close()
+
+        (self.folder / "mock/data").mkdir(parents=True)
+        async with await asyncio.start_unix_server(serve, self.folder / "mock/data/control.sock"):
+            await self.shell("pub", "news", "--stdin", at="mock", given="".join(f"[{i}]\n" for i in range(9)))
+        self.assertEqual(published, list(range(9)))
+
     async def test_a_batch_with_a_wrong_item_is_refused_as_a_whole(self):
         events = await self.news.subscribe()
         request = {"command": "topic_publish", "topic": "news", "batch": [msgpack.packb([i]).hex() for i in range(3)]}

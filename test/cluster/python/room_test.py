@@ -120,7 +120,7 @@ class RoomTest(NodeTest):
         a = await self.start(limits={"memory_bytes": 64 * MIB})
         billing = a.remote(await a.durable_engine("billing/1.0", name="billing")(Billing), timeout=120)
         await billing.plan(80)
-        self.assertEqual((await self.error_of(billing.bill(80))).code, "too_long")  # its turn follows that of the timer
+        self.assertEqual((await self.error_of(billing.bill(20))).code, "too_long")  # its turn follows that of the timer
         self.assertRegex(await self.shell("engine", "failed", "billing"), "too_long")
         self.assertLess(memory_of((await a.status())["pid"], "RssAnon"), 64 * MIB)
 

@@ -698,7 +698,8 @@ TEST_CASE("turns: an input whose turn fails meets the fate of the table") {
       INFO("kind ", kind, ", result ", number);
       const auto result = static_cast<turn_result>(number);
       rig a{1}, from{2}, absent{4};
-      a.limits.unsent_bytes = a.limits.unsent_reserve_bytes = 100'000;
+      a.limits.unsent_bytes = 100'000;
+      a.limits.unsent_reserve_bytes = 10'000;
       a.boot();
       if (result == turn_result::outbox_full) {
         REQUIRE(a.machine->begin());

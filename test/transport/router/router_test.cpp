@@ -1358,7 +1358,7 @@ TEST_CASE("a large answer is repeated with its idempotency key after a restart, 
   REQUIRE(restarted.restore(answer_key(table, 1, 400'000)));
   CHECK(repeat_key(table, 1).body.size() == 400'000);
   CHECK(repeat_key(restarted, 1).body.size() == 400'000);
-  answer_key(table, 2, 400'000); // beyond the caller's share
+  answer_key(table, 2, 700'000); // more than is left
   CHECK(decode_fault(repeat_key(table, 2).body.view())->code == errc::in_doubt);
   for (const auto& moving : table.records_of(request_with_key(1, 1).destination))
     CHECK(moving.value.size() < idempotent_answer_max);
