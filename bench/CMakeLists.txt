@@ -33,7 +33,7 @@ target_link_libraries(certificates PRIVATE hanse::protocols PkgConfig::sodium ha
 add_executable(simulation simulation.cpp)
 target_link_libraries(simulation PRIVATE hanse::sim benchmark::benchmark hanse_build_options)
 
-foreach(program bare_gossip catch_up lookup paths)
+foreach(program bare_gossip catch_up lookup paths recovery)
   add_executable(${program} ${program}.cpp)
   target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR}/test)
   target_link_libraries(${program} PRIVATE hanse::actors hanse::test hanse_build_options)
@@ -57,11 +57,13 @@ if(HANSE_BUILD_PROGRAM)
 endif()
 
 # With another preset than release, benchmarks are only built to see that they compile.
-hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation bare_gossip catch_up lookup paths blocks children topics content durable overload scheduler values)
+hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation bare_gossip catch_up lookup paths recovery blocks children topics content durable overload scheduler values)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
   add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,doubles,calls,many_calls,reliable,round_trip,local)
   set_tests_properties(bench_end_to_end PROPERTIES LABELS cluster TIMEOUT 240)
+  add_test(NAME bench_recovery COMMAND recovery)
+  set_tests_properties(bench_recovery PROPERTIES LABELS sim TIMEOUT 240)
   add_test(NAME bench_content COMMAND content 2)
   set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")
   add_test(NAME bench_durable COMMAND durable 2000 100)

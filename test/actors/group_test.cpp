@@ -199,6 +199,8 @@ TEST_CASE("a message to a domain reaches a member that serves it, and another on
   CHECK(c.additions(1) + c.additions(2) == 20);
   c.engines.erase(1);
   c.others[1]->stop();
+  // A call that leaves on a dead link is in doubt.
+  REQUIRE(c.eventually([&] { return c.first->services().counters.links->value() == 2; }));
   for (int i = 0; i < 10; ++i) REQUIRE(c.ask(handle, calc::add_atom_v, i, 1));
   auto unknown =
       c.ask(c.first->remote<calculator_actor>(domain, {.protocol = protocol_id{"abacus", 1, 0}, .ttl_ms = 3000}),

@@ -57,9 +57,12 @@ hanse::expected<hanse::unit> call_a_group(node_fixture& f) {
   // [fallback]
   const auto patient = client->remote<calculator_actor>(
       sums, {.ttl_ms = 3'600'000, .transport = {.security = hanse::security_kind::any}});
-  caf::scoped_actor self{system};
-  auto request = hanse::request_within(self.ptr(), anyone, 30s, calc::add_atom_v, 3, 4);
   // [fallback]
+  // [hedged]
+  const auto hedged = client->remote<calculator_actor>(sums, {.hedged = true});
+  caf::scoped_actor self{system};
+  auto request = hanse::request_within(self.ptr(), hedged, 30s, calc::add_atom_v, 3, 4);
+  // [hedged]
   std::move(request).receive([](std::int32_t sum) { CHECK(sum == 7); },
                              [](const caf::error& why) { FAIL(to_string(why)); });
   CHECK(three_plus_four(system, patient) == 7);

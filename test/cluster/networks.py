@@ -45,6 +45,11 @@ class Networks(Case):
         self.assertEqual(socket.getaddrinfo("dual", 7005)[0][0], socket.AF_INET6)
         self.reaches("b", "--timeout", "8000", listen=["tls://127.0.0.1:7005"], advertise=["tls://dual:7005"])
 
+    def test_datagrams_try_the_addresses_of_a_name_in_the_resolvers_order(self):
+        self.replace("/etc/hosts", "127.0.0.2 two.test\nfd00::b two.test\n")
+        self.assertEqual([found[4][0] for found in socket.getaddrinfo("two.test", 1, type=socket.SOCK_DGRAM)], ["127.0.0.2", "fd00::b"])
+        self.reaches("b", "--timeout", "8000", schemes=["dtls"], listen=["dtls://127.0.0.2:7007"], advertise=["dtls://two.test:7007"])
+
     def test_a_silent_name_server_does_not_hold_up_a_stop(self):
         self.replace("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
         self.replace("/etc/nsswitch.conf", "passwd: files\nhosts: files dns\n")

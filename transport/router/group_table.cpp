@@ -316,7 +316,10 @@ void group_table::note_outcome(const entry& g, const sent_copy& copy, const answ
 }
 
 void group_table::note_missed(const entry& g, const sent_copy& copy) {
-  history_.missed(g.service, copy.member, copy.at_us, others_than(g, copy.member));
+  if (copy.is_overdue) // it has been counted
+    history_.abandoned(g.service, copy.member);
+  else
+    history_.missed(g.service, copy.member, copy.at_us, others_than(g, copy.member));
   blame(copy.node);
   if (missed_.size() >= missed_copies_max) missed_.erase(missed_.begin());
   missed_[copy.id] = {g.service, copy.member, copy.node ? copy.node : scope_.self};
@@ -422,8 +425,9 @@ void group_table::tick() {
         if (is_unsent(g, member)) withdraw(g, member);
     if (is_over &&
         g.waits_for_only_copy()) { // its request may wait much longer, but the next message must not go there
-      for (const auto& [member, copy] : g.last)
-        if (copy.is_open) history_.overdue(g.service, copy.member, copy.at_us, others_than(g, copy.member));
+      for (auto& [member, copy] : g.last)
+        if (copy.is_open && !std::exchange(copy.is_overdue, true))
+          history_.overdue(g.service, copy.member, copy.at_us, others_than(g, copy.member));
       continue;
     }
     group_effects effects;

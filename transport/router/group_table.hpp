@@ -69,6 +69,7 @@ private:
     identity node; ///< none: this node, or unknown
     time_us at_us = 0;
     bool is_open = true;
+    bool is_overdue = false; ///< it has outlived its message's time
     message_id id = 0;
   };
   struct missed_copy {

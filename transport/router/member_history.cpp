@@ -128,7 +128,7 @@ void member_history::overdue(const service& s, const identity& member, time_us s
                              std::span<const identity> others) {
   auto& known = load_of(s, member);
   if (known.newest_answered_call_us > sent_us) return; // the call was slow, and the member works
-  known.missed_us = scope_.now_us;
+  const bool has_missed_before = std::exchange(known.missed_us, scope_.now_us) > known.answered_us;
   const auto is_behind = [&](const identity& other) {
     const auto* of_other = find(s, other);
     return of_other && of_other->is_behind(sent_us, scope_.now_us);
@@ -139,6 +139,8 @@ void member_history::overdue(const service& s, const identity& member, time_us s
       if (each.is_silent) each.end_pause();
     return;
   }
+  // A member with an open call gets few others, so it may have had no chance to show that only this call was slow.
+  if (!has_missed_before) return;
   const auto waited_ms = (scope_.now_us - sent_us) / 1000;
   known.is_silent = true;
   known.pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));

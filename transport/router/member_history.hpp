@@ -12,7 +12,7 @@ inline constexpr std::size_t member_records_max = 16'384; ///< members, for each
 
 inline constexpr time_ms refusal_memory_ms = 1000; ///< how long a member that has refused a message is asked last
 
-/// A member that fails so many calls in a row, or leaves one unanswered, is asked last. Smaller: the errors of callers
+/// A member that fails so many calls in a row, or leaves two unanswered, is asked last. Smaller: the errors of callers
 /// take healthy members out of their turn.
 inline constexpr std::uint32_t member_failures_max = 5;
 /// It gets one call after a pause, which doubles while these calls fail.
@@ -59,8 +59,9 @@ public:
   void missed(const service& s, const identity& member, time_us sent_us, std::span<const identity> others);
   void abandoned(const service& s, const identity& member);
 
-  /// The member has not answered in time, and the copy stays open; `missed` also closes it. The member is paused unless
-  /// it has answered a later call, or the `others` that could have taken the call are all behind, too.
+  /// The member has not answered in time, and the copy stays open; `missed` also closes it. The second time in a row,
+  /// the member is paused, unless it has answered a later call, or the `others` that could have taken the call are all
+  /// behind, too.
   void overdue(const service& s, const identity& member, time_us sent_us, std::span<const identity> others);
 
   /// The answer to a missed call has come after all. So the member is slow rather than hanging, and its pause is short.

@@ -63,7 +63,7 @@ result serve(hanse::node& node, const hanse::domain_handle& domain) {
 
 // [ask]
 result ask(hanse::node& node, const hanse::domain_handle& domain, const std::string& city) {
-  const auto anyone = node.remote<forecast_actor>(domain.id(), {.hedged = true});
+  const auto anyone = node.remote<forecast_actor>(domain.id(), {.ttl_ms = 10'000, .hedged = true});
   caf::scoped_actor self{node.system()};
 #if __has_include(<caf/anon_mail.hpp>) // CAF 1.x
   auto request = self->mail(city).request(anyone, 10s);

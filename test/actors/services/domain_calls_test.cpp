@@ -383,6 +383,7 @@ TEST_CASE("calls with one key reach one member from all callers, and only the ke
   }
   for (const auto& name : s.workers) CHECK_FALSE(s.done[name].empty());
   s.w.crash("b");
+  s.w.run_for(20'000); // a call that leaves on a dead link is in doubt
   for (const auto& [key, home] : homes) CHECK((s.ask({.routing = {.key = key}}) == home) == (home != "b"));
 }
 
@@ -407,27 +408,79 @@ TEST_CASE("when a member dies, only the reliable calls that it has are in doubt,
   CHECK(in_doubt <= 5);
 }
 
-TEST_CASE("a call whose engine is stopped meanwhile goes to the next member, or is in doubt if it is reliable") {
-  for (const bool reliable : {false, true}) {
-    CAPTURE(reliable);
+TEST_CASE("a call whose engine is stopped meanwhile is in doubt, or goes to the next member if it is hedged") {
+  for (const auto& options : {remote_options{}, remote_options{.reliable = true}, remote_options{.hedged = true}}) {
+    CAPTURE(options.reliable);
+    CAPTURE(options.hedged);
     job_service s;
     for (const auto& name : s.workers) s.work_ms[name] = 200;
-    const auto answer = s.call({.reliable = reliable});
+    const auto answer = s.call(options);
     s.w.run_for(100);
     for (const auto& name : s.workers)
       if (!s.done[name].empty()) REQUIRE(s.w[name].release(s.w.key(name).identity(), false));
     s.w.run_for(1000);
     REQUIRE(answer->has_value());
-    CHECK((reliable ? !**answer && (*answer)->error() == errc::in_doubt : static_cast<bool>(**answer)));
-    CHECK(s.times_handled(1) == (reliable ? 1 : 2));
+    CHECK((options.hedged ? static_cast<bool>(**answer) : !**answer && (*answer)->error() == errc::in_doubt));
+    CHECK(s.times_handled(1) == (options.hedged ? 2 : 1));
   }
 }
 
-TEST_CASE("a reliable call that takes long is not given to a second member") {
+TEST_CASE("a call that takes long is given to a second member only if it is hedged") {
   job_service s;
-  for (const auto& name : s.workers) s.work_ms[name] = 8000;
+  for (const auto& name : s.workers) s.work_ms[name] = 7000;
+  s.ask({.ttl_ms = 10'000});
   s.ask({.reliable = true, .ttl_ms = 10'000});
+  s.ask({.ttl_ms = 10'000, .hedged = true});
   CHECK(s.times_handled(1) == 1);
+  CHECK(s.times_handled(2) == 1);
+  CHECK(s.times_handled(3) == 2);
+  CHECK(s.refusal({.reliable = true, .hedged = true}).code == errc::constraint);
+}
+
+TEST_CASE("a call to a member that is cut off ends in doubt long before its timeout") {
+  for (const time_ms outage_ms : {20'000U, 600'000U}) {
+    CAPTURE(outage_ms);
+    job_service s;
+    REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+    s.w.cut_off("a");
+    const auto answer = s.call({.ttl_ms = 3'600'000});
+    s.w.after(outage_ms, [&s] { s.w.heal(); });
+    REQUIRE(s.w.run_until([&] { return answer->has_value(); }, 45'000));
+    CHECK((**answer || (*answer)->error() == errc::in_doubt)); // the network may deliver it when it heals
+    CHECK(s.times_handled(1) <= 1);
+  }
+}
+
+TEST_CASE("a long call outlives a broken link, and is answered over the next one") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  s.work_ms["a"] = 120'000;
+  const auto answer = s.call({.ttl_ms = 3'600'000});
+  s.w.run_for(100);
+  s.w.cut_off("a");
+  const auto is_linked = [&s] {
+    const auto peers = s.w["front"].peers().value();
+    return std::ranges::find(peers, s.w["a"].id(), &peer_info::id)->connected;
+  };
+  for (int i = 0; i < 30 && is_linked(); ++i) s.w.run_for(1000);
+  REQUIRE_FALSE(is_linked());
+  s.w.heal();
+  REQUIRE(s.w.run_until([&] { return answer->has_value(); }, 130'000));
+  CHECK(**answer);
+  CHECK(s.times_handled(1) == 1);
+}
+
+TEST_CASE("no member is paused while all are slow") {
+  job_service s;
+  for (const auto& name : s.workers) s.work_ms[name] = 600'000;
+  for (int i = 0; i < 30; ++i) {
+    s.call({.ttl_ms = 2000});
+    s.w.run_for(200);
+  }
+  s.w.run_for(3000);
+  const auto why = s.w["front"].why(s.lab, {}, {}, ttl_default_ms, {"jobs", 1, 0});
+  REQUIRE(why);
+  for (const auto& member : why->candidates) CHECK_FALSE(member.status.is_paused);
 }
 
 TEST_CASE("a reliable message passes members whose engine does not serve the domain, and is handled once") {
@@ -441,14 +494,15 @@ TEST_CASE("a reliable message passes members whose engine does not serve the dom
   CHECK(s.done["idle"].empty());
 }
 
-TEST_CASE("a service is upgraded node by node under load, and no call of either release fails") {
+TEST_CASE("a service is upgraded node by node under load, and no hedged call of either release fails") {
   job_service s;
   std::vector<test::reply<first::receipt>> of_old;
   std::vector<test::reply<second::receipt>> of_new;
   const auto load = [&] {
     for (int i = 0; i < 10; ++i) {
-      of_old.push_back(s.call());
-      of_new.push_back(s.w.call<second::receipt>(s.w["idle"].remote<second::worker_actor>(s.lab), second::job{"", 9}));
+      of_old.push_back(s.call({.hedged = true}));
+      of_new.push_back(s.w.call<second::receipt>(s.w["idle"].remote<second::worker_actor>(s.lab, {.hedged = true}),
+                                                 second::job{"", 9}));
       s.w.run_for(5);
     }
   };

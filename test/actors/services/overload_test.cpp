@@ -306,7 +306,7 @@ struct served_domain {
   /// Lets callers make one call after the other. Returns how many of them were answered.
   int load(int callers, int calls) {
     int answered = 0;
-    const auto service = w["front"].remote<tally_actor>(lab, {.ttl_ms = 1000});
+    const auto service = w["front"].remote<tally_actor>(lab, {.ttl_ms = 1000, .hedged = true});
     std::vector<test::reply<void>> open;
     while (calls > 0 || !open.empty()) {
       for (; calls > 0 && std::ssize(open) < callers; --calls)

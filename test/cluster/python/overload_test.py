@@ -180,6 +180,26 @@ class Overload(NodeTest):
             self.assertEqual((why.code, why.detail), ("bad_value", "declined"))
         self.assertEqual(len(runs), 2)
 
+    async def test_only_a_hedged_call_goes_to_a_second_member_when_the_first_is_late(self):
+        runs = []
+
+        class Store:
+            async def ship(self, caller, order, seconds):
+                runs.append(order)
+                await asyncio.sleep(seconds)
+                return order
+        shop = await self.start()
+        lab = await shop.create_domain("lab")
+        for name in "east", "west":
+            node = await self.start(name)
+            await node.engine("store/1.0", serves=[await node.join(lab.ticket)])(Store)
+        async with asyncio.timeout(30):
+            while sum("store/1.0" in engine["protocols"] for engine in await shop.engines()) < 2:
+                await asyncio.sleep(0.1)
+        await asyncio.gather(shop.remote(lab, "store/1.0", timeout=8).ship("once", 5),
+                             shop.remote(lab, "store/1.0", timeout=8, hedged=True).ship("twice", 5))
+        self.assertEqual(sorted(runs), ["once", "twice", "twice"])
+
     async def test_a_reliable_call_whose_answer_is_too_large_is_in_doubt(self):
         class Large:
             def make(self, caller):

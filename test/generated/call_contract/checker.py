@@ -102,8 +102,7 @@ def of_outcome(story, batch, number, calls):
         yield "only a crash, a broken link, a stop or a timeout causes doubt"
     undoes_its_turn = story.host == Host("Python", "durable") and batch.code and batch.key  # so the key is not used up
     may_be_undone = is_durable and batch.is_disturbed or lacked_room or undoes_its_turn
-    may_be_hedged = batch.to == DOMAIN and not batch.reliable and call.took_ms >= min(2000, batch.timeout_ms / 2)
-    if runs > 1 and not may_be_undone and not may_be_hedged:
+    if runs > 1 and not may_be_undone:
         yield "requests with one key share one run" if batch.key else "a handler runs once for a call"
 
 
@@ -118,7 +117,8 @@ def of_plan(story, batch, number, calls):
         return
     if call.outcomes[0] not in batch.outcomes:
         yield f"the call is {' or '.join(batch.outcomes)}"
-    if batch.waits and call.outcomes != ["answered"] and call.took_ms < batch.timeout_ms - EARLY_MS:
+    is_lost = call.outcomes == ["in_doubt"] and "its node does not have it any more" in call.error
+    if batch.waits and call.outcomes != ["answered"] and not is_lost and call.took_ms < batch.timeout_ms - EARLY_MS:
         yield "a request to a durable engine waits for its own timeout"
     if batch.within_ms and batch.next and not (onward.runs and onward.runs[0].began_ms - call.sent_ms <= batch.within_ms):
         yield "nothing holds up what the handler sends"

@@ -1,6 +1,6 @@
-# Generated calls to engines, groups and domains, which must go where a small model and `why` say.
+# Generated calls to engines, groups and domains, which must go where a small model and `why` say, and services under load.
 hanse_generator(generated_routing SOURCES generator.cpp)
-add_test(NAME generated_routing COMMAND generated_routing $<IF:${HANSE_UNOPTIMISED},5,50> 1)
+add_test(NAME generated_routing COMMAND generated_routing $<IF:${HANSE_UNOPTIMISED},8,50> 1)
 set_tests_properties(generated_routing PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 if(HANSE_NEW_SEEDS)
   add_test(NAME generated_routing_new_seeds COMMAND generated_routing ${HANSE_NEW_SEEDS} ${HANSE_FIRST_SEED})

@@ -1,8 +1,9 @@
 // Generates calls to engines, groups and domains, and demands that each goes where model.hpp and `why` say. It draws
 // the servers, their distances and trust levels, the calls' constraints and keys, and servers that are slow, hang or
-// die.
+// die. Half of the seeds put a service under load instead; see load_story.hpp.
 #include "generated/generator.hpp"
 #include "actors/services/jobs.hpp"
+#include "generated/routing/load_story.hpp"
 #include "generated/routing/model.hpp"
 
 #include <hanse/test/world.hpp>
@@ -40,7 +41,8 @@ class story {
 public:
   explicit story(test::world& world) : w_(world) {}
 
-  void tell() {
+  /// Returns the rules that were broken.
+  std::set<std::string> tell() {
     set_up();
     for (int round = 0; round < 14; ++round) {
       below(2) == 0 ? change_trust() : change_condition();
@@ -49,9 +51,7 @@ public:
       below(6) == 0 ? call_often(c) : call_a_few_times(c);
       call_a_few_times(draw_call());
     }
-    std::string all;
-    for (const auto& rule : broken_) all += (all.empty() ? "" : "; ") + rule;
-    w_.expect(broken_.empty(), all);
+    return broken_;
   }
 
 private:
@@ -141,6 +141,7 @@ private:
     c.routing.rtt_max_ms = one_of<std::uint32_t>({0, 0, 0, 0, 30, 85});
     if (c.to != target::engine && below(5) == 0) c.routing.key = 1 + below(1000);
     c.is_reliable = below(4) == 0;
+    c.is_hedged = !c.is_reliable && below(2) == 0;
     return c;
   }
 
@@ -170,7 +171,8 @@ private:
 
   /// The request has a timeout, because one without would wait for a hanging engine for as long as its node lives.
   test::reply<first::receipt> send(const identity& to, const call& c) {
-    const auto handle = w_["front"].remote<first::worker_actor>(to, {.reliable = c.is_reliable, .routing = c.routing});
+    const auto handle = w_["front"].remote<first::worker_actor>(
+        to, {.reliable = c.is_reliable, .routing = c.routing, .hedged = c.is_hedged});
     auto answer = std::make_shared<std::optional<caf::expected<first::receipt>>>();
     w_.actors().spawn([answer, handle](caf::event_based_actor* self) {
       request_within(self, handle, std::chrono::seconds{10}, first::job{})
@@ -202,6 +204,9 @@ private:
 
     for (const auto& name : asked_)
       demand(std::ranges::count(allowed, name, &server::name) == 1, "an excluded server gets no call");
+    const bool may_repeat = c.to == target::two_of_group || (c.is_hedged && c.to != target::engine);
+    demand(may_repeat || asked_.size() <= 1, "a call runs at most one handler");
+    const bool has_budget = c.is_hedged && budgets_[c.to].note_call(!alive.empty(), !is_prompt);
     if (allowed.size() < c.answers_needed()) {
       check_refusal(c, why, is_prompt && !**answer ? to_hanse((*answer)->error()) : error{});
     } else if (alive.size() >= c.answers_needed()) {
@@ -209,7 +214,7 @@ private:
       check_why(why, asked);
       const auto hangs = [&](const server* s) { return s->state == condition::hanging && asked.contains(s->name); };
       const bool has_hung = std::ranges::any_of(alive, hangs);
-      const bool is_replaced = alive.size() > c.answers_needed() && !(c.to == target::domain && c.is_reliable);
+      const bool is_replaced = alive.size() > c.answers_needed() && (c.to == target::two_of_group || has_budget);
       demand(has_hung || (is_prompt && **answer), "servers that work answer at once");
       demand(!has_hung || !is_replaced || **answer, "another member replaces one that hangs");
     }
@@ -221,7 +226,8 @@ private:
     std::string line =
         std::array{"engine", "any of group", "two of group", "domain"}.at(static_cast<std::size_t>(c.to));
     line += ", trust " + std::to_string(c.routing.trust_min) + ", rtt " + std::to_string(c.routing.rtt_max_ms) +
-            ", key " + std::to_string(c.routing.key) + (c.is_reliable ? ", reliable:" : ":");
+            ", key " + std::to_string(c.routing.key) + (c.is_reliable ? ", reliable" : "") +
+            (c.is_hedged ? ", hedged:" : ":");
     for (const auto& name : asked) line += " " + name;
     w_.note(line + " " + failure);
   }
@@ -256,20 +262,36 @@ private:
 
   /// Follows the caller's circuit breaker.
   void learn(const call& c, const std::vector<server*>& allowed, const names& asked, bool is_prompt) {
+    const auto now = w_.now_ms();
+    const auto keeps_up = [&](server* s) {
+      const auto& pause = s->pauses[c.to];
+      return s->works() && std::max(pause.maybe_until, pause.missed_ms + 20'000) < now;
+    };
+    const bool may_all_be_slow = !is_prompt && std::ranges::none_of(allowed, keeps_up);
     for (auto* s : allowed) {
-      const bool works = s->state == condition::healthy || s->state == condition::slow;
+      const bool works = s->works();
       if (works && std::ranges::count(asked_, s->name) > 0) s->pauses[c.to] = {};
-      if (!works && !is_prompt) s->note_missed_call(c.to, w_.now_ms(), asked.contains(s->name));
+      if (!works && !is_prompt) s->note_missed_call(c.to, now, asked.contains(s->name));
     }
+    if (may_all_be_slow)
+      for (auto& s : servers_) s.pauses[c.to].sure_until = 0;
   }
 
   test::world& w_;
   seeded_random random_{w_.random().next_u64()};
   std::vector<server> servers_;
   std::map<target, identity> addresses_;
+  std::map<target, hedge_budget> budgets_;
   std::vector<std::string> asked_; ///< since the last call began
   std::set<std::string> broken_;
 };
+
+void run(test::world& w) {
+  const auto broken = w.random().below(2) == 0 ? story{w}.tell() : load_story{w}.tell();
+  std::string all;
+  for (const auto& rule : broken) all += (all.empty() ? "" : "; ") + rule;
+  w.expect(broken.empty(), all);
+}
 
 } // namespace
 } // namespace routes
@@ -277,5 +299,5 @@ private:
 generated::generator generated::make_generator(const flag_set&) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::job_releases>();
-  return {.run = [](hanse::test::world& w) { routes::story{w}.tell(); }};
+  return {.run = routes::run};
 }

@@ -18,14 +18,28 @@ struct call {
   target to = target::engine;
   std::size_t engine = 0; ///< the server, for target::engine
   hanse::routing_preferences routing;
-  bool is_reliable = false;
+  bool is_reliable = false, is_hedged = false;
 
   std::size_t answers_needed() const { return to == target::two_of_group ? 2 : 1; }
 };
 
 /// The caller's circuit breaker is certainly open until the first time, and certainly closed after the second.
 struct pause_window {
-  time_ms sure_until = 0, maybe_until = 0;
+  time_ms sure_until = 0, maybe_until = 0, missed_ms = 0;
+  std::size_t sure_misses = 0, maybe_misses = 0; ///< since the server's last answer
+};
+
+/// What the caller has at least saved for second copies, in calls.
+struct hedge_budget {
+  std::uint64_t credit = 100;
+
+  /// Returns whether a hedged call certainly gets a second copy if it needs one.
+  bool note_call(bool is_sent, bool is_late) {
+    if (is_sent) credit = std::min<std::uint64_t>(credit + 1, 100);
+    const bool is_enough = credit >= 10;
+    if (is_late) credit = is_enough ? credit - 10 : 0;
+    return is_enough;
+  }
 };
 
 struct server {
@@ -36,6 +50,8 @@ struct server {
   condition state = condition::healthy;
   bool was_slow = false;
   std::map<target, pause_window> pauses = {};
+
+  bool works() const { return state == condition::healthy || state == condition::slow; }
 
   std::uint8_t trust() const {
     const bool inherits = engine_trust == hanse::trust_default || node_trust == hanse::trust_banned;
@@ -48,12 +64,13 @@ struct server {
            (c.routing.rtt_max_ms == 0 || round_trip_ms <= c.routing.rtt_max_ms);
   }
 
-  /// A call that waited for half of 10 s begins a pause of 50 s, and one that waited longer a pause of 60 s. A pause
-  /// that is running does not grow.
+  /// The second missed call in a row begins a pause. A call that waited for half of 10 s begins a pause of 50 s, and
+  /// one that waited longer a pause of 60 s. A pause that is running does not grow.
   void note_missed_call(target to, time_ms now, bool is_certain) {
     auto& pause = pauses[to];
-    if (is_certain && now > pause.maybe_until + 12'000) pause.sure_until = now + 45'000;
-    pause.maybe_until = now + 62'000;
+    if (is_certain && pause.sure_misses++ > 0 && now > pause.maybe_until + 12'000) pause.sure_until = now + 45'000;
+    if (pause.maybe_misses++ > 0) pause.maybe_until = now + 62'000;
+    pause.missed_ms = now;
   }
 };
 

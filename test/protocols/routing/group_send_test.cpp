@@ -148,41 +148,80 @@ TEST_CASE("group send: the refusal of a busy engine tells more than a member wit
   }
 }
 
-TEST_CASE("group send: a member without a link has two seconds before another one is asked, too") {
-  sending s{group_of(1, {member(1, 1, false), member(2)})};
-  CHECK(s.copies() == list{0});
+TEST_CASE("group send: a late member of an anycast keeps the only copy, also in nested groups") {
+  for (const auto& first : {member(1), member(1, 1, false), group_of(1, {member(1), member(3)})}) {
+    sending s{group_of(1, {first, member(2)})};
+    CHECK(s.copies() == list{0});
+    s.sleep();
+    CHECK(s.machine.is_overdue(0));
+    s.sleep();
+    CHECK(s.now == start + ttl);
+    CHECK(s.copies().empty());
+    CHECK(s.fault() == errc::timed_out);
+  }
+}
+
+TEST_CASE("group send: a hedge asks the next member that takes the call, and the first answer counts") {
+  sending s{group_of(1, {member(1), member(2), member(3)})};
+  s.copies();
   s.sleep();
-  CHECK(s.now == start + group_unlinked_timeout_ms);
+  CHECK(s.now == start + ttl / 2);
+  s.machine.hedge(0, s.now, s.effects);
+  s.take();
   CHECK(s.copies() == list{1});
+  s.fail(1, errc::engine_down);
+  CHECK(s.copies() == list{2});
   s.answer(0, "slow");
   CHECK(s.body() == "slow");
 }
 
-TEST_CASE("group send: a member with a link has half of the remaining time before another one is asked, too") {
-  sending s{group_of(1, {member(1), member(2)})};
+TEST_CASE("group send: a copy that was taken back visits the members in turn, however often") {
+  sending s{group_of(1, {member(1, 1, false), member(2, 1, false), member(3, 1, false)})};
+  for (std::size_t turn = 0; turn < 4 * group_tries_max; ++turn) {
+    CHECK(s.copies() == list{turn % 3});
+    s.sleep();
+    REQUIRE(s.machine.is_overdue(turn % 3));
+    s.machine.move(turn % 3, s.machine.spares().at(0), s.now, s.effects);
+    s.take();
+  }
+  CHECK_FALSE(s.end);
+}
+
+TEST_CASE("group send: a member of a quorum without a link has two seconds before another one is asked, too") {
+  sending s{group_of(2, {member(1, 1, false), member(2), member(3)})};
+  CHECK(s.copies() == list{0, 1});
+  s.answer(1);
+  s.sleep();
+  CHECK(s.now == start + group_unlinked_timeout_ms);
+  CHECK(s.copies() == list{2});
+  s.answer(0);
+  CHECK(s.body() == "yes");
+}
+
+TEST_CASE("group send: a member of a quorum with a link has half of the remaining time before another one is asked") {
+  sending s{group_of(2, {member(1), member(2), member(3)})};
   s.copies();
+  s.answer(1);
   s.sleep();
   CHECK(s.now == start + ttl / 2);
-  CHECK(s.copies() == list{1});
+  CHECK(s.copies() == list{2});
   s.sleep();
   CHECK(s.now == start + ttl / 2 + ttl / 4);
   CHECK(s.copies().empty());
   s.sleep();
   CHECK(s.now == start + ttl);
-  CHECK(s.fault() == errc::timed_out);
+  CHECK(s.fault() == errc::threshold_not_met);
 }
 
 TEST_CASE("group send: a member that lost its link before its copy left has two seconds, too") {
   sending s{group_of(1, {member(1), member(2)})};
-  CHECK(s.copies() == std::vector<std::size_t>{0});
+  CHECK(s.copies() == list{0});
   s.machine.unlinked(0, s.now);
   s.machine.unlinked(1, s.now); // has no copy
   s.machine.unlinked(2, s.now); // does not exist
   s.sleep();
   CHECK(s.now == start + group_unlinked_timeout_ms);
-  CHECK(s.copies() == std::vector<std::size_t>{1});
-  s.answer(0);
-  CHECK(s.body() == "yes");
+  CHECK(s.machine.is_overdue(0));
 }
 
 TEST_CASE("group send: multicast asks all members and waits for all answers") {

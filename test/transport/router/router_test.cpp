@@ -266,6 +266,49 @@ TEST_CASE("a request without an answer fails soon after it has expired") {
   CHECK(nodes.a.answers[0].fault->code == errc::timed_out);
 }
 
+TEST_CASE("after a broken link, a call that was lost ends in doubt, and one that its engine still has is answered") {
+  router_pair p;
+  p.b.run_release(internal::release_protocol());
+  p.connect();
+  const auto ask = [&p] {
+    p.a.send(p.b.engine.identity(), false, message_kind::ask);
+    p.run();
+  };
+  ask();
+  ask();
+  REQUIRE(p.b.deliveries.size() == 2);
+  p.linked = false; // neither node knows yet
+  p.b.reply(p.b.deliveries[0].message);
+  ask();
+  p.cut();
+  CHECK(p.a.answers.empty());
+  p.connect();
+  REQUIRE(p.a.answers.size() == 2);
+  for (const auto& lost : p.a.answers) CHECK((lost.fault && lost.fault->code == errc::in_doubt));
+  p.b.reply(p.b.deliveries[1].message);
+  p.run();
+  REQUIRE(p.a.answers.size() == 3);
+  CHECK_FALSE(p.a.answers.back().fault);
+}
+
+TEST_CASE("a node of 0.9 is not asked for the calls of a broken link, and its answers still count") {
+  router_pair p;
+  p.b.run_release({actors_protocol().name, 1, internal::oldest_release_number});
+  p.connect();
+  p.a.send(p.b.engine.identity(), false, message_kind::ask);
+  p.run();
+  p.linked = false;
+  p.a.send(p.b.engine.identity(), false, message_kind::ask);
+  p.run();
+  p.cut();
+  p.connect();
+  CHECK(p.a.answers.empty());
+  p.b.reply(p.b.deliveries.at(0).message);
+  p.run();
+  REQUIRE(p.a.answers.size() == 1);
+  CHECK_FALSE(p.a.answers.back().fault);
+}
+
 TEST_CASE("a message waits for the advert of its destination for a limited time") {
   router_pair nodes;
   nodes.a.send(nodes.b.engine.identity(), false, message_kind::ask);
