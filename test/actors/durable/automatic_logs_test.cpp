@@ -53,9 +53,11 @@ struct office {
 
   void subscribe_plainly(const std::string& name, std::uint32_t history = 0) {
     subscribe_options options{.history = history, .on_gap = [this](std::uint64_t count) { missed += count; }};
+    w.work_for(name);
     options.cursor = cursor;
     options.on_cursor = [this](const topic_cursor& next) { cursor = next; };
-    REQUIRE(orders_at(name).subscribe([this](const std::string& word) { heard += word; }, options));
+    const auto made = orders_at(name).subscribe([this](const std::string& word) { heard += word; }, options);
+    REQUIRE_MESSAGE(made, to_string(made.error()));
   }
 
   void publish_dots(std::size_t batches, std::size_t count) {

@@ -16,9 +16,8 @@
 
 namespace topic_defaults {
 
-using numbers = std::vector<std::uint64_t>;
-using order_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::string padding)>;
-using shop_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::string padding),
+using order_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::uint64_t turn, std::string padding)>;
+using shop_actor = caf::typed_actor<caf::result<void>(std::uint64_t number, std::uint64_t turn, std::string padding),
                                     caf::result<void>(std::uint64_t number, std::uint64_t size),
                                     caf::result<void>(bool subscribes), caf::result<std::string>(std::string report)>;
 
@@ -53,8 +52,14 @@ public:
 
   shop_actor::behavior_type make_behavior() {
     if (context_.store().get<bool>("subscribes").value_or(false)) subscribe();
-    return {[this](std::uint64_t number, const std::string&) { book(std::to_string(number)); },
-            [this](std::uint64_t number, std::uint64_t size) { orders_.publish(number, std::string(size, '.')); },
+    return {[this](std::uint64_t number, std::uint64_t turn, const std::string&) {
+              book(std::to_string(number) + ':' + std::to_string(turn));
+            },
+            [this](std::uint64_t number, std::uint64_t size) {
+              const auto turn = context_.store().get<std::uint64_t>("turns").value_or(0) + 1;
+              context_.store().put("turns", turn);
+              orders_.publish(number, turn, std::string(size, '.'));
+            },
             [this](bool subscribes) {
               context_.store().put("subscribes", subscribes);
               if (subscribes) return subscribe();
@@ -84,6 +89,13 @@ private:
   hanse::async_topic<order_actor> orders_;
   std::optional<hanse::subscription> subscription_;
 };
+
+/// An event that a subscriber has committed. Orders may overtake each other on their way to the publisher, so that
+/// counts its turns.
+struct booking {
+  std::uint64_t number = 0, turn = 0;
+};
+using bookings = std::vector<booking>;
 
 /// One attempt to publish. Its number is its index.
 struct order {
@@ -164,12 +176,12 @@ public:
     std::uint64_t events = 0;
     for (auto& at : sites) {
       if (!at.first_owed) continue;
-      numbers got;
+      bookings got;
       await([&] { return has_all(at, got = books_of(at)); }, "each confirmed event reaches each durable subscriber");
-      std::map<const site*, std::uint64_t> next; // by publisher
-      for (const auto number : got) {
+      std::map<const site*, std::uint64_t> last; // by publisher
+      for (const auto& [number, turn] : got) {
         if (number < *at.first_owed) continue;
-        w.expect(std::exchange(next[orders.at(number).at], number + 1) <= number, "events come once and in order");
+        w.expect(std::exchange(last[orders.at(number).at], turn) < turn, "events come once and in order");
         ++events;
       }
     }
@@ -223,23 +235,23 @@ private:
     must(w[at.name].spawn_engine<shop_actor, shop>({.name = "shop", .key = key_of(at)}, &at), "an engine starts");
   }
 
-  numbers books_of(const site& at) {
+  bookings books_of(const site& at) {
     w.work_for(at.name);
     const auto text = w.ask<std::string>(shop_at(at), std::string{});
     if (!text) return {}; // a slow engine is still busy
     w.note(at.name + " has booked " + *text);
-    numbers got;
+    bookings got;
     std::istringstream words{*text};
     for (std::string word; words >> word;) {
       w.expect(word != "gap", "a durable subscriber gets no gap");
-      got.push_back(std::stoull(word));
+      got.push_back({std::stoull(word), std::stoull(word.substr(word.find(':') + 1))});
     }
     return got;
   }
 
-  bool has_all(const site& at, const numbers& got) const {
+  bool has_all(const site& at, const bookings& got) const {
     for (auto number = *at.first_owed; number < orders.size(); ++number)
-      if (orders[number].is_confirmed() && std::ranges::count(got, number) == 0) return false;
+      if (orders[number].is_confirmed() && std::ranges::count(got, number, &booking::number) == 0) return false;
     return true;
   }
 };
