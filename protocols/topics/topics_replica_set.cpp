@@ -103,7 +103,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
       impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{})};
   bool has_kept = false, has_other_replica = false;
   for (const auto& earlier : keepings(topic)) {
-    (earlier.by == k.by ? has_kept : has_other_replica) |= earlier.keeps;
+    (earlier.by == k.by ? has_kept : has_other_replica) |= earlier.keeps && !is_automatic(earlier.retention);
     if (earlier.by != k.by) continue;
     k.at_ms = internal::rising_number::after(earlier.at_ms, now);
     k.gets_files = k.keeps && earlier.gets_files;
@@ -117,7 +117,7 @@ expected<unit> topics::keep(const identity& topic, const std::optional<topic_ret
       r.removed_ms = removed_ms;
     }
     if (k.keeps) return;
-    if (has_kept && !is_automatic(k.retention)) r.erased_ms = has_other_replica ? 0 : now;
+    if (has_kept) r.erased_ms = has_other_replica ? 0 : now;
     r.holes.clear();
     r.linked.reset();
   };

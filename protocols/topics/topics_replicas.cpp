@@ -53,13 +53,14 @@ time_ms topics::impl::latest_in_records(const identity& topic, time_ms replica_r
 }
 
 /// Returns the latest erasure by an ending that no replica contradicts. A replica whose record does not answer that
-/// erasure yet contradicts it if it was keeping at that date, or with `needs_records`.
+/// erasure yet contradicts it if it was keeping at that date, or with `needs_records`. An automatic replica has
+/// no say, because it begins as soon as it hears of the ending, which may be before it hears of the erasure.
 time_ms topics::erased_by_ending(const identity& topic, bool needs_records) const {
   const auto records = replica_records(topic);
   const auto latest = impl_->latest_in_records(topic, &replica_record::erased_ms);
   auto agreed = latest;
   for (const auto& k : keepings(topic)) {
-    if (!k.keeps) continue;
+    if (!k.keeps || is_automatic(k.retention)) continue;
     if (const auto r = records.find(k.by); r != records.end() && (needs_records || r->second.at_ms > latest))
       agreed = std::min(agreed, r->second.erased_ms);
     else if (needs_records || k.at_ms <= latest)

@@ -282,6 +282,12 @@ private:
       w_.heal();
       w_.run_for(is_lost ? 200 : 20'000);
     }
+    // The host's log hands out events at its engine's pace, so only unreliable ones can fill the engine's queue.
+    const shared_bytes body{*encode_body(unlock_atom_v, text{"news"}, text(1000, 'x'))};
+    topic_publication burst{news.id(), {}, body, event_mode::unreliable};
+    burst.more.assign(40, body);
+    must(internal::ask<unit>(*w_[node].core(), w_[node].parts()->topics->handle(), publish_atom_v, burst));
+    w_.run_for(3000);
   }
 
   /// The host's own program sends more than its node can keep. It has to get errors, and no honest work may suffer

@@ -6,6 +6,7 @@ hanse_generator(generated_topic_defaults SOURCES defaults.cpp)
 add_test(NAME generated_topic_defaults COMMAND generated_topic_defaults $<IF:${HANSE_UNOPTIMISED},5,20> 1)
 set_tests_properties(generated_topic_defaults PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(seed IN ITEMS
+    31 # a durable subscriber's node begins to keep before it has heard that the last keeper has erased
     55 # a reader asks another node where its history begins, and that node lacks events
     67 # a tail has an event whose cause it has skipped, and the event between them has expired
     83 # a node is off for weeks, with the events of a committed turn in its outbox
