@@ -237,12 +237,16 @@ TEST_CASE("an actor that an own peer has got leaves CAF's registry when nobody h
     for (caf::actor_id id = 1; id <= system.latest_actor_id(); ++id) count += system.registry().get(id) ? 1 : 0;
     return count;
   };
+  const auto fetch_and_drop_child = [&c] {
+    c.in("a", [](hand& self) {
+      compat::request(&self, self.known["hub"], caf::infinite, caf::spawn_atom_v).then([](const caf::actor&) {});
+    });
+    c.w.run_for(1000);
+  };
+  fetch_and_drop_child(); // this also registers the actor that asks, which stays
   c.w.run_for(45'000);
   const auto before = count_registered();
-  c.in("a", [](hand& self) {
-    compat::request(&self, self.known["hub"], caf::infinite, caf::spawn_atom_v).then([](const caf::actor&) {});
-  });
-  c.w.run_for(1000);
+  fetch_and_drop_child();
   CHECK(count_registered() == before + 1);
   c.w.run_for(45'000);
   CHECK(count_registered() == before);
