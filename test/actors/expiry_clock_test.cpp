@@ -89,6 +89,7 @@ TEST_CASE_FIXTURE(machine, "expiry: a node without peers believes a month withou
   CHECK(lead_after(0) == 30 * day_ms);
   CHECK(lead_after(clock_probation_ms - day_ms) == 30 * day_ms);
   boot_after(years_ms);
+  CHECK(lead_after(0) == 30 * day_ms + years_ms);
   CHECK(lead_after(day_ms) == years_ms);
 }
 
