@@ -43,7 +43,8 @@ TEST_CASE("a durable engine has its topic in its first handler") {
   REQUIRE(lab->topic<news_actor>("news").subscribe([&heard](const std::string& text) { heard += text; }));
   const auto engine = w["a"].spawn_engine<announcer_actor, announcer>({.key = w.key("announcer")});
   REQUIRE(engine);
-  for (const auto* text : {"first ", "second"}) w.call<void>(engine->handle, caf::put_atom_v, std::string{text});
+  for (const auto* text : {"first ", "second"})
+    REQUIRE(w.ask<void>(engine->handle, caf::put_atom_v, std::string{text}));
   w.run_for(5'000);
   CHECK(heard == "first second");
 }
