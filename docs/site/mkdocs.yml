@@ -62,7 +62,6 @@ nav:
           - guide/plugins.md
           - how/causal-delivery.md
           - guide/routing.md
-          - how/routing.md
           - guide/overload.md
           - guide/durable.md
           - how/durable-turns.md

@@ -1,3 +1,4 @@
+// See internal/owed_answers.hpp.
 #include "hanse/transport/router/internal/owed_answers.hpp"
 
 #include <algorithm>
