@@ -10,6 +10,9 @@
 //
 // The node asks to tell the last two apart. Hanse 0.9 cannot be asked, so a call to it waits for its timeout. A durable
 // engine outlives its node's absence and restart, so only the last row ends a call to it.
+//
+// A clean stop must not cost a busy service the calls that are just on their way. So a node that stops tells its
+// callers which request it has read last. Their later copies are unhandled, and go to other members.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
 #include "hanse/transport/router/release.hpp"
@@ -21,7 +24,7 @@ namespace hanse::internal::lost_calls {
 constexpr time_ms lost_link_grace_ms = 5000;
 
 constexpr std::size_t inquired_calls_max = 1024; ///< in one message
-constexpr std::uint16_t first_inquired_release = 10;
+constexpr std::uint16_t first_release_with_notes = 10;
 
 /// The node's own protocols have their own timeouts and repetitions.
 bool is_plain_call(const post& p) {
@@ -59,6 +62,11 @@ static void send_ids(router_parts& r, const identity& peer, std::string_view wor
   }
 }
 
+static bool reads_notes(const router_parts& r, const identity& peer) {
+  const auto* advert = r.known.adverts().node(peer);
+  return advert && has_release(advert->value, first_release_with_notes);
+}
+
 void peer_down(router_parts& r, const identity& peer) {
   if (r.requests.mark_link_lost(peer, r.now()) && !r.links.contains(peer))
     r.connections.hurry(peer, r.now() + lost_link_grace_ms + router_tend_ms, r.now());
@@ -76,8 +84,7 @@ void peer_up(router_parts& r, const identity& peer) {
     else if (request && !is_for_durable_engine(r, *request))
       end_call(r, id, "its node has restarted");
   }
-  const auto* advert = r.known.adverts().node(peer);
-  if (advert && has_release(advert->value, first_inquired_release)) send_ids(r, peer, "awaited", inquired);
+  if (reads_notes(r, peer)) send_ids(r, peer, "awaited", inquired);
 }
 
 static bool has_carrier_for_answer(router_parts& r, message_id id, const pending_request& request) {
@@ -100,8 +107,35 @@ void end_unreachable(router_parts& r) {
   }
 }
 
+void announce_stop(router_parts& r) {
+  const auto* own = r.known.adverts().node(r.self());
+  if (!own) return;
+  for (const auto& [peer, link] : r.links.all())
+    if (const auto newest = r.owed.newest_of(peer, r.now()); newest && reads_notes(r, peer))
+      send_ids(r, peer, "stopped", std::array{*newest, own->value.version});
+}
+
+/// A note may have waited here for a commit. If the peer has restarted meanwhile, it may have read later copies. Each
+/// start has a newer advert.
+static bool is_of_present_life(const router_parts& r, const identity& peer, std::uint64_t advert_version) {
+  const auto* advert = r.known.adverts().node(peer);
+  return advert && advert->value.version <= advert_version;
+}
+
+static void pass_on_unread(router_parts& r, const identity& peer, message_id newest_read) {
+  for (const auto id : r.requests.all()) {
+    const auto* request = r.requests.get(id);
+    if (!request || id <= newest_read || !request->group || !request->is_plain_call || request->handed_to != peer ||
+        !request->may_be_handled || !request->incarnation)
+      continue;
+    auto refusal = failed(0, fault_of({errc::unreachable, "its node has stopped before the call arrived"}));
+    refusal.from = peer;
+    outcomes::settle(r, id, std::move(refusal));
+  }
+}
+
 /// The answers that have waited for the new link have left before the result of the inquiry, so they arrive first.
-bool take_inquiry(router_parts& r, const inbound& in) {
+bool take_note(router_parts& r, const inbound& in) {
   const auto& m = in.message;
   if (m.kind != message_kind::tell || m.source != in.peer) return false;
   msgpack_reader body{m.body.view()};
@@ -109,12 +143,17 @@ bool take_inquiry(router_parts& r, const inbound& in) {
   const auto word = body.text(8);
   std::vector<message_id> ids;
   read_values(body, list_of(ids, inquired_calls_max));
-  if (!body.finish() || (word != "awaited" && word != "lost")) return false;
+  if (!body.finish()) return false;
+  if (word == "stopped" && ids.size() == 2) {
+    if (is_of_present_life(r, in.peer, ids.back())) pass_on_unread(r, in.peer, ids.front());
+    return true;
+  }
   if (word == "awaited") {
     std::erase_if(ids, [&](message_id id) { return r.owed.may_owe(in.peer, id, r.now()); });
     send_ids(r, in.peer, "lost", ids);
     return true;
   }
+  if (word != "lost") return false;
   for (const auto id : ids)
     if (const auto* request = r.requests.get(id);
         request && request->is_plain_call && request->may_be_handled && request->handed_to == in.peer)

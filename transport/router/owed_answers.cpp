@@ -13,7 +13,9 @@ void owed_answers::note_arrival(const identity& peer, const envelope& e, time_ms
     incomplete_until_ms_ = std::max(incomplete_until_ms_, until_ms);
     return;
   }
-  auto& [open, incomplete_until_ms] = peers_[peer];
+  auto& [open, incomplete_until_ms, newest, is_caller_until_ms] = peers_[peer];
+  newest = std::max(newest, e.id);
+  if (!e.protocol.name.starts_with("hanse.")) is_caller_until_ms = now + caller_memory_ms;
   if (open.size() >= owed_answers_per_peer_max) {
     incomplete_until_ms = std::max(incomplete_until_ms, until_ms);
     return;
@@ -48,11 +50,19 @@ bool owed_answers::may_owe(const identity& peer, message_id request, time_ms now
          std::ranges::binary_search(known->second.open, request, {}, &open_request::id);
 }
 
+std::optional<message_id> owed_answers::newest_of(const identity& peer, time_ms now) const {
+  const auto known = peers_.find(peer);
+  if (known == peers_.end() || now < incomplete_until_ms_ || now >= known->second.is_caller_until_ms)
+    return std::nullopt;
+  return known->second.newest;
+}
+
 void owed_answers::sweep(time_ms now) {
   for (auto peer = peers_.begin(); peer != peers_.end();) {
     auto& known = peer->second;
     size_ -= std::erase_if(known.open, [now](const open_request& request) { return request.until_ms <= now; });
-    peer = known.open.empty() && known.incomplete_until_ms <= now ? peers_.erase(peer) : std::next(peer);
+    const bool is_needless = known.open.empty() && std::max(known.incomplete_until_ms, known.is_caller_until_ms) <= now;
+    peer = is_needless ? peers_.erase(peer) : std::next(peer);
   }
 }
 

@@ -418,7 +418,7 @@ static void to_node(router_parts& r, inbound&& in) {
   if (m.protocol.major != node_protocol().major)
     return reject(r, in, {errc::unsupported_version, "this node speaks " + to_string(node_protocol())});
   if (m.kind == message_kind::tell && m.body.empty()) return; // see start_notices.hpp
-  if (lost_calls::take_inquiry(r, in)) return;
+  if (lost_calls::take_note(r, in)) return;
   msgpack_reader request{split_call(m.body.view()).arguments};
   request.array_exactly(1);
   const bool is_ping = request.text(8) == "ping";

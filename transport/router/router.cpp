@@ -512,6 +512,7 @@ void router::stop() {
   r.groups.stop(why); // first, or a group would try its next member when a copy fails
   for (auto& p : r.flow.take({}, r.now())) outcomes::drop_post(r, std::move(p), why);
   for (const auto id : r.requests.all()) outcomes::settle_unheard(r, id, why);
+  lost_calls::announce_stop(r);
   for (const auto& p : r.waiting.take_without_id()) outcomes::fail_post(r, p, why);
 }
 

@@ -470,6 +470,20 @@ TEST_CASE("a long call outlives a broken link, and is answered over the next one
   CHECK(s.times_handled(1) == 1);
 }
 
+TEST_CASE("a member that stops cleanly under load costs no call, and none is handled twice") {
+  job_service s;
+  std::vector<test::reply<first::receipt>> answers;
+  for (time_ms at = 0; at < 100; ++at) s.w.after(at, [&, at] { answers.push_back(s.call({.reliable = at % 2 == 0})); });
+  s.w.run_for(40);
+  s.w["b"].stop();
+  s.w.run_for(2000);
+  REQUIRE(answers.size() == 100);
+  for (int job = 1; const auto& answer : answers) {
+    CHECK((*answer && **answer));
+    CHECK(s.times_handled(job++) == 1);
+  }
+}
+
 TEST_CASE("no member is paused while all are slow") {
   job_service s;
   for (const auto& name : s.workers) s.work_ms[name] = 600'000;

@@ -14,6 +14,8 @@ namespace hanse::internal {
 /// Further requests are not recorded, and calls that were lost meanwhile wait for their timeouts.
 inline constexpr std::size_t owed_answers_max = 65'536, owed_answers_per_peer_max = 16'384;
 
+inline constexpr time_ms caller_memory_ms = 60'000; ///< a peer that has called within this time hears of a stop
+
 class owed_answers {
 public:
   // Both take any message, and ignore those that do not concern an unreliable request.
@@ -21,6 +23,9 @@ public:
   void note_leaving(const identity& peer, const envelope& e, time_ms now);
 
   bool may_owe(const identity& peer, message_id request, time_ms now) const;
+
+  /// Returns the id of the peer's newest request, if its programs have called lately and the record is complete.
+  std::optional<message_id> newest_of(const identity& peer, time_ms now) const;
 
   /// Forgets the requests that have expired without an answer.
   void sweep(time_ms now);
@@ -33,6 +38,8 @@ private:
   struct of_peer {
     std::deque<open_request> open; ///< by id; requests come at the back, and mostly end near the front
     time_ms incomplete_until_ms = 0;
+    message_id newest = 0;
+    time_ms is_caller_until_ms = 0;
   };
 
   std::unordered_map<identity, of_peer> peers_;

@@ -43,7 +43,8 @@ bool is_plain_call(const post& p);
 void peer_down(router_parts& r, const identity& peer);
 void peer_up(router_parts& r, const identity& peer);
 void end_unreachable(router_parts& r);
-bool take_inquiry(router_parts& r, const inbound& in); ///< or its result; returns false for any other message
+void announce_stop(router_parts& r);                ///< precondition: this node takes no more messages
+bool take_note(router_parts& r, const inbound& in); ///< returns false if the message is not for this step
 } // namespace lost_calls
 
 /// From a link to an engine, a service, a waiting request, or the node itself.
