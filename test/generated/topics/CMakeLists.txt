@@ -66,7 +66,7 @@ endforeach()
 add_test(NAME generated_topics_processes
   COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../generated/topics/processes.py 2 2)
 set(slow_readers ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../generated/topics/slow_readers.py)
-add_test(NAME generated_topics_slow_readers COMMAND ${slow_readers} 2 4)
+add_test(NAME generated_topics_slow_readers COMMAND ${slow_readers} 2 9)
 set_tests_properties(generated_topics_processes generated_topics_slow_readers PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")

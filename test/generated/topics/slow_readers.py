@@ -4,7 +4,7 @@ Usage: run.sh HANSE slow_readers.py [SEEDS [FIRST]]. The seed decides what is dr
 
 The books are the list of confirmed events. Each reader must get exactly its part of that list, without a gap. A topic without
 a log promises that for the events that have reached the reader's node, so a witness at each node sees each event before the
-story goes on. That also gives the events one order."""
+story goes on. Only the events of one step have a promised order, because a publisher need not have seen the earlier steps."""
 
 import asyncio
 import dataclasses
@@ -33,7 +33,8 @@ class Reader:
     name: str
     site: "Site"
     events: hanse.Events
-    next_owed: int
+    first_owed: int
+    got: set = dataclasses.field(default_factory=set)
 
 
 class Site(NodeProcess):
@@ -50,20 +51,27 @@ class Story:
         self.sites = [Site(folder / name) for name in ("ada", "bea")[:self.draw.randint(1, 2)]]
         self.confirmed = 0  # the events are numbered from 0
         self.first_in_memory = 0  # a restart may have taken the earlier ones from a node, so that they are no history
+        self.first_of_steps = set()
         self.readers = []
         self.ticket = ""
 
+    def owed_to(self, reader):
+        return [number for number in range(reader.first_owed, self.confirmed) if number not in reader.got]
+
     async def read(self, reader, count):
-        for _ in range(min(count, self.confirmed - reader.next_owed)):
+        for _ in range(min(count, len(self.owed_to(reader)))):
             try:
                 got = (await asyncio.wait_for(anext(reader.events), PATIENCE_SECONDS)).body[0]
             except (TimeoutError, hanse.Error) as e:
                 got = repr(e)
-            if got != reader.next_owed:
-                raise Breach(f"{reader.name} at {reader.site.name} gets {got} in place of event {reader.next_owed}")
-            reader.next_owed += 1
+            owed = self.owed_to(reader)
+            due = [number for number in owed if number in self.first_of_steps or number - 1 not in owed]
+            if got not in due:
+                raise Breach(f"{reader.name} at {reader.site.name} gets {got} in place of one of the events {due}")
+            reader.got.add(got)
 
     async def publish_in(self, topic):
+        self.first_of_steps.add(self.confirmed)
         for _ in range(self.draw.choice([1, 3, 40])):
             await topic.publish(self.confirmed)
             self.confirmed += 1
@@ -92,7 +100,8 @@ class Story:
     async def resume(self):
         """A program ends, and its next run goes on from the cursor. That needs the events in the node's memory."""
         reader = self.draw.choice(self.readers)
-        await self.read(reader, self.first_in_memory - reader.next_owed)
+        while any(number < self.first_in_memory for number in self.owed_to(reader)):
+            await self.read(reader, 1)
         earlier, reader.events = reader.events, await reader.site.topic.subscribe(cursor=reader.events.cursor)
         await earlier.aclose()
 
