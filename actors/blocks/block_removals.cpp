@@ -2,7 +2,7 @@
 //
 // A holder does not know which blocks belong together, so the remover lists them. The holder asks for that list when
 // the remover tells it to, when they meet, and now and then. A node that has lost its disk lists nothing, so its
-// replicas stay. Layout: docs/reference/content.md.
+// replicas stay.
 #include "hanse/actors/blocks/block_shell.hpp"
 #include "hanse/domains/storage/block_exchange.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -10,6 +10,15 @@
 #include <algorithm>
 #include <charconv>
 #include <variant>
+
+// The bodies of `hanse.removal/1`:
+//
+//   body                            meaning
+//   [0, 1]                          the sender has removed content
+//   [1, 1, after]                   asks for the blocks that the receiver has removed after this number, and for those
+//                                     of its failed copies to the sender
+//   [2, 1, after, last, [name, …]]  names up to 4096 of them. The receiver ends the sender's leases, and drops its own
+//                                     downloads of these blocks
 
 namespace hanse {
 

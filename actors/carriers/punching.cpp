@@ -31,10 +31,6 @@
 // On the circuit, it sends those that still wait, and then a ping with all bits set. When it has both sent and received
 // that ping, it says bye with `duplicate_link`. Only after that link has ended does it deliver what the direct one has
 // brought. If the circuit ends in another way, it closes the direct link, too.
-//
-// The node that has opened a circuit makes the first attempt to replace it after half a second. It tries `punch`, and
-// then the peer's other addresses. If all fail, it tries again after pauses that grow from 2 s to about 8.5 minutes.
-// Nodes never advertise a `punch` address.
 
 namespace hanse::internal {
 

@@ -5,6 +5,9 @@
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// An event that waits for space becomes a dead letter after seven days, because the events behind it may be the ones
+// that would free that space.
+
 namespace hanse::internal {
 
 namespace {

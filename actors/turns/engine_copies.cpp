@@ -12,6 +12,9 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
+// A generation begins at 100. A take-over raises it by at least one more hundred than a move. `rekey` raises that of
+// the new key as a move does, and that of the old key by generations_per_retirement.
+
 namespace hanse {
 namespace {
 

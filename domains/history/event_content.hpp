@@ -1,5 +1,5 @@
 // Events with a body that is too large for an event. The body is stored as content of the domain
-// (docs/reference/content.md), and the event contains its capability. Layout: docs/reference/topics.md.
+// (docs/reference/content.md), and the event contains its capability. Layout: protocols/topics/topic_event.cpp.
 #pragma once
 
 #include "hanse/domains/content/eris.hpp"

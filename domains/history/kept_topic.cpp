@@ -3,6 +3,10 @@
 
 #include <algorithm>
 
+// After a replica has started, or has slept for several minutes, it lets no event expire until it has checked for new
+// replicas with the other members. The check ends when all members have answered, or one minute after the first member
+// has answered. Importing a sync file or shortening the age also ends it.
+
 namespace hanse::internal {
 
 namespace {

@@ -4,6 +4,36 @@
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/domains/history/internal/log_rows.hpp"
 
+// These messages use channel 3 of `hanse.topics`. An answer repeats the `reader` and `number` of its question, and
+// reader 0 is the log itself. Reader 1 fills its holes.
+//
+//   kind            body, and its meaning below it
+//   0 ask           [0, 1, reader, number, cursor, page bytes, body offset, may skip, [[publisher, epoch], …], date]
+//                   asks for the page after the cursor
+//   1 answer        [1, 1, reader, number, [entry, …], [obstacle, …], body size, body offset, is skip, medium,
+//                     [[publisher, epoch, seq], …]]
+//                   the medium is 0 (memory), 1 (a disk) or 2 (a replica)
+//   2 start ask     [2, 1, reader, number, history, began, ms since then]
+//                   asks where a subscription begins
+//   3 start answer  [3, 1, reader, number, is known, cursor]
+//   4 news          [4, 1, publisher, epoch, seq]
+//                   the sender has fetched this event from another log
+//
+// In a topic without a log, a node sends an answer with the number 0 unasked. Its obstacles are the node's ended
+// chains, with the date of their last events.
+//
+// An ask lists up to 256 chains, and the answer says how far each is stored. An answer to reader 0 may give two marks
+// for a chain. Its sender then has only the events between them. An *obstacle* is a range of events that the sender
+// cannot hand over. To keep the causal order, the sender omits each entry that names one of these events as a
+// dependency. Entries further on in its log may depend on them indirectly, so it sends those only if they were
+// published by the `date` of the ask.
+//
+// An entry is `[publisher, epoch, first, last, parcel, nil / [secret, part of a large body]]`. A large body is genuine
+// if it encodes to the event's capability with that secret. `domain_node::secrets` says which secret a publisher uses.
+// An answer without entries has up to 4096 obstacles, `[publisher, epoch, first, last, nil / reason, time]`. Without a
+// reason, the sender has these events, but they depend on another obstacle. The reasons are 0 `lost`, 1 `expired`, 2
+// `not_kept`, 3 `refused` and 5 `forgotten`. In a skip, the obstacles are the ranges that replicas have.
+
 namespace hanse::internal {
 
 namespace {

@@ -3,6 +3,9 @@
 
 #include <algorithm>
 
+// A node that runs while its clock is corrected knows that its dates were wrong. The machine's wall clock has then
+// moved against its boot clock, which a sleep does not do.
+
 namespace hanse::internal {
 
 namespace {

@@ -3,6 +3,24 @@
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// The messages are arrays `[kind, 1, …]`. `name` is `bin 32`.
+//
+//   kind  message   further fields
+//   0     get       `[name, …]` at most 256
+//   1     answer    `[name, block, name, block, …]` at most 64 blocks, each bin ≤ 32,768; `[name, …]` that the sender
+//                     lacks, at most 256
+//   2     ask       `[name, …]` at most 256
+//   3     presence  `[name, …]` that the sender has; `[name, …]` that it lacks; at most 256 each
+//   4     search    nonce uint; asker `identity`; TTL uint 1 to 8; topic `identity / nil`; `[name, …]` at most 64
+//   5     put       id number; until number; `[block, …]` 1 to 64, each bin ≤ 32,768
+//   6     stored    id number; error uint ≤ 255, 0: none; receipt bin ≤ 4096, empty: nothing was stored
+//
+// The blocks in one message have at most 950,272 bytes, which is 29 blocks of 32 KiB. `stored` answers a `put` after
+// the commit. It has a receipt for the stored blocks and the error of the others. A repeated `put` gets the same
+// answer. A node answers the `put` of a member that it trusts too little with the error `untrusted`, and such a
+// member's `get` or `ask` with the same error and the id 0. A node drops a search if it has seen the nonce, or if the
+// asker is not a member that it trusts.
+
 namespace hanse {
 
 namespace {

@@ -1,4 +1,4 @@
-// The messages of `blocks/1` between members of a domain. Layout: docs/reference/content.md.
+// The messages of `blocks/1` between members of a domain. Layout: block_message.cpp.
 #pragma once
 
 #include "hanse/domains/storage/block_store.hpp"

@@ -4,6 +4,13 @@
 
 #include <algorithm>
 
+// A receipt is `[1, domain, storer, until, [name, …], signature]`. `domain` and `storer` are identities, the storer an
+// individual. There are 1 to 64 names, strictly ascending. The signature (`bin 64`) is that of a single message over
+// the BLAKE2b-256 of `hanse-storage-receipt-v1` and the array's bytes up to the signature. A node sends the root block
+// of content last, so a receipt for the root means that the member has all of it. The exception is a node that takes
+// over content: it stores only the root block at the member that it takes the content from, and records no replica for
+// that.
+
 namespace hanse {
 
 namespace {

@@ -5,6 +5,13 @@
 
 #include <algorithm>
 
+// Beside calls, the gate decides these cases:
+//
+// - A party may send a large message in pieces if it is admitted, or if the message answers a request of the engine.
+// - A party may answer a request or a durable call that the engine has sent to it.
+// - A party may hand over objects and forward calls if the operator has named it in a resharding. A forwarded call is
+//   checked against its original sender.
+
 namespace hanse::internal {
 namespace {
 

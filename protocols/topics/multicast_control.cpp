@@ -2,6 +2,22 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+// The messages travel on channel 1 of `hanse.topics`:
+//
+//   kind       body, and its meaning below it
+//   0 digest   [0, 1, [[publisher, epoch, seq], …]]
+//              at most 64 chains, without those of publishers that forked. A node that lists such a chain receives the
+//                proof
+//   1 want     [1, 1, [[publisher, epoch, first, last], …]]
+//              1 to 16 ranges, 256 events in all
+//   2 events   [2, 1, [parcel, …], [[publisher, epoch, first, last], …]]
+//              the answer: events, and the ranges that the sender lacks
+//   3 join     [3, 1, history]
+//              requests how far each chain is, and up to 1024 of the latest events
+//   4 welcome  [4, 1, settled, [[publisher, epoch, seq], …], [parcel, …]]
+//              the answer, with at most 1024 chains. `settled` is false if the sender has not joined itself
+//   5 fork     [5, 1, proof]
+
 namespace hanse {
 
 namespace {

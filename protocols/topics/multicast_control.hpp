@@ -1,5 +1,5 @@
 // The messages between the nodes of a topic, except events: digests, wants and their answers, joining, forks. Canonical
-// msgpack arrays that begin with kind and version. See docs/reference/topics.md.
+// msgpack arrays that begin with kind and version. Layout: multicast_control.cpp.
 #pragma once
 
 #include "hanse/protocols/topics/topic_event.hpp"

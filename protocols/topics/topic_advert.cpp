@@ -6,6 +6,13 @@
 
 #include <algorithm>
 
+// A topic advert is `[payload, signature]` as in other adverts. The payload is
+//
+// - `["topic-advert", 1, topic, version, domain, name, [tag, …], [publisher, …]]`
+//
+// It has at most 16 tags and 64 publishers, both strictly ascending. A tag has at most 32 bytes: one of `a-z 0-9`, then
+// any of `a-z 0-9 . _ -`.
+
 namespace hanse {
 
 namespace {

@@ -1,5 +1,5 @@
 // What a topic says about itself: its domain, who may publish, and its tags. Versioned, and signed by the topic.
-// Layout: docs/reference/topics.md.
+// Layout: topic_advert.cpp.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"

@@ -56,7 +56,7 @@ struct topic_cursor {
   friend bool operator==(const topic_cursor&, const topic_cursor&) = default;
 };
 
-/// Returns one line of text, to store the cursor. Layout: docs/reference/topics.md.
+/// Returns one line of text, to store the cursor. Layout: topic_cursor.cpp.
 std::string to_string(const topic_cursor& cursor);
 
 /// Error: `bad_value`.

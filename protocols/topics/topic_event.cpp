@@ -1,10 +1,47 @@
 // Encodes, signs and verifies events and parcels. Every cost that grows with a peer's input is bounded by the received
-// bytes before it is paid. Layout: docs/reference/topics.md.
+// bytes before it is paid.
 #include "hanse/protocols/topics/topic_event.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
+
+// An event is an array of 11 elements, at most 264 KiB. Its id is the BLAKE2b-256 of `hanse-event-v1` and these bytes.
+// The publisher signs the id.
+//
+//   #     field           form
+//                         rule
+//   0     format version  1
+//   1     topic           identity
+//   2, 3  chain           identity, number
+//                         the publisher and its epoch
+//   4     seq             number
+//                         1, 2, … in the chain; unreliable events have a count of their own
+//   5     mode            uint ≤ 2
+//                         0 causal, 1 unreliable, 2 join
+//   6     published       number
+//                         time
+//   7     previous        nil / bin 32
+//                         nil iff seq is 1 or the event is unreliable
+//   8     deps            at most 15 [publisher, epoch, seq, bin 32]
+//                         chains strictly ascending, without its own; empty in unreliable events
+//   9     seen            at most 32 [publisher, epoch, seq]
+//                         chains strictly ascending; empty in unreliable events
+//   10    body            bin ≤ 262,144
+//                         empty in a join
+//
+// The body of a large event has 68 bytes: c1 01, which begins no msgpack value, and the capability.
+//
+// A parcel has at most 640 KiB. There are two forms, whose signatures are over the ids of the events:
+//
+//   form   fields
+//   alone  `[1, 0, event, signature]`
+//   batch  `[1, 1, publisher, signature, [salt, event, salt, event, …]]` with signature `bin 64`, salt `bin 16` and 2
+//            to 1024 events
+//
+// A fork proof is `[1, parcel, parcel]`: two parcels of the form *alone*, whose events have the same topic and chain.
+// Either they have the same seq, or one is the next after the other and names another id as `previous`. The smaller id
+// comes first.
 
 namespace hanse {
 

@@ -2,6 +2,25 @@
 
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
+// The record by which a member becomes a log replica is `[payload, signature]` as an advert, signed by the member. Its
+// latest one for a topic counts, until it is expelled. The payload is
+//
+// - `["topic-keeping", 1, member, time, domain, topic, keeps, has disk, age in ms, bytes]`
+// - `["topic-keeping", 2, member, time, domain, topic, keeps, has disk, age in ms, bytes, gets files]`
+//
+// A keeping is automatic if its age is 30 days + *n* ms and its size 2³⁰ − *n* bytes, for an odd *n* below 2²⁴. The
+// statement that ends it repeats that retention, and nodes forget it after an hour to a week.
+//
+// The record of a log replica is `[payload, signature]` as an advert, signed by the member. Its latest one for a topic
+// counts, until it is expelled. The payload is
+//
+// - `["topic-replica", 1, member, time, domain, topic, erased, removed, [[publisher, epoch, first, last], …], nil /
+//   [keeper, …]]`
+//
+// `erased` and `removed` are the dates of erasures. The earliest ones of all log replicas count, and so does `removed`
+// from a member with the permission `expel`. The ranges are its holes. A member that reads sync files lists the log
+// replicas with which it has had a link since the last file.
+
 namespace hanse {
 
 namespace {

@@ -1,6 +1,6 @@
 // What a member says about its keeping of a topic, and about its log. All members learn it, so they know of a keeper
 // that is away.
-// Layout: docs/reference/topics.md.
+// Layout: topic_keeping.cpp.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"

@@ -2,6 +2,14 @@
 
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
+// A topic's ownership record is `[payload, signature]` as an advert, signed by the member. The payload is
+//
+// - `["topic-ruling", 1, member, time, domain, topic, verdict]`
+//
+// The verdict is 0 (created), 1 (created by name, which counts only for the advert of a topic by name) or 2 (removed).
+// A node keeps one ruling for each topic: the latest of a member with the permission `expel`, or else the earliest of
+// the best level.
+
 namespace hanse {
 
 namespace {

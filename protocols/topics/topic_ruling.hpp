@@ -1,5 +1,5 @@
 // What a member of a domain has decided about a topic. Anybody can make a key and sign an advert, so the advert alone
-// does not say whether the topic may have a name or a tag of the domain. Layout: docs/reference/topics.md.
+// does not say whether the topic may have a name or a tag of the domain. Layout: topic_ruling.cpp.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"

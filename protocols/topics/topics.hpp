@@ -1,7 +1,7 @@
 // The topics of a node: which exist, which nodes take part in them, publishing and subscribing. Start here. For every
 // topic in which this node takes part, there is a causal_multicast (order and repair) and a dissemination protocol (the
-// way through the network). Members and settings of domains come in as `topic_domain`. Layout:
-// docs/reference/topics.md.
+// way through the network). Members and settings of domains come in as `topic_domain`.
+// Layout: topics_membership.cpp.
 //
 // A node takes part in a topic while it has a subscriber or publisher there. It sends a list of its topics (a roster)
 // to all members of the domain until they acknowledge it, and repeats it now and then. So events travel only among the

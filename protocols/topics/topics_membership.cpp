@@ -14,6 +14,20 @@
 
 #include <algorithm>
 
+// The version of the messages is 1. A message has at most 128 adverts or records, or 512 rulings or keepings. Its
+// `purpose` is 0 (news), 1 (a request for all) or 2 (the end of its answer).
+//
+// A roster has an entry for each engine that publishes from the sender: the byte `02` and the BLAKE2b-256 of
+// `hanse-publisher-v1` and the engine's identity.
+//
+// A node that has valid rulings lists their digest among the topics of its roster. The digest is the byte `02`,
+// `hanse-rulings-v1`, and the last 16 bytes of the BLAKE2b-256 of these rulings, ascending by topic. The digests of
+// keepings and of records begin with `hanse-keepers-v1` and `hanse-replica-v1`. A node that has logs also lists the
+// byte `02` and the BLAKE2b-256 of `hanse-log-v1`.
+//
+// A catalogue is the BLAKE2b-256 of all adverts of the domain, ascending by topic. Each contributes its topic and its
+// version (8 bytes, big-endian).
+
 namespace hanse {
 
 using internal::topics_kind;

@@ -6,6 +6,10 @@
 #include <algorithm>
 #include <cassert>
 
+// When a topic is created again, all members with the permission `expel` record that. So the topic stays even if its
+// new creator later loses the permission. If none of those members is left, the old removal takes effect again, but
+// erases no further events.
+
 namespace hanse {
 
 namespace {

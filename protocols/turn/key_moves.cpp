@@ -5,6 +5,16 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/protocols/wire/sign_request.hpp"
 
+// A resharding record tells a restored engine that its objects have moved. It has these limits:
+//
+// - A restored engine that reaches no peer with the record cannot know of the resharding, and serves its outdated
+//   objects.
+// - In a large network, a peer that shares no domain with the engine's node keeps the record for at most three hours
+//   after that node has stopped.
+// - A record can name about 50 engines. After a resharding among more engines, all objects of the restored engine wait,
+//   and not only the moved objects.
+// - A record reveals the identities of all engines in the resharding, even if their access rules hide them otherwise.
+
 namespace hanse::internal {
 namespace {
 

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <cassert>
 
+// An untyped `caf::actor` inside a value is sent with the lineages of all handles to that actor, because CAF does not
+// tell which of these handles the value contains.
+
 namespace hanse::internal {
 
 void lineage::add(const party& namer) {

@@ -8,6 +8,8 @@ file(GLOB documents ${SOURCE_DIR}/*.md ${SOURCE_DIR}/bench/*.md)
 file(GLOB_RECURSE more ${SOURCE_DIR}/docs/*.md)
 list(APPEND documents ${more})
 foreach(layer crypto protocols transport domains actors apps)
+  file(GLOB_RECURSE more ${SOURCE_DIR}/${layer}/*.md)
+  list(APPEND documents ${more})
   file(GLOB_RECURSE sources RELATIVE ${SOURCE_DIR} ${SOURCE_DIR}/${layer}/*.hpp ${SOURCE_DIR}/${layer}/*.cpp)
   foreach(source IN LISTS sources)
     if(source MATCHES "^((apps/common|apps/program|[a-z]+)(/[a-z]+)?)/") # a layer, or a subject in it

@@ -9,6 +9,9 @@
 #include <algorithm>
 #include <cmath>
 
+// A node that takes part lists `hanse.lookup/1.0` in its advert. In a `seek`, the version 2^63 - 1 asks only for the
+// nodes. A sender that puts its own identity in place of the alias also asks for the records that it should keep.
+
 namespace hanse::internal {
 
 namespace {

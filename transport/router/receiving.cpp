@@ -1,4 +1,4 @@
-// The way of a message that arrives. Its link has verified the signature. README.md lists the places at which it may
+// The way of a message that arrives. Its link has verified the signature. waiting.md lists the places at which it may
 // wait.
 //
 //   take_messages  its source must be advertised at the peer that has sent it

@@ -1,4 +1,4 @@
-// The way of a message that this node sends. README.md lists the places at which it may wait.
+// The way of a message that this node sends. waiting.md lists the places at which it may wait.
 //
 //   take_posts     what must go first: earlier reliable messages, or the policy of a topic
 //   send_or_hold   waits while its receiver is busy

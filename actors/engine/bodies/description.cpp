@@ -12,6 +12,14 @@
 #include <list>
 #include <nlohmann/json.hpp>
 
+// The node can discover the fallback of a number, a boolean, a text, an empty container, and a struct of these types.
+// For a struct inside a container or an optional, it discovers a fallback only if that equals the initial value of the
+// member.
+//
+// If the node's operator asks, a description also has a list `states`. For each handler of a durable object, this list
+// gives the handler's `name` and the `type` of the object's state. In these types, a struct has `"by_position": true`
+// if it is a `NamedTuple` of Python, and `"upgrades": true` if it has `upgrade_stored`.
+
 namespace hanse {
 namespace {
 

@@ -1,4 +1,8 @@
-"""The state of a durable object during one turn. It is read without a loss, and stored only if the handler changes it."""
+"""The state of a durable object during one turn. It is read without a loss, and stored only if the handler changes it.
+
+A state with an unknown field that also lacks a declared one may have had a rename. It is refused, unless the stored
+value is the new field's default, or the two are single values of different types outside of any list.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 // The messages between the logs of a topic. A reader says what it has, and gets what comes next, so the node that
-// answers remembers nothing. Layout: docs/reference/topics.md.
+// answers remembers nothing. Layout: ../log_message.cpp.
 #pragma once
 
 #include "hanse/domains/history/internal/topic_log.hpp"

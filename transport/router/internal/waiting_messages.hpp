@@ -1,4 +1,4 @@
-// The messages that the router cannot pass on yet. ../README.md says what releases each kind, and what may overtake it.
+// The messages that the router cannot pass on yet. ../waiting.md says what releases each kind, and what overtakes it.
 //
 // Invariants: each kind keeps the order of its arrival, except that each follower leaves when its own streams allow. A
 // message that finds no room is left unchanged with the caller. Each message that has come early is charged to its

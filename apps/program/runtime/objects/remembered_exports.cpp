@@ -15,6 +15,8 @@
 #include <fstream>
 #include <map>
 
+// The digests move with the engine, and count for its siblings on the same node. No backup has them.
+
 namespace hanse::app {
 namespace {
 

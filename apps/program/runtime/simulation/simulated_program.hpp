@@ -1,6 +1,6 @@
 // Runs a Python program beside a simulated node, in lock-step: either the simulation or the program runs, and the
 // program takes no virtual time. Its requests reach the node's own commands, as those at the client socket do.
-// docs/reference/python-sim.md describes the lines, and apps/python/hanse/sim/lockstep.py is the other side.
+// apps/python/hanse/sim/lockstep.py is the other side, and describes the lines.
 #pragma once
 
 #include "hanse/common/control/line_channel.hpp"

@@ -1,5 +1,18 @@
 """A simulated program's side of the lock-step. The program runs until all its tasks wait. Then it tells the simulator when
-its next timer is due, and gets the time and the lines of its node. docs/reference/python-sim.md describes the lines."""
+its next timer is due, and gets the time and the lines of its node.
+
+A program has one socket to the simulator. Its first line has the program's orders. Each later line begins with a
+number and a space:
+
+  number               line
+  from 1               a line of the client socket, for the connection with this number. `{}` from the program closes
+                         it
+  0, to the program    the monotonic clock, the wall clock and the time of the run in milliseconds, and the writes
+                         that are left before a crash, or 0. The program runs now
+  0, from the program  `{"wake_ms": …}` when it waits, `{"writes": …}`, `{"crashes_after": "…"}`, `{"untaken": "…"}`,
+                         `{"failed": "…", "place": "…", "has_hung": false, "has_ended": false}`, or the names of its
+                         fields and its keys
+"""
 
 from __future__ import annotations
 

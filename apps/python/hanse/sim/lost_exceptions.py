@@ -1,6 +1,15 @@
 """Finds the exceptions of tasks that no code takes. asyncio reports one only when its task is freed, which a kept task never is.
 
-The watch reads the callbacks that the event loop is about to run. So tasks and the functions of asyncio stay as they are."""
+The watch reads the callbacks that the event loop is about to run. So tasks and the functions of asyncio stay as they are.
+
+A program that keeps a task may still take its exception, so the simulator waits:
+
+- An `AssertionError` fails the run at once, unless the program is awaiting the task.
+- A `TimeoutError` never fails the run. Neither does another exception if the task has a callback, or if `gather`
+  drops the exception because another came first.
+- Any other exception fails the run after one second in which the program has not taken it. If the program or the run
+  ends sooner, a note names it.
+"""
 
 from __future__ import annotations
 
