@@ -234,7 +234,8 @@ TEST_CASE("an actor that an own peer has got leaves CAF's registry when nobody h
   crew c{test::seed(), {.adjust = share_secret}};
   const auto count_registered = [&system = c.w.actors()] {
     std::size_t count = 0;
-    for (caf::actor_id id = 1; id <= system.latest_actor_id(); ++id) count += system.registry().get(id) ? 1 : 0;
+    for (caf::actor_id id = 1; id <= system.latest_actor_id(); ++id)
+      if (const auto actor = system.registry().get(id); actor && dynamic_cast<hand*>(actor->get())) ++count;
     return count;
   };
   const auto fetch_and_drop_child = [&c] {
