@@ -140,8 +140,11 @@ void member_history::overdue(const service& s, const identity& member, time_us s
     return;
   }
   // A member with an open call gets few others, so it may have had no chance to show that only this call was slow.
-  if (!has_missed_before) return;
-  const auto waited_ms = (scope_.now_us - sent_us) / 1000;
+  const auto waited_us = scope_.now_us - sent_us;
+  const bool keeps_later_call_waiting =
+      known.open > 0 && known.last_sent_us > sent_us && known.last_sent_us + waited_us / 2 <= scope_.now_us;
+  if (!has_missed_before && !keeps_later_call_waiting) return;
+  const auto waited_ms = waited_us / 1000;
   known.is_silent = true;
   known.pause(scope_.now(), std::min(member_pause_per_wait * waited_ms, silent_member_pause_max_ms));
 }

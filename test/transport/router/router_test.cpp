@@ -43,7 +43,7 @@ struct test_node final : router_observer {
     engine_entry e;
     e.id = k.identity();
     e.key = k;
-    e.protocols = {protocol};
+    e.protocols = {spoken};
     e.gateway = port{this};
     e.is_leased = is_leased;
     machine.add_engine(std::move(e));
@@ -55,7 +55,7 @@ struct test_node final : router_observer {
   }
   void send(const identity& from, const identity& to, bool reliable, message_kind kind = message_kind::tell,
             std::uint64_t key = 0, std::string_view body = {}) {
-    auto p = note_to(from, to, protocol, shared_bytes{to_bytes(body)});
+    auto p = note_to(from, to, spoken, shared_bytes{to_bytes(body)});
     p.message.kind = kind;
     p.message.in_reply_to = key;
     p.reliable = reliable;
@@ -101,6 +101,7 @@ struct test_node final : router_observer {
 
   seeded_random random;
   key_pair key, engine;
+  protocol_id spoken = protocol;
   time_us& now;
   router machine;
   std::vector<record> stored;
@@ -115,7 +116,9 @@ struct test_node final : router_observer {
 
 /// Two nodes that know each other's adverts. What is sent without a link is lost.
 struct router_pair {
-  explicit router_pair(directory_options of_b = {}) : b{2, clock, {}, std::move(of_b)} {
+  explicit router_pair(directory_options of_b = {}, const protocol_id& spoken = protocol)
+      : b{2, clock, {}, std::move(of_b)} {
+    a.spoken = b.spoken = spoken;
     run();
     a.host();
     b.host();
@@ -267,7 +270,7 @@ TEST_CASE("a request without an answer fails soon after it has expired") {
 }
 
 TEST_CASE("after a broken link, a call that was lost ends in doubt, and one that its engine still has is answered") {
-  router_pair p;
+  router_pair p{{}, {"jobs", 1, 0}};
   p.b.run_release(internal::release_protocol());
   p.connect();
   const auto ask = [&p] {
@@ -292,7 +295,7 @@ TEST_CASE("after a broken link, a call that was lost ends in doubt, and one that
 }
 
 TEST_CASE("a node of 0.9 is not asked for the calls of a broken link, and its answers still count") {
-  router_pair p;
+  router_pair p{{}, {"jobs", 1, 0}};
   p.b.run_release({actors_protocol().name, 1, internal::oldest_release_number});
   p.connect();
   p.a.send(p.b.engine.identity(), false, message_kind::ask);
