@@ -168,10 +168,10 @@ TEST_CASE_FIXTURE(office, "automatic logs: an operator's replica takes over, wit
   CHECK(report_at(keeper).archive->events == 1);
 }
 
-TEST_CASE_FIXTURE(office, "automatic logs: a subscriber that stays away stops nobody, and gets a gap") {
+TEST_CASE_FIXTURE(office, "automatic logs: a node that stays away stops nobody, and its events wait for it") {
   subscribe_durably("books");
   w.crash("books");
-  REQUIRE(orders_at("shop").publish("expired "));
+  REQUIRE(orders_at("shop").publish("first "));
   w.run_for(5000);
   w.sleep(automatic_log_age_ms + one_day_ms);
   w.run_for(60'000);
@@ -179,9 +179,23 @@ TEST_CASE_FIXTURE(office, "automatic logs: a subscriber that stays away stops no
   REQUIRE(orders_at("shop").publish("last"));
   subscribe_plainly("audit", 10);
   w.run_for(30'000);
-  CHECK(heard == "last");
-  missed = 0;
+  CHECK(heard == "first last");
   start("books");
+  subscribe_durably("books");
+  w.run_for(60'000);
+  CHECK(tell_engine("books") == "first last");
+  CHECK(missed == 0);
+}
+
+TEST_CASE_FIXTURE(office, "automatic logs: an event that its engine does not handle for a month becomes a gap") {
+  subscribe_durably("books");
+  restart_cleanly("books");
+  REQUIRE(orders_at("shop").publish("expired "));
+  w.run_for(30'000);
+  w.sleep(automatic_log_age_ms + one_day_ms);
+  w.run_for(400'000);
+  CHECK(report_at("books").archive->events == 0);
+  REQUIRE(orders_at("shop").publish("last"));
   subscribe_durably("books");
   w.run_for(60'000);
   CHECK(tell_engine("books") == "last");
