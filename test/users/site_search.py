@@ -120,7 +120,7 @@ def main() -> int:
         search(tab, bases[1], PHONE, "who may call", SEARCHES["who may call"])
         search_by_keyboard(tab, bases[0])
         switch_tabs(tab, bases[0])
-        read_diagram(tab, bases[1], "how/durable-turns.html", "durable-transfer")
+        read_diagram(tab, bases[1], "guide/durable.html", "durable-transfer")
         read_diagram(tab, bases[1], "how/messages.html", "message-path")
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}
         foreign = sorted(url for url in requested if not url.startswith(("data:", "blob:", *(f"{base}/" for base in bases))))
