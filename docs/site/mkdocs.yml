@@ -52,7 +52,6 @@ nav:
           - guide/python.md
           - guide/engines.md
           - how/identities.md
-          - how/messages.md
           - guide/access-control.md
           - guide/testing.md
       - Further chapters:

@@ -121,7 +121,7 @@ def main() -> int:
         search_by_keyboard(tab, bases[0])
         switch_tabs(tab, bases[0])
         read_diagram(tab, bases[1], "guide/durable.html", "durable-transfer")
-        read_diagram(tab, bases[1], "how/messages.html", "message-path")
+        read_diagram(tab, bases[1], "guide/engines.html", "message-path")
         requested = {event["request"]["url"] for event in tab.reported("Network.requestWillBeSent")}
         foreign = sorted(url for url in requested if not url.startswith(("data:", "blob:", *(f"{base}/" for base in bases))))
         assert len(requested) > 10 and not foreign, f"the pages request {foreign}"
