@@ -36,8 +36,10 @@ def start(name: str = "python", *, directory: str | os.PathLike[str] | None = No
           program: str | os.PathLike[str] | None = None, **settings: Any) -> OwnNode:
     """Returns a node of this program's own, which runs in `async with`, or from `await` until `stop()`.
 
-    With a `directory`, the node keeps its identity, domains and content there; otherwise it leaves its domains when it
-    stops. `settings` are members of its configuration, such as listen=["tls://192.168.1.5:7480"]. Behind a NAT, pass
+    With a `directory`, the node keeps its identity, domains and content there, and takes its last port again if that is
+    free. Otherwise it leaves its domains when it stops.
+
+    `settings` are members of its configuration, such as listen=["tls://192.168.1.5:7480"]. Behind a NAT, pass
     the ticket of a relay as `relay`. `program` is the path of the program hanse."""
     if isinstance(settings.get("relay"), str):
         settings = {"listen": [], **settings, "relay": {"tickets": [settings["relay"]]}}
@@ -114,7 +116,24 @@ class OwnNode(Node):
             settings.setdefault("temporary", True)
         if all(str(address).startswith("tls://127.") for address in settings.get("listen") or [""]):
             settings["allow_private"] = self._settings.get("allow_private", True)  # its peers are on loopback, too
-        config = config.with_name("python.json")  # config.json stays as the user wrote it
+        listen = settings.get("listen")
+        ports = directory / "ports.json"
+        last = _at_last_ports(listen, ports)
+        try:
+            status = await self._run_node(program, directory, settings if last == listen else settings | {"listen": last})
+        except Error:
+            if last == listen:
+                raise
+            process, self._process = self._process, None  # another program may have taken a port
+            await asyncio.to_thread(_end, process, None)
+            status = await self._run_node(program, directory, settings)
+        if not self._temporary:
+            _note_ports(listen, status["addresses"], ports)
+        self._socket = Path(os.fsdecode(_bytes_of(status["control_socket"])))
+
+    async def _run_node(self, program: str, directory: Path, settings: dict[str, Any]) -> dict[str, Any]:
+        """Starts the process, and returns the node's status when it is ready."""
+        config = directory / "python.json"  # config.json stays as the user wrote it
         config.write_bytes(_bytes_of(json.dumps(settings, ensure_ascii=False, default=_text_of)))
         with open(directory / "log", "ab+") as log:
             begin = log.tell()
@@ -126,7 +145,29 @@ class OwnNode(Node):
             if b'"ready"' not in ready:
                 log.seek(begin)
                 raise Error("bad_config", "the node does not start: " + log.read().decode(errors="replace").strip())
-        self._socket = Path(os.fsdecode(_bytes_of(json.loads(ready)["control_socket"])))
+        return dict(json.loads(ready))
+
+
+def _at_last_ports(listen: Any, ports: Path) -> Any:
+    """Replaces each port 0 by the port that the node had last time, which its peers still dial."""
+    try:
+        last = json.loads(ports.read_bytes())
+        return [last.get(address, address) for address in listen]
+    except (OSError, ValueError, TypeError, AttributeError):  # the node itself reports a wrong `listen`
+        return listen
+
+
+def _note_ports(listen: list[str] | None, addresses: list[str], ports: Path) -> None:
+    """Records which ports the system has chosen. A listener at all interfaces shows in `addresses` with their hosts."""
+    chosen = {}
+    for address in listen or []:
+        place, _, port = address.rpartition(":")
+        prefix = re.sub(r"(?<=//)(0\.0\.0\.0|\[::\]):$", "", place + ":")
+        found = [a for a in addresses if a.startswith(prefix) and a not in (listen or []) and a.rpartition(":")[2].isdigit()]
+        if port == "0" and found:
+            chosen[address] = f"{place}:{found[0].rpartition(':')[2]}"
+    with contextlib.suppress(OSError):  # a node with a full disk must start, too; it then only gets new ports
+        ports.write_text(json.dumps(chosen))
 
 
 def _bytes_of(text: str) -> bytes:

@@ -6,6 +6,7 @@ import io
 import os
 import pathlib
 import secrets
+import socket
 import subprocess
 import sys
 import unittest
@@ -91,6 +92,18 @@ class OwnNodes(NodeTest):
         async with hanse.start() as node:
             status = await node.status()
         self.assertFalse(os.path.exists(status["data_dir"]) or os.path.exists(f"/proc/{status['pid']}"))
+
+    async def test_a_node_with_a_directory_takes_its_last_port_again_if_that_is_free(self):
+        async def address_after_start():
+            async with hanse.start(directory=self.folder / "n") as node:
+                return (await node.status())["addresses"][0]
+
+        first = await address_after_start()
+        self.assertEqual(await address_after_start(), first)
+        with socket.create_server(("127.0.0.1", int(first.rpartition(":")[2]))):
+            second = await address_after_start()
+        self.assertNotEqual(second, first)
+        self.assertEqual(await address_after_start(), second)
 
     async def test_a_node_without_a_directory_leaves_its_domains(self):
         lab = await (await self.start()).create_domain("lab")
