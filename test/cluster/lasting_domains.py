@@ -64,6 +64,18 @@ class LastingDomains(Case):
         self.on("cy", "domain", "join", "lab.json")
         self.until(lambda: self.keys_at("cy") == ["bob"])
 
+    def test_a_second_domain_of_the_same_owner_does_not_replace_the_first(self):
+        self.found_lab(HANSE, "ann")
+        self.call(HANSE, "domain", "create", "--owner", "lab.key", "--name", "two", "--out", "two.json",
+                  "--introducer", self.nodes["gate"].ready["ticket"])
+        for node, command in ("gate", "publish"), ("ann", "publish"), ("ann", "join"):
+            self.assertIn("--replaces", self.on(node, "domain", command, "two.json", status=1))
+        self.assertEqual(self.keys_at("gate"), ["ann"])
+        self.call(HANSE, "domain", "create", "--replaces", "lab.json", "--owner", "lab.key", "--name", "two", "--out", "next.json")
+        shutil.copy("lab.psk", "next.psk")
+        self.on("gate", "domain", "publish", "next.json")
+        self.assertEqual(self.on("gate", "domain", "keys", "two").split(), ["ann"])
+
     def test_a_successor_inherits_and_a_watch_goes_on_there(self):
         self.found_lab(HANSE, "ann", "eve")
         self.on("gate", "domain", "promote", "lab", "ann", "--level", "5")

@@ -180,6 +180,7 @@ step_action domain_do(step_reader& r) {
   const auto action = r.in.required_choice("action", {"put", "expel", "leave", "promote"});
   json request{{"command", "domain_" + action}};
   const auto member = action == "promote" || action == "expel" ? r.node("member") : "";
+  if (action == "leave") request["force"] = true; // a scenario may well want to strand events
   if (action == "promote") request["level"] = r.in.number("level", 1, 254, 10);
   if (action == "put") request.update({{"key", r.in.required_text("key")}, {"value", r.in.required_text("value")}});
   return [=](step_work& w) -> step_result {

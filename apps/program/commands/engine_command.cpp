@@ -250,7 +250,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                          "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},
                          print_engine_name, engine_data_timeout);
   remove.add("ENGINE", "engine", engine_help)->required();
-  remove.add_flag("--force", "force", "Even if it holds messages for the objects of other engines");
+  remove.add_flag("--force", "force", "Even if it has undelivered messages, which are then lost");
 
   const request_command list(e, context, "list", "List the engines that a node keeps, also stopped ones",
                              "hanse engine list", "list the engines", {{"command", "stored_engines"}},

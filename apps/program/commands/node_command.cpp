@@ -246,39 +246,24 @@ void node_run(command_context& c, const node_run_options& o) {
   if (takes_output(STDERR_FILENO)) c.fail("run the node", end.error());
 }
 
-void warn_of_undelivered(command_context& c, const json& undelivered) {
-  for (const auto& left : undelivered) {
-    std::string others;
-    for (const auto& engine : left.at("may_wait")) others += printable(engine.get<std::string>()) + ", and from ";
-    c.err << "hanse: " << field(left, "engine") << " has not delivered " << left.at("messages")
-          << " of its messages to " << field(left, "receiver")
-          << ". Messages to that receiver may wait if they come from " << others
-          << "an engine that has heard of these\n";
-  }
-  if (!undelivered.empty())
-    c.err << "hanse: to deliver them, start this node and its programs again. To give them up, start it and run `hanse "
-             "engine delete "
-             "SENDER`, or run `hanse engine resume RECEIVER --end-waiting` at the receiver's node\n";
-}
-
-/// Stops the node and waits until its process has ended. Then another node can use its files and addresses.
-void end_node(command_context& c, const json& request) {
-  auto answer = c.ask("stop the node", request);
-  if (!answer) return;
-  if (const auto left = answer->value("unfinished", 0); left > 0)
+/// Waits until the process of a node that stops has ended. Then another node can use its files and addresses.
+void await_end(command_context& c, const json& answer) {
+  if (const auto left = answer.value("unfinished", 0); left > 0)
     c.err << "hanse: " << left << " messages were not handled in time; their senders get the error in_doubt\n";
-  warn_of_undelivered(c, answer->value("undelivered", json::array()));
-  if (!c.nodes.empty()) return c.print(*answer, [&] { c.out << "the node is stopping\n"; });
+  if (!c.nodes.empty()) return;
   // A process that is not visible from here counts as ended.
-  const auto process = open_process(answer->value("process", 0));
+  const auto process = open_process(answer.value("process", 0));
   for (bool has_said = false; process && !await_readable(process.get(), steady_now() + slow_stop);)
     if (!std::exchange(has_said, true))
       c.err << "hanse: the node is still stopping; it waits while its last messages reach a slow or paused peer. To "
                "give them up, run `kill -KILL "
-            << answer->at("process").dump() << '`' << std::endl;
-  json stopped{{"stopped", true}};
-  if (answer->contains("undelivered")) stopped["undelivered"] = answer->at("undelivered");
-  c.print(stopped, [&] { c.out << "the node has stopped\n"; });
+            << answer.at("process").dump() << '`' << std::endl;
+}
+
+void report_end(command_context& c, const json& answer) {
+  await_end(c, answer);
+  if (!c.nodes.empty()) return c.print(answer, [&] { c.out << "the node is stopping\n"; });
+  c.print({{"stopped", true}}, [&] { c.out << "the node has stopped\n"; });
 }
 
 struct drain_options {
@@ -287,7 +272,15 @@ struct drain_options {
 };
 
 void node_drain(command_context& c, const drain_options& o) {
-  if (o.to.empty() || move_all_engines(c, o.to)) end_node(c, {{"command", "drain"}, {"timeout_ms", o.patience_ms}});
+  constexpr std::chrono::seconds answer_grace{10};
+  if (!o.to.empty() && !move_all_engines(c, o.to)) return;
+  json stopping;
+  const auto answer = ask_node(c.socket(), {{"command", "drain"}, {"timeout_ms", o.patience_ms}},
+                               std::chrono::milliseconds{o.patience_ms} + answer_grace, nullptr, -1,
+                               [&stopping](const json& line) { stopping = line; });
+  if (answer) return report_end(c, *answer);
+  if (stopping.contains("process")) await_end(c, stopping);
+  c.fail_to_ask("drain the node", answer.error());
 }
 
 struct backup_options {
@@ -441,7 +434,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
   add_command(
       node, context, "stop", "Stop a running node and wait until it has ended",
       [](command_context& c) {
-        end_node(c, {{"command", "shutdown"}});
+        if (const auto answer = c.ask("stop the node", {{"command", "shutdown"}})) report_end(c, *answer);
       },
       "Example:\n  hanse node stop --socket ~/.config/hanse/data/control.sock");
   auto [doctor, examined] =
@@ -462,10 +455,11 @@ void add_node_commands(CLI::App& program, command_context& context) {
            "Refuse the messages that engines keep for this holder, make dead letters of those that wait for it, and "
            "forget its idempotency keys");
 
-  auto [drain, d] = add_command(node, context, "drain",
-                                "Let the engines of a node finish or move to another node, then stop it", node_drain,
-                                "Other nodes learn at once that the engines end, and send them nothing new.\n\n"
-                                "Example:\n  hanse node drain --to other/data/control.sock");
+  auto [drain, d] = add_command(
+      node, context, "drain", "Let the engines of a node finish or move to another node, then stop it", node_drain,
+      "Other nodes learn at once that the engines end, and send them nothing new.\n"
+      "The command fails if the node leaves the only copy of messages, events or files behind.\n\n"
+      "Example:\n  hanse node drain --to other/data/control.sock");
   drain.add_option(
       "--to", d.to,
       "The node to move the engines to: its control socket, or its name if it lists this node in \"operators\"");

@@ -169,15 +169,17 @@ class OrderTest(NodeTest):
         await self.begin_durably()
         await self.engines["alice"].stop()
         self.assertFalse((await self.finding("alice", "undelivered messages", about="engine"))["ok"])
-        await self.shell("engine", "delete", "alice", at="alice")
+        self.assertIn("has the only copy", await self.shell("engine", "delete", "alice", at="alice", fails=True))
+        await self.shell("engine", "delete", "alice", "--force", at="alice")
         await self.check_that_the_news_goes_on()
 
     async def test_a_node_that_was_away_learns_that_a_running_engine_was_deleted(self):
         await self.begin_durably()
         await self.nodes["bob"].stop()
-        await self.shell("engine", "delete", "alice", at="alice")
+        self.assertIn("has the only copy", await self.shell("engine", "delete", "alice", at="alice", fails=True))
+        await self.shell("engine", "delete", "alice", "--force", at="alice")
         self.nodes["bob"] = await self.start("bob", **PUBLIC)
-        for other in "alice", "bank":  # Bob has another port now, and cannot dial either of them
+        for other in "alice", "bank":  # Bob may have another port now, and cannot dial either of them
             await self.shell("add", (await self.nodes["bob"].status())["ticket"], at=other)
         await self.open_durable("bob")
         await self.check_that_the_news_goes_on()
@@ -191,22 +193,22 @@ class OrderTest(NodeTest):
         self.assertNotIn("waits for its cause", done.stdout)
 
     async def drain_alice(self):
-        done = await asyncio.to_thread(subprocess.run, self.command("--json", "node", "drain", at="alice"), capture_output=True, check=True)
-        return json.loads(done.stdout).get("undelivered"), done.stderr.decode()
+        done = await asyncio.to_thread(subprocess.run, self.command("node", "drain", at="alice"), capture_output=True, text=True)
+        return done.returncode, done.stderr
 
-    async def test_drain_names_what_is_left_and_who_may_wait_for_it(self):
+    async def test_drain_fails_and_names_what_is_left_and_who_may_wait_for_it(self):
         await self.begin_durably()
-        (left,), warning = await self.drain_alice()
-        names = [text.split()[0] for text in (left["engine"], left["receiver"], *left["may_wait"])]
-        self.assertEqual((names, left["messages"]), (["alice", "bank", "bob"], 1))
-        self.assertIn("hanse engine delete", warning)
+        status, says = await self.drain_alice()
+        self.assertEqual(status, 1)
+        self.assertRegex(says, r"alice \S+ has not delivered 1 of its messages to bank .* if they come from bob ")
+        self.assertIn("hanse engine delete --force", says)
 
     async def test_drain_delivers_what_it_can(self):
         await self.begin_durably()
         drained = asyncio.ensure_future(self.drain_alice())
         await asyncio.sleep(0.5)
         self.assertEqual(await self.order_after_healing(), ["bank deposit", "bank news"])
-        self.assertEqual(await drained, (None, ""))
+        self.assertEqual(await drained, (0, ""))
 
     async def test_drain_leaves_nothing_behind_of_an_engine_that_keeps_sending(self):
         await self.acquaint()
@@ -225,7 +227,7 @@ class OrderTest(NodeTest):
         ticker = await self.nodes["alice"].durable_engine("party/1.0", name="alice")(Ticker)
         await self.nodes["alice"].remote(ticker.identity, "party/1.0", reliable=True).put("0")
         await wait_for(lambda: "bank 50" in self.seen)
-        self.assertEqual(await self.drain_alice(), (None, ""))
+        self.assertEqual(await self.drain_alice(), (0, ""))
         self.assertEqual(self.seen, [f"bank {step}" for step in sent])
 
     async def begin_durably_and_restart_bob(self):

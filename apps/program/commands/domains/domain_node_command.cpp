@@ -276,11 +276,19 @@ void remove_member(command_context& c, const removal_options& o) {
            "       run `hanse domain join` there, copy the data, and repeat this command.\n";
 }
 
+void print_left(command_context& c, const json& answer) {
+  c.out << "done: " << field(answer, "done") << '\n';
+  if (!answer.contains("left_behind")) return;
+  for (const auto& says : answer.at("left_behind")) c.err << "hanse: " << printable(says.get<std::string>()) << '\n';
+  c.err << "hanse: the members can get that data only if this node joins again, so keep its data_dir\n";
+}
+
 void add_operations(CLI::App& domain, command_context& context) {
   const auto add = [&](const char* name, const char* about, const std::string& example, const char* doing) {
     return about_domain(domain, context, name, about, example, doing);
   };
-  add("leave", "Leave a domain", "", "leave the domain");
+  about_domain(domain, context, "leave", "Leave a domain", "", "leave the domain", print_left)
+      .add_flag("--force", "force", "Even if other members can get some events only from this node");
   const auto add_removal = [&](const char* name, const char* about, const char* footer) {
     auto removal = add_command(domain, context, name, about, remove_member, footer);
     removal.first.add_option("DOMAIN", removal.second.domain, "The domain's identity, or its name")->required();

@@ -4,12 +4,26 @@
 #include "hanse/program/runtime/commands/names.hpp"
 
 #include <algorithm>
+#include <thread>
+#include <utility>
 
 namespace hanse::app {
 
 namespace {
 
 constexpr std::uint32_t blocks_listed_at_once = 1024;
+constexpr std::chrono::seconds confirmation_silence_max{5}; ///< less: a log replica that is only slow counts as absent
+constexpr std::chrono::milliseconds confirmation_poll_pause{50};
+
+/// Whether a topic or a file of the domain `of` goes with `domain`, because that is the same one or its heir.
+bool is_carried_by(const domain_report& domain, const identity& of) {
+  return of == domain.domain || std::ranges::count(domain.predecessors, of) != 0;
+}
+
+/// Whether other members would miss this node. What an inherited domain has goes on in its heir.
+bool is_shared(const domain_report& domain) {
+  return domain.role == domain_role::member && !domain.heir && domain.members > 1;
+}
 
 std::string shown_names_of(const node_parts& n, const std::vector<identity>& nodes) {
   std::string names;
@@ -73,7 +87,7 @@ expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const ide
   auto list = nlohmann::json::array();
   for (const auto& topic : topics) {
     const auto& advert = topic.info.advert.value;
-    if (advert.domain != domain && std::ranges::count(of_domain.predecessors, advert.domain) == 0) continue;
+    if (!is_carried_by(of_domain, advert.domain)) continue;
     const auto replica = std::ranges::find(topic.keepers, member, &topic_keeping::by);
     if (replica == topic.keepers.end()) continue;
     if (const auto risk = risk_of_losing(topic, *replica, n.node->id(), online))
@@ -84,12 +98,69 @@ expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const ide
   return list;
 }
 
+expected<std::vector<std::string>> events_only_here(const node_parts& n, const domain_report& domain,
+                                                    std::chrono::steady_clock::time_point end) {
+  if (!is_shared(domain)) return std::vector<std::string>{};
+  const auto& self = n.node->id();
+  HANSE_TRY(const auto online, online_members(n, domain.domain));
+  std::uint64_t awaited_before = 0;
+  for (auto until = end;; std::this_thread::sleep_for(confirmation_poll_pause)) {
+    HANSE_TRY(const auto topics, n.topics->reports());
+    std::vector<std::string> found;
+    std::uint64_t awaited = 0;
+    for (const auto& topic : topics) {
+      if (!is_carried_by(domain, topic.info.advert.value.domain)) continue;
+      const auto name = "the topic " + shown_name_of(topic);
+      std::vector<identity> others;
+      for (const auto& replica : topic.keepers) {
+        if (replica.by != self) others.push_back(replica.by);
+        if (replica.by != self || !topic.archive || topic.archive->events == 0) continue;
+        // Replicas that are online catch up, as `doctor` assumes.
+        const auto risk = risk_of_losing(topic, replica, self, online);
+        if (risk && (risk->others.empty() || !risk->offline.empty()))
+          found.push_back("this node " + describe(n, *risk, name));
+      }
+      if (topic.unconfirmed_events == 0 || others.empty()) continue;
+      found.push_back("this node has published " + std::to_string(topic.unconfirmed_events) + " events in " + name +
+                      " that wait for its log replicas or durable subscribers at " + shown_names_of(n, others));
+      if (std::ranges::any_of(others, [&online](const identity& other) { return online.contains(other); }))
+        awaited += topic.unconfirmed_events;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    if (std::exchange(awaited_before, awaited) != awaited) until = std::min(end, now + confirmation_silence_max);
+    if (awaited == 0 || now >= until) return found;
+  }
+}
+
+expected<std::vector<std::string>> files_only_here(const node_parts& n, const domain_report& domain) {
+  std::vector<std::string> found;
+  if (!is_shared(domain)) return found;
+  HANSE_TRY(const auto blocks, n.blocks->report());
+  for (const auto& d : blocks.domains) {
+    if (!is_carried_by(domain, d.domain)) continue;
+    const auto of_puts = n.domains->report(d.domain);
+    if (const auto puts = unreplicated_puts(d, of_puts ? *of_puts : domain); !puts.empty())
+      found.push_back("this node has the only copy of files, among them those whose capabilities contain " + puts);
+    HANSE_TRY(const auto former, former_members_with_replicas(n, d));
+    for (const auto& member : former)
+      found.push_back("this node may have the last copy of files of the former member " + shown_name_of(n, member));
+  }
+  return found;
+}
+
+std::string unreplicated_puts(const block_domain_report& blocks, const domain_report& domain) {
+  std::string named;
+  for (const auto& root : blocks.unreplicated) // every member keeps the archive of a checkpoint as its own put
+    if (root != domain.checkpoint.archive_root) named += (named.empty() ? "" : ", ") + part_of_capability(root);
+  return named;
+}
+
 expected<std::uint64_t> bytes_held_for(const node_parts& n, const identity& domain, const identity& member) {
   HANSE_TRY(const auto of_domain, n.domains->report(domain));
   HANSE_TRY(const auto blocks, n.blocks->report());
   std::uint64_t size = 0;
   for (const auto& d : blocks.domains) {
-    if (d.domain != domain && std::ranges::count(of_domain.predecessors, d.domain) == 0) continue;
+    if (!is_carried_by(of_domain, d.domain)) continue;
     if (const auto held = d.replicas.find(member); held != d.replicas.end()) size += held->second.bytes;
   }
   return size;

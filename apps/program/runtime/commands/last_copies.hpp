@@ -1,8 +1,9 @@
-// Says what a domain would lose with one of its nodes, for `domain replace`, `domain expel` and `doctor`.
+// Says what a domain would lose with one of its nodes, for the commands that remove a node, and `doctor`.
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
 
+#include <chrono>
 #include <nlohmann/json.hpp>
 
 namespace hanse::app {
@@ -31,6 +32,17 @@ expected<std::set<identity>> online_members(const node_parts& n, const identity&
 
 /// Returns the topics of a domain of which `member` may have the last copy, each with "topic", "name" and "says".
 expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const identity& domain, const identity& member);
+
+/// Says in sentences which events the other members of a domain can get only from this node. It first waits while log
+/// replicas that are online confirm events, at most until `end`.
+expected<std::vector<std::string>> events_only_here(const node_parts& n, const domain_report& domain,
+                                                    std::chrono::steady_clock::time_point end);
+
+/// Says in sentences which files the other members of a domain can get only from this node.
+expected<std::vector<std::string>> files_only_here(const node_parts& n, const domain_report& domain);
+
+/// Names the first few puts that only this node is known to have, by parts of their capabilities. Empty if it has none.
+std::string unreplicated_puts(const block_domain_report& blocks, const domain_report& domain);
 
 /// Returns the size of the replicas that this node holds for a member.
 expected<std::uint64_t> bytes_held_for(const node_parts& n, const identity& domain, const identity& member);

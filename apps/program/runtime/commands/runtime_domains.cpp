@@ -42,12 +42,30 @@ json json_of(const domain_report& r, time_ms now) {
   return j;
 }
 
-expected<enrolment> read_enrolment(control_request& r, const std::string& instance = {}) {
+/// Refuses a second domain of the same owner, which would replace the first one. An advert does not say whether it was
+/// made with `--replaces`. But `domain create` writes a new key beside the file only if it was made without.
+expected<unit> check_is_no_second_domain(const node_parts& n, const enrolment& wanted) {
+  if (wanted.keys.size() != 1 || !is_generated(wanted.keys.front())) return ok();
+  const auto& config = wanted.advert.value;
+  const auto known = n.domains->report(config.domain);
+  if (!known || known->role != domain_role::member || known->version >= config.version) return ok();
+  HANSE_TRY(const auto own, n.domains->enrolment_of(config.domain));
+  const auto is_given = [&wanted](const pre_shared_key& key) { return equal(key.text, wanted.keys.front().text); };
+  if (std::ranges::any_of(own.keys, is_given)) return ok();
+  return error{errc::already_exists,
+               "that file was made as a new domain, but its owner's key already owns the domain " + known->name +
+                   ", which it would replace; for a second domain, make another owner's key with `hanse id new`. To " +
+                   "change the first one, use `hanse domain create --replaces FILE`"};
+}
+
+expected<enrolment> read_enrolment(const node_parts& n, control_request& r, const std::string& instance = {}) {
   const auto advert = r.in.required_text("advert");
   const auto key_file = absolute_path(r.in, "key_file"), default_key_file = absolute_path(r.in, "default_key_file");
   HANSE_CHECK(r.check());
   HANSE_TRY(auto read, read_invitation(advert));
-  return app::enrolment_of(std::move(read), key_file, default_key_file, instance);
+  auto wanted = app::enrolment_of(std::move(read), key_file, default_key_file, instance);
+  if (key_file.empty() && !default_key_file.empty()) HANSE_CHECK(check_is_no_second_domain(n, wanted));
+  return wanted;
 }
 
 control_result domain_status_of(const node_parts& n, const identity& domain) {
@@ -56,7 +74,7 @@ control_result domain_status_of(const node_parts& n, const identity& domain) {
 }
 
 control_result domain_enter(const node_parts& n, control_request& r) {
-  HANSE_TRY(auto wanted, read_enrolment(r, r.in.text("instance")));
+  HANSE_TRY(auto wanted, read_enrolment(n, r, r.in.text("instance")));
   const auto domain = wanted.advert.value.domain;
   HANSE_CHECK(n.domains->enter(std::move(wanted)));
   return domain_status_of(n, domain);
@@ -95,7 +113,7 @@ control_result domain_join(const node_parts& n, const node_life& life, control_r
 /// Publishes a domain's advert. A member writes it to the domain, an introducer that is no member founds an instance,
 /// and other nodes keep it to answer questions about the domain.
 control_result domain_publish(const node_parts& n, control_request& r) {
-  HANSE_TRY(auto wanted, read_enrolment(r));
+  HANSE_TRY(auto wanted, read_enrolment(n, r));
   auto& domains = *n.domains;
   const auto advert = wanted.advert;
   const auto introducers = introducers_of(advert.value);
@@ -215,6 +233,8 @@ control_result domain_assume_current(const node_parts& n, control_request& r) {
 
 /// A name means the successor in other commands. Here it may well mean the predecessor, so it must be unique.
 control_result domain_leave(const node_parts& n, control_request& r) {
+  constexpr std::chrono::seconds confirmation_wait_max{10};
+  const auto is_forced = r.in.flag("force");
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto all, n.domains->summaries());
   for (const auto& old : all)
@@ -222,8 +242,21 @@ control_result domain_leave(const node_parts& n, control_request& r) {
       return error{errc::bad_value, "several domains are called " + old.name + "; give the identity:\n  " +
                                         to_string(old.domain) + "  the predecessor\n  " + to_string(domain) +
                                         "  its successor"};
+  std::vector<std::string> left_behind;
+  if (const auto report = n.domains->report(domain)) {
+    const auto now = std::chrono::steady_clock::now();
+    HANSE_TRY(left_behind, events_only_here(n, *report, is_forced ? now : now + confirmation_wait_max));
+    if (!left_behind.empty() && !is_forced)
+      return error{errc::permission_denied,
+                   left_behind.front() + "; start the nodes that are away, or run `hanse topic keep` at another " +
+                       "member. `hanse domain leave --force` takes these events away from the domain"};
+    HANSE_TRY(const auto files, files_only_here(n, *report));
+    left_behind.insert(left_behind.end(), files.begin(), files.end());
+  }
   HANSE_CHECK(n.domains->leave(domain));
-  return domain_done(r, domain);
+  auto answer = domain_done(r, domain);
+  if (!left_behind.empty()) answer["left_behind"] = left_behind;
+  return answer;
 }
 
 /// Expels a member, or replaces it if there is a `successor`. The answer names the topics whose last copy may leave

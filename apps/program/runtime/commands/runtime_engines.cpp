@@ -166,23 +166,51 @@ control_result rekey(guarded_engines& engines, control_request& r) {
   return answer;
 }
 
-/// An engine that passes messages on confirms them until it pauses, so only a look after that is final.
+/// Adds an engine and the descendants that `delete_for_good` deletes with it.
+void add_family(engine_host& h, const identity& engine, std::set<identity>& family) {
+  if (!family.insert(engine).second) return;
+  const auto children = stored_children(h.node(), engine);
+  for (const auto& child : children ? *children : std::vector<identity>{})
+    if (const auto e = record_of(h, to_string(child)); e && e->place == engine_place::here && !e->is_configured)
+      add_family(h, child, family);
+}
+
+/// Fails if deleting the engine would lose messages that it, or one of its descendants, has confirmed.
+expected<unit> check_has_delivered(engine_host& h, const engine_record& e) {
+  if (spread_of(h.node(), e.id)) {
+    if (h.is_running(e.id)) await_forwarded_messages(h.node(), e.id, h.deleted_siblings());
+    if (holds_messages(h.node(), e.id, h.deleted_siblings()))
+      return error{errc::permission_denied,
+                   e.name + " has the only copy of messages for objects that live on; let it run until its " +
+                       "receivers have them, and retry or drop what `hanse engine failed " + e.name +
+                       "` lists. `hanse engine delete --force` loses them"};
+  }
+  std::set<identity> family;
+  add_family(h, e.id, family);
+  auto ending = h.deleted_siblings();
+  ending.insert(family.begin(), family.end());
+  for (const auto& sender : family)
+    if (const auto receivers = await_own_messages(h.node(), sender, ending); !receivers.empty())
+      return error{errc::permission_denied,
+                   (sender == e.id ? "the engine" : "its child " + to_string(sender)) +
+                       " has the only copy of undelivered messages, for example to " + to_string(*receivers.begin()) +
+                       "; let it run until its receivers have them. `hanse engine delete --force` loses them"};
+  return ok();
+}
+
+/// An engine confirms messages until it pauses, so only a look after that is final.
 expected<unit> check_holds_no_messages(engine_host& h, const engine_record& e) {
-  if (e.place != engine_place::here || !spread_of(h.node(), e.id)) return ok();
-  const error refusal{errc::permission_denied,
-                      e.name + " has the only copy of messages for objects that live on; let it run until its " +
-                          "receivers have them, and retry or drop what `hanse engine failed " + e.name +
-                          "` lists. `hanse engine delete --force` loses them"};
+  if (e.place != engine_place::here) return ok();
+  HANSE_CHECK(check_has_delivered(h, e));
   const auto& core = *h.node().core();
   const auto running = h.is_running(e.id) ? core.durable->find(e.id) : nullptr;
-  if (running) await_forwarded_messages(h.node(), e.id, h.deleted_siblings());
-  if (holds_messages(h.node(), e.id, h.deleted_siblings())) return refusal;
   if (!running) return ok();
-  HANSE_CHECK(internal::drain(core, *running));
-  if (!holds_messages(h.node(), e.id, h.deleted_siblings())) return ok();
+  (void)internal::drain(core, *running); // a disk that fails confirms nothing more, and deleting may free it
+  auto delivered = check_has_delivered(h, e);
+  if (delivered) return ok();
   HANSE_CHECK(h.node().release(e.id, true));
   if (!e.type.empty()) HANSE_CHECK(h.run(e));
-  return refusal;
+  return delivered;
 }
 
 control_result delete_engine(guarded_engines& engines, control_request& r) {

@@ -167,13 +167,24 @@ expected<unit> keep_with_limits(const node_parts& n, const identity& topic, time
   return n.topics->keep(topic, retention);
 }
 
+bool keeps_automatic_log(const node_parts& n, const identity& topic) {
+  const auto report = n.topics->report(topic);
+  return report && std::ranges::any_of(report->keepers, [&n](const topic_keeping& replica) {
+           return replica.by == n.node->id() && is_automatic(replica.retention);
+         });
+}
+
 control_result topic_keep(const node_parts& n, control_request& r) {
   const auto wanted = r.in.flag("wanted"), force = r.in.flag("force");
   const auto age_ms = read_retention_limit(r.in, "age_ms"), size_bytes = read_retention_limit(r.in, "bytes");
   const bool has_limits = age_ms != 0 || size_bytes != 0;
   if (has_limits && !wanted) r.in.problem("wanted", R"(expected true, because "age_ms" or "bytes" is given)");
   HANSE_TRY(const auto topic, read_topic(n, r));
+  const bool had_automatic_log = !wanted && keeps_automatic_log(n, topic);
   HANSE_CHECK(has_limits ? keep_with_limits(n, topic, age_ms, size_bytes) : n.topics->keep(topic, wanted, force));
+  if (had_automatic_log && keeps_automatic_log(n, topic))
+    return error{errc::bad_value, "this node keeps the log for its durable subscribers, so the log stays; it ends by "
+                                  "itself after the last of them has unsubscribed or has been deleted"};
   HANSE_CHECK(await_disk(n));
   return json{{"topic", topic}, {"done", "keep"}};
 }

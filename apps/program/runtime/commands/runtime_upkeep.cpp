@@ -31,6 +31,7 @@ constexpr std::uintmax_t disk_free_min = 1 << 30;      ///< bytes; less is repor
 constexpr time_ms stuck_after_ms = 20'000;             ///< less: a handler that is only slow is reported
 constexpr int topic_looks = 10;                        ///< a topic lags if events wait at each of these looks
 constexpr std::chrono::milliseconds topic_look_every{200};
+constexpr std::size_t left_behind_named_max = 16, left_behind_line_max = 1024; ///< the error must fit a message
 
 expected<std::size_t> count_open_requests(const node_parts& n) {
   std::size_t count = 0;
@@ -90,22 +91,48 @@ expected<unit> await_deliveries(const node_parts& n, const node_life& life, std:
   return ok();
 }
 
-expected<json> list_undelivered(const node_parts& n, const engine_names& names) {
+/// Says in sentences which messages the durable engines have not delivered.
+expected<std::vector<std::string>> list_undelivered(const node_parts& n, const engine_names& names) {
   HANSE_TRY(const auto stored, stored_engines(*n.node));
-  auto list = json::array();
+  std::vector<std::string> list;
   for (const auto& e : stored)
     for (const auto& [receiver, count, followers] : undelivered_of(*n.node, e.id)) {
-      list.push_back({{"engine", names.brief(e.id)},
-                      {"receiver", names.brief(receiver)},
-                      {"messages", count},
-                      {"may_wait", json::array()}});
-      for (const auto& follower : followers) list.back()["may_wait"].push_back(names.brief(follower));
+      auto says = names.brief(e.id) + " has not delivered " + std::to_string(count) + " of its messages to " +
+                  names.brief(receiver) + ". Messages to that receiver may wait if they come from ";
+      for (const auto& follower : followers) says += names.brief(follower) + ", and from ";
+      list.push_back(printable(says + "an engine that has heard of these", left_behind_line_max));
     }
   return list;
 }
 
+/// Waits for the deliveries of a node that is about to stop. Fails with `truncated` if others still need the node.
+expected<unit> hand_over(const node_parts& n, const node_life& life, const engine_names& names,
+                         std::chrono::steady_clock::time_point end) {
+  HANSE_CHECK(await_deliveries(n, life, end));
+  std::string says;
+  const auto add = [&says](const std::vector<std::string>& left, const char* remedy) {
+    for (std::size_t i = 0; i < std::min(left.size(), left_behind_named_max); ++i) says += "\n  " + left[i];
+    if (left.size() > left_behind_named_max)
+      says += "\n  and " + std::to_string(left.size() - left_behind_named_max) + " more";
+    if (!left.empty()) says += std::string{"\n    "} + remedy;
+  };
+  HANSE_TRY(const auto messages, list_undelivered(n, names));
+  add(messages, "Start its programs, too. To give the messages up, run `hanse engine delete --force SENDER`, or "
+                "`hanse engine resume RECEIVER --end-waiting` at the receiver's node.");
+  HANSE_TRY(const auto domains, n.domains->reports());
+  for (const auto& domain : domains) {
+    HANSE_TRY(const auto events, events_only_here(n, domain, life.is_ending() ? steady_now() : end));
+    add(events, "Start the nodes that are away, or run `hanse topic keep` at another member.");
+    HANSE_TRY(const auto files, files_only_here(n, domain));
+    add(files, "Run `hanse get CAPABILITY --keep --from THIS_NODE` at another member.");
+  }
+  if (says.empty()) return ok();
+  return error{errc::truncated,
+               "the node stops, but others still need it; keep its data_dir, and start it again:" + says};
+}
+
 /// Stops the node when its engines have handled what they received, and have delivered what they can. Other nodes learn
-/// at once that the engines end.
+/// at once that the engines end. If the node leaves something behind, its answer is a progress line before the error.
 control_result drain(const node_parts& n, node_life& life, control_request& r) {
   const auto patience = std::chrono::milliseconds{r.in.number("timeout_ms", 1, 3'600'000, 30'000)};
   HANSE_CHECK(r.check());
@@ -119,11 +146,11 @@ control_result drain(const node_parts& n, node_life& life, control_request& r) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
     HANSE_TRY(open, count_open_requests(n));
   }
-  const auto awaited = await_deliveries(n, life, end);
-  const auto undelivered = awaited ? list_undelivered(n, names) : awaited.error();
-  life.request_end();
+  const auto handed_over = hand_over(n, life, names, end);
   json answer{{"unfinished", open}, {"process", ::getpid()}};
-  if (undelivered && !undelivered->empty()) answer["undelivered"] = *undelivered;
+  if (!handed_over) r.progress(answer);
+  life.request_end();
+  HANSE_CHECK(handed_over);
   return answer;
 }
 
@@ -604,13 +631,11 @@ void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peer
         "hanse_topic_unconfirmed_events", w.unconfirmed));
 }
 
-/// Names the puts that only this node is known to have. Every member keeps the archive of a checkpoint as its own put.
+/// Names the puts that only this node is known to have.
 void report_unreplicated_puts(const node_parts& n, const block_domain_report& d, json& findings) {
   const auto domain = d.unreplicated.empty() ? errc::not_found : n.domains->report(d.domain);
   if (!domain || (d.members < 2 && domain->role != domain_role::expelled)) return;
-  std::string named;
-  for (const auto& root : d.unreplicated)
-    if (root != domain->checkpoint.archive_root) named += (named.empty() ? "" : ", ") + part_of_capability(root);
+  const auto named = unreplicated_puts(d, *domain);
   if (named.empty()) return;
   findings.push_back(as_note(finding(
       "last_copy", false, "puts of this node have no replica, among them those whose capabilities contain " + named,

@@ -169,6 +169,24 @@ std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine
   return all;
 }
 
+std::set<identity> await_own_messages(node& n, const identity& engine, const std::set<identity>& ignored) {
+  for (int polls = 0;; ++polls) {
+    std::set<identity> in_outbox, waiting;
+    for (const auto& some : undelivered_of(n, engine))
+      if (!ignored.contains(some.receiver)) in_outbox.insert(some.receiver);
+    if (in_outbox.empty()) return waiting;
+    has_stored_call(n, engine, [&](const envelope& message) {
+      const auto call = internal::read_call(message.body.view());
+      if (in_outbox.contains(message.destination) && !(call && internal::is_sibling_message(message, call->header)))
+        waiting.insert(message.destination);
+      return waiting.size() == in_outbox.size();
+    });
+    const auto running = n.core()->durable->find(engine);
+    if (waiting.empty() || !running || running->state().is_closed || polls == delivery_polls) return waiting;
+    std::this_thread::sleep_for(delivery_poll_pause);
+  }
+}
+
 bool has_undelivered(node& n, const identity& engine) {
   return has_stored_call(n, engine, [](const envelope&) { return true; });
 }

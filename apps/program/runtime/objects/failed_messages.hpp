@@ -36,6 +36,10 @@ struct undelivered_messages {
 std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine);
 bool has_undelivered(node& n, const identity& engine);
 
+/// Returns the receivers of the engine's undelivered messages, except the `ignored` ones. It gives a running engine a
+/// few seconds to deliver them. The messages of a resharding do not count; see `holds_messages`.
+std::set<identity> await_own_messages(node& n, const identity& engine, const std::set<identity>& ignored);
+
 /// Returns the last change that an engine has stored, also if it does not run.
 std::optional<internal::resharding_state> spread_of(node& n, const identity& engine);
 
