@@ -24,6 +24,7 @@ ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 STRANGER = 3  # the standing of an engine on a node that this node does not know
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # a message's longest time to live
+VERDICT_SECONDS = 0.25  # how long after its timeout a call waits for the node to report that it was never sent
 IDEMPOTENCY_KEY_MAX = 2**63 - 1
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "in_doubt", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
@@ -119,7 +120,7 @@ class Remote:
             raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
         timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
         try:
-            async with asyncio.timeout(timeout):
+            async with asyncio.timeout(timeout + min(timeout / 10, VERDICT_SECONDS)):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
                                                    "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key,
                                                    **({"hedged": True} if self._hedged else {}), **traces.member()})

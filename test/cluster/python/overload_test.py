@@ -200,6 +200,20 @@ class Overload(NodeTest):
                              shop.remote(lab, "store/1.0", timeout=8, hedged=True).ship("twice", 5))
         self.assertEqual(sorted(runs), ["once", "twice", "twice"])
 
+    async def test_a_call_that_has_reached_no_member_is_unhandled_when_it_times_out(self):
+        a, b = await self.start(), await self.start("b")
+        lab = await a.create_domain("lab")
+        await b.engine("clock/1.0", serves=[await b.join(lab.ticket)])(Clock)
+        async with asyncio.timeout(30):
+            while not any("clock/1.0" in engine["protocols"] for engine in await a.engines()):
+                await asyncio.sleep(0.1)
+            os.kill((await b.status())["pid"], signal.SIGKILL)
+            while any("clock/1.0" in engine["protocols"] and engine["present"] for engine in await a.engines()):
+                await asyncio.sleep(0.1)
+        calls = [a.remote(lab, "clock/1.0", timeout=3, reliable=reliable).left() for reliable in (False, True)]
+        for why in await asyncio.gather(*map(self.error_of, calls)):
+            self.assertEqual(hanse.outcome_of(why), hanse.Outcome.UNHANDLED)
+
     async def test_a_reliable_call_whose_answer_is_too_large_is_in_doubt(self):
         class Large:
             def make(self, caller):
