@@ -212,7 +212,7 @@ struct engine_copy {
 /// The messages that the router has delivered to an engine, and that are not handled yet.
 struct engine_backlog {
   std::uint64_t messages = 0, size_bytes = 0;
-  std::uint64_t outcomes = 0; ///< how many of them have `needs_outcome`
+  std::uint64_t outcomes = 0; ///< how many of them a clean stop waits for
   std::uint64_t refused = 0;  ///< so far, because there was no room or they were late
   time_ms silent_ms = 0;      ///< for so long, the engine has had messages and finished none
   bool is_behind = false;

@@ -77,20 +77,21 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
   }
   for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) t->bytes[k] += size;
   if (k == one_way) s->arrived_one_way_bytes += size;
-  if (in.needs_outcome) ++e.all->outcomes[k];
+  // A stop waits for each request of another node. It may be a group's only copy, which looks like any other request.
+  const bool is_awaited = in.needs_outcome || (in.message.kind == message_kind::ask && !is_local && !to.ref);
+  if (is_awaited) ++e.all->outcomes[k];
   e.arrived += in.count;
   // A sender on this node has no window. It is paced by the life of its messages' bodies instead.
   auto body = is_local && k == one_way ? in.message.body : shared_bytes{};
-  in.credit = make_credit(
-      [s, k, size, count = in.count, needs_outcome = in.needs_outcome, body = std::move(body)](std::uint32_t cost_ms) {
-        for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) {
-          assert_that(t->bytes[k] >= size, "a backlog gets back only what it was charged");
-          t->bytes[k] -= size;
-        }
-        if (cost_ms != 0) ++s->of_engine->late;
-        if (needs_outcome) --s->of_engine->outcomes[k];
-        s->of_engine->finished += count;
-      });
+  in.credit = make_credit([s, k, size, count = in.count, is_awaited, body = std::move(body)](std::uint32_t cost_ms) {
+    for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) {
+      assert_that(t->bytes[k] >= size, "a backlog gets back only what it was charged");
+      t->bytes[k] -= size;
+    }
+    if (cost_ms != 0) ++s->of_engine->late;
+    if (is_awaited) --s->of_engine->outcomes[k];
+    s->of_engine->finished += count;
+  });
   if (e.arrived - e.seen_finished > 1 || e.all->total() >= busy_backlog_bytes) watched_.insert(to);
   return ok();
 }

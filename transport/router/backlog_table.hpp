@@ -44,7 +44,7 @@ public:
 
   engine_backlog of(const identity& engine, time_ms now) const;
   std::size_t bytes_of(const identity& peer) const; ///< for all engines
-  bool owes_outcomes() const;                       ///< whether a message with `needs_outcome` is not handled yet
+  bool owes_outcomes() const;                       ///< whether a message that a stop waits for is not handled yet
 
   /// Lets links read on, and reports the engines that are behind or have just caught up.
   void tick(time_ms now, std::vector<std::pair<identity, engine_backlog>>& reports);
@@ -56,7 +56,7 @@ private:
   /// Credits return in any thread.
   struct tally {
     std::array<std::atomic<std::size_t>, 3> bytes = {};      ///< by kind
-    std::array<std::atomic<std::uint64_t>, 3> outcomes = {}; ///< messages with `needs_outcome`, by kind
+    std::array<std::atomic<std::uint64_t>, 3> outcomes = {}; ///< messages that a stop waits for, by kind
     std::atomic<std::uint64_t> finished = 0, late = 0;
 
     std::size_t total() const { return bytes[request] + bytes[one_way] + bytes[reliable]; }

@@ -700,7 +700,13 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     // The end of a hidden engine has no name. A node that was shown the name keeps it, to report it as down.
     const auto shown = shown_.find(subject);
     const bool keeps_name = shown != shown_.end() && engine.value.protocols.empty() && engine.value.name.empty();
+    const bool was_running = known && !known->value.protocols.empty();
     done = store_.put(std::move(engine), origin, effects, from);
+    if (const auto* started = done && !was_running ? store_.engine(subject) : nullptr)
+      for (const auto& protocol : started->value.protocols) {
+        history_.allow_trial(subject);
+        history_.allow_trial(started->value.node, protocol.name);
+      }
     const auto* stored = done && keeps_name ? store_.engine(subject) : nullptr;
     if (stored) {
       auto name = std::move(shown->second.advert.name);
@@ -785,6 +791,8 @@ void directory::set_connected(const identity& node, bool up) {
     nodes_to_show_.insert(node);
     undialable_.erase(node);
     store_.note_use(node);
+    history_.allow_trial(node);
+    for (const auto& engine : store_.engines_of(node)) history_.allow_trial(engine);
   } else {
     connected_.erase(node);
     too_old_.erase(node);

@@ -12,6 +12,11 @@ bool is_lost(errc code) {
   return code == errc::expired || code == errc::timed_out || code == errc::unreachable || code == errc::link_closed;
 }
 
+/// Whether a member's node has refused a message with this code because none of its engines serves the domain.
+bool is_lack_of_server(errc code) {
+  return code == errc::engine_down || code == errc::unsupported_protocol;
+}
+
 /// The outcome of a message whose only copy may have been handled, and has failed.
 answer outcome_after_delivery(answer a, bool is_reliable) {
   const auto code = a.fault->code;
@@ -110,10 +115,10 @@ void group_table::find_members(message_id id) {
   }
   g.is_to_domain = directory_.domain(e.destination) != nullptr;
   g.service = directory_.service_of(e.destination, e.protocol);
-  history_.count_message(g.service);
+  if (!g.has_started_over) history_.count_message(g.service);
   if (g.is_to_domain) consider_trial(g, id, decided->members.front());
   g.machine.emplace(*decided, e.expires_ms());
-  if (g.is_hedged()) history_.earn_hedge(g.service);
+  if (g.is_hedged() && !g.has_started_over) history_.earn_hedge(g.service);
   group_effects effects;
   g.machine->start(now, effects);
   perform(id, std::move(effects));
@@ -141,10 +146,12 @@ void group_table::perform(message_id id, group_effects effects) {
     if (const auto* copy = std::get_if<group_copy>(&effect)) {
       g.last[copy->member] = {copy->destination, copy->node, scope_.now_us};
       history_.sent(g.service, copy->destination, g.original.message.ttl_ms);
+      note_wait(g, copy->node);
       copies_.push_back(copy_of(g, id, *copy));
       continue;
     }
     auto& done = std::get<group_done>(effect);
+    if (done.fault && waits_for_program(g, *done.fault)) return start_over(id, g, next_round_ms(g));
     answer a;
     a.fault = std::move(done.fault);
     a.body = std::move(done.body);
@@ -208,6 +215,11 @@ void group_table::ended(message_id group, std::size_t member, answer a) {
   g.may_be_handled |= !a.fault || a.fault->code == errc::in_doubt;
   const bool is_refused = a.fault && outcome_of(*a.fault) == request_outcome::unhandled;
   g.is_unhandled &= is_refused;
+  const bool can_start_over = g.is_to_domain && (g.original.reliable || g.original.message.kind == message_kind::ask);
+  if (can_start_over && is_refused && is_lack_of_server(a.fault->code) && copy.node) {
+    g.without_server.insert(copy.node);
+    if (g.ask_again_ms == 0) g.ask_again_ms = next_round_ms(g);
+  }
   if (g.replaces_stream() && !a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
   if (g.has_one_copy() && a.fault && !is_refused)
     return end(group, outcome_after_delivery(std::move(a), g.original.reliable || g.is_trial));
@@ -254,6 +266,7 @@ void group_table::avoid_undialable() {
   std::ranges::sort(stuck); // the order of a hash table varies
   for (const auto& [id, member] : stuck) {
     auto& g = entries_.at(id);
+    note_wait(g, g.last.at(member).node);
     const auto spare = dialable_spare(g);
     if (!spare) continue;
     withdraw(g, member);
@@ -278,6 +291,56 @@ void group_table::replace_overdue(entry& g, group_effects& effects) {
       machine.hedge(member, scope_.now(), effects);
     }
   }
+}
+
+// --- members whose node is back before their program ---
+
+void group_table::note_wait(entry& g, const identity& node) const {
+  if (g.is_to_domain && !g.has_awaited_server && directory_.undialable(node))
+    g.has_awaited_server = !directory_.servers_at(node, g.original.message.protocol).empty();
+}
+
+/// Returns when the members may be asked again, or 0 if that is too late. The pauses grow with the call's age.
+time_ms group_table::next_round_ms(const entry& g) const {
+  constexpr time_ms pause_max_ms = 2000;
+  constexpr time_ms refusal_ms = 250; // a call whose refusal is still on its way when it expires is in doubt
+  const auto now = scope_.now();
+  const auto at_ms = now + std::clamp<time_ms>((now - std::min(now, g.since_ms)) / 4, resolve_again_ms, pause_max_ms);
+  return at_ms + refusal_ms < g.original.message.expires_ms() ? at_ms : 0;
+}
+
+/// Whether the call waits for a member that is away, although one that had no server advertises an engine.
+bool group_table::should_ask_again(const entry& g) const {
+  const auto is_under_way = [&](const auto& last) {
+    const auto& [member, copy] = last;
+    return copy.is_open && (!is_unsent(g, member) || directory_.connected(copy.node));
+  };
+  const auto may_serve = [&](const identity& node) {
+    return !directory_.undialable(node) && !directory_.servers_at(node, g.original.message.protocol).empty();
+  };
+  return g.has_awaited_server && g.is_unhandled && g.is_anycast() && std::ranges::none_of(g.last, is_under_way) &&
+         std::ranges::any_of(g.without_server, may_serve);
+}
+
+/// Whether a call goes on, although no member is left to ask. `last` is the fault with which it would end.
+bool group_table::waits_for_program(entry& g, const fault_body& last) const {
+  if (!g.has_awaited_server || !g.is_unhandled || !g.is_anycast() || g.without_server.empty() ||
+      !is_lack_of_server(last.code) || next_round_ms(g) == 0 ||
+      std::ranges::any_of(g.last, [](const auto& copy) { return copy.second.is_open; }))
+    return false;
+  if (g.asks_until_ms == 0) g.asks_until_ms = scope_.now() + returning_server_patience_ms;
+  return scope_.now() < g.asks_until_ms;
+}
+
+/// The members are chosen anew at `at_ms`. Precondition: each copy was refused, or is unsent.
+void group_table::start_over(message_id id, entry& g, time_ms at_ms) {
+  while (!g.copies.empty()) withdraw(g, g.copies.begin()->first);
+  g.machine.reset();
+  g.last.clear();
+  g.without_server.clear();
+  g.ask_again_ms = 0;
+  g.has_started_over = true;
+  set_timer(id, g, at_ms);
 }
 
 // --- what the members have shown ---
@@ -307,7 +370,7 @@ void group_table::note_outcome(const entry& g, const sent_copy& copy, const answ
     if (copy.node) directory_.note(copy.node, reputation_event::delivered);
     if (!a.from && !a.acknowledged) return history_.abandoned(g.service, copy.member); // a one-way message has left
     return is_failure_reply(a) ? history_.failed(g.service, copy.member)
-                               : history_.answered(g.service, copy.member, copy.at_us);
+                               : history_.answered(g.service, copy.member, copy.at_us, g.original.message.ttl_ms);
   }
   if (!a.from && (a.fault->code == errc::timed_out || a.fault->code == errc::in_doubt)) return note_missed(g, copy);
   if (is_lost(a.fault->code)) blame(copy.node);
@@ -372,6 +435,10 @@ std::vector<message_id> group_table::copies_at(const identity& node) const {
 void group_table::end(message_id id, answer a) {
   auto g = std::move(entries_.extract(id).mapped());
   if (g.timer_ms != 0) timers_.erase({g.timer_ms, id});
+  // If the time is up while a member has the call, the refusal of an earlier member is not why the call has failed.
+  if (g.is_anycast() && !g.copies.empty() && scope_.now() >= g.original.message.expires_ms() && a.fault &&
+      outcome_of(*a.fault) == request_outcome::unhandled)
+    a.fault = fault_of({errc::timed_out, "no answer before the message expired"});
   for (const auto& [member, copy] : g.copies) { // nobody waits for these answers any more
     const auto r = requests_.take(copy);
     const bool goes_on =
@@ -381,8 +448,7 @@ void group_table::end(message_id id, answer a) {
   }
   note_unanswered(g);
   // The members that were asked have no server. Their engines may speak the protocol for another domain.
-  if (g.is_to_domain && g.is_unhandled && a.fault &&
-      (a.fault->code == errc::engine_down || a.fault->code == errc::unsupported_protocol))
+  if (g.is_to_domain && g.is_unhandled && a.fault && is_lack_of_server(a.fault->code))
     if (const auto excluded = directory_.exclusion_of_server(request_of(g.original.message)); excluded != errc::none)
       a.fault = fault_of(excluded);
   // Only the error of a handler, and `in_doubt`, leave open that a reliable message was handled.
@@ -404,6 +470,7 @@ void group_table::end(message_id id, answer a) {
 
 void group_table::set_timer(message_id id, entry& e, std::optional<time_ms> due) {
   if (e.timer_ms != 0) timers_.erase({e.timer_ms, id});
+  if (due && e.ask_again_ms != 0) due = std::min(*due, e.ask_again_ms);
   e.timer_ms = due ? std::max(*due, scope_.now() + 1) : 0;
   if (due) timers_.emplace(e.timer_ms, id);
 }
@@ -420,6 +487,13 @@ void group_table::tick() {
       continue;
     }
     const bool is_over = now >= g.original.message.expires_ms();
+    if (g.ask_again_ms != 0 && now >= g.ask_again_ms) {
+      g.ask_again_ms = next_round_ms(g);
+      if (!is_over && should_ask_again(g)) {
+        start_over(id, g, now);
+        continue;
+      }
+    }
     if (is_over && g.is_anycast()) // so that the caller learns that it may ask again
       for (std::size_t member = 0; member < g.machine->members(); ++member)
         if (is_unsent(g, member)) withdraw(g, member);

@@ -6,6 +6,9 @@
 // unhandled: it was refused, or it was taken back before it left this node. Only a hedged request may have two copies,
 // within a budget. This is the design of gRPC's retries (gRFC A6).
 //
+// A member's node may be back before the program that serves the domain. So a call that waits for a server to return
+// starts over from time to time, if no copy can have been handled. Any other call takes a refusal as final.
+//
 // A reliable message to a domain needs no stream, because its only copy is a request. An unreliable one-way message
 // goes the same way as a *trial* while it is unknown whether its member serves the domain.
 #pragma once
@@ -18,6 +21,10 @@ namespace hanse {
 
 inline constexpr std::uint32_t route_patience_ms = 2000; ///< how long a message waits for its destination's advert
 inline constexpr std::size_t missed_copies_max = 1024;   ///< whose late answers still shorten a member's pause
+
+/// How long a call that has waited for a member goes on asking when all members are back, and none serves the domain.
+/// Smaller: the call misses a program that starts slowly. Larger: its caller learns later that the program is gone.
+inline constexpr time_ms returning_server_patience_ms = 10'000;
 
 class group_table {
 public:
@@ -88,6 +95,12 @@ private:
     time_ms since_ms = 0;
     time_ms timer_ms = 0; ///< 0: not set
 
+    std::set<identity> without_server; ///< members that have refused it since it last started, for lack of a server
+    bool has_awaited_server = false;   ///< a copy has waited for an undialable member with an engine for its protocol
+    bool has_started_over = false;
+    time_ms ask_again_ms = 0;  ///< when to look whether one of `without_server` has an engine; 0: never
+    time_ms asks_until_ms = 0; ///< set when all members have refused it for the first time
+
     bool is_anycast() const { return machine && machine->is_anycast(); }
     bool is_hedged() const { return is_anycast() && original.hedged && original.message.kind == message_kind::ask; }
     bool has_one_copy() const { return is_anycast() && !is_hedged(); }
@@ -107,6 +120,11 @@ private:
   std::optional<std::size_t> dialable_spare(const entry& g) const;
   void withdraw(entry& g, std::size_t member);
   void replace_overdue(entry& g, group_effects& effects);
+  void note_wait(entry& g, const identity& node) const;
+  time_ms next_round_ms(const entry& g) const;
+  bool should_ask_again(const entry& g) const;
+  bool waits_for_program(entry& g, const fault_body& last) const;
+  void start_over(message_id id, entry& g, time_ms at_ms);
   std::vector<identity> others_than(const entry& g, const identity& member) const;
   void note_outcome(const entry& g, const sent_copy& copy, const answer& a);
   void note_missed(const entry& g, const sent_copy& copy);

@@ -9,7 +9,9 @@
 //   is back, and does not have it     ends, because the call or its answer was lost with the link
 //
 // The node asks to tell the last two apart. Hanse 0.9 cannot be asked, so a call to it waits for its timeout. A durable
-// engine outlives its node's absence and restart, so only the last row ends a call to it.
+// engine stores the calls that it has skipped, postponed or promised to answer, and answers them after a restart. Its
+// node does not know which calls these are. So a call to it ends only by the last row, and only if there was no
+// restart.
 //
 // A clean stop must not cost a busy service the calls that are just on their way. So a node that stops tells its
 // callers which request it has read last. Their later copies are unhandled, and go to other members.

@@ -25,6 +25,14 @@ void member_history::load::end_pause() {
   is_silent = false;
 }
 
+/// Returns how long the first unanswered call may take if it is a long job. See stall_margin_ms.
+time_ms member_history::load::long_job_allowance_ms() const {
+  const auto tenth_ms = first_unanswered_ttl_ms / 10;
+  // The times of like calls differ a little if they pass on a deadline.
+  const bool is_usual = answers >= latest.size() && first_unanswered_ttl_ms - tenth_ms <= last_answered_ttl_ms;
+  return is_usual ? std::min(tenth_ms, 3 * longest_job_ms + stall_margin_ms) : tenth_ms;
+}
+
 /// Whether this member has done no better than one that has kept a call waiting since `since_us`.
 bool member_history::load::is_behind(time_us since_us, time_us now) const {
   if (answered_us > since_us) return false;
@@ -75,7 +83,7 @@ member_status member_history::status_of(const service& s, const identity& member
         std::span{known->latest}.first(std::min<std::uint64_t>(known->answers, known->latest.size())));
     status.answer_us = quickest;
     status.slowest_answer_us = slowest;
-    allowed_ms = std::max(3 * slowest / 1000 + stall_margin_ms, known->first_unanswered_ttl_ms / 10);
+    allowed_ms = std::max(3 * slowest / 1000 + stall_margin_ms, known->long_job_allowance_ms());
   }
   status.is_stalled = is_on_trial && known->unanswered >= 2 && now > known->first_unanswered_us / 1000 + allowed_ms;
   return status;
@@ -101,8 +109,14 @@ void member_history::sent(const service& s, const identity& member, time_ms ttl_
   known.last_copy = ++copies_;
 }
 
-void member_history::answered(const service& s, const identity& member, time_us sent_us) {
+void member_history::answered(const service& s, const identity& member, time_us sent_us, time_ms ttl_ms) {
   auto& known = close_copy(s, member);
+  known.last_answered_ttl_ms = ttl_ms;
+  if (const auto took_ms = (scope_.now_us - sent_us) / 1000;
+      took_ms >= known.longest_job_ms || scope_.now() >= known.longest_job_until) {
+    known.longest_job_ms = took_ms;
+    known.longest_job_until = scope_.now() + long_job_memory_ms;
+  }
   known.latest[known.answers++ % known.latest.size()] = scope_.now_us - sent_us;
   known.note_answer(scope_.now_us);
   known.serves_until = scope_.now() + served_memory_ms;
@@ -152,6 +166,13 @@ void member_history::overdue(const service& s, const identity& member, time_us s
 void member_history::answered_late(const service& s, const identity& member) {
   auto& known = load_of(s, member);
   if (known.is_silent) known.paused_until = std::min(known.paused_until, scope_.now() + known.pause_ms);
+}
+
+void member_history::allow_trial(const identity& member, std::string_view protocol) {
+  for (auto& [s, of_service] : services_)
+    if (const auto known = of_service.members.find(member);
+        known != of_service.members.end() && (protocol.empty() || s.protocol == protocol))
+      known->second.paused_until = 0;
 }
 
 void member_history::earn_hedge(const service& s) {

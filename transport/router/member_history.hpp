@@ -22,10 +22,17 @@ inline constexpr time_ms member_pause_per_wait = 10, silent_member_pause_max_ms 
 inline constexpr time_ms served_memory_ms = 5000; ///< how long an answer proves that a member serves the domain
 
 /// A member is stalled if it has got two calls since its last answer, and the first has waited three times as long as
-/// its slowest recent answer took, plus this margin. That call must also have used a tenth of its time, because a
-/// caller that expects a long job allows much time. Smaller: long jobs cost a member its place. Larger: more calls wait
-/// for one that hangs. A member that has never answered may use half of the call's time.
+/// its slowest recent answer took, plus this margin. Smaller: a hiccup costs a member its place. Larger: more calls
+/// wait for one that hangs.
+///
+/// A long job looks like a hang until it ends. So the call may use a tenth of its time if there is a reason to expect
+/// one: the member has given few answers, or the call allows more time than the last one that it has answered. A member
+/// that has never answered may use half of the call's time.
 inline constexpr time_ms stall_margin_ms = 500;
+
+/// For so long, a long job counts as a recent answer, up to a tenth of a call's time. Smaller: a member with rare long
+/// jobs loses its place during each of them. Larger: after one slow answer, a hang is noticed late for longer.
+inline constexpr time_ms long_job_memory_ms = 600'000;
 
 /// Each hedged call to a service earns a tenth of a second copy, and so many copies can be saved up. Larger: a service
 /// that has paused gets more extra work just when it must catch up. Smaller: fewer calls get past a member that hangs.
@@ -53,7 +60,7 @@ public:
 
   // For each copy, call `sent`, and then one of the others. A member is an engine of a group, or a node of a domain.
   void sent(const service& s, const identity& member, time_ms ttl_ms);
-  void answered(const service& s, const identity& member, time_us sent_us);
+  void answered(const service& s, const identity& member, time_us sent_us, time_ms ttl_ms);
   void refused(const service& s, const identity& member); ///< or it was not reached
   void failed(const service& s, const identity& member);  ///< its engine has answered with an error
   void missed(const service& s, const identity& member, time_us sent_us, std::span<const identity> others);
@@ -66,6 +73,10 @@ public:
 
   /// The answer to a missed call has come after all. So the member is slow rather than hanging, and its pause is short.
   void answered_late(const service& s, const identity& member);
+
+  /// The member may have restarted, so it gets its next trial call at once. A `protocol` limits that to one service of
+  /// each domain.
+  void allow_trial(const identity& member, std::string_view protocol = {});
 
   void earn_hedge(const service& s); ///< for each hedged call
   bool take_hedge(const service& s); ///< returns whether the budget allows a second copy
@@ -82,7 +93,8 @@ private:
     time_us awaited_us = 0;       ///< since when its next answer is awaited, if it has open copies
     std::uint64_t unanswered = 0; ///< open copies that it has got since its last answer
     time_us first_unanswered_us = 0, last_sent_us = 0;
-    time_ms first_unanswered_ttl_ms = 0;
+    time_ms first_unanswered_ttl_ms = 0, last_answered_ttl_ms = 0;
+    time_ms longest_job_ms = 0, longest_job_until = 0; ///< see long_job_memory_ms
     time_ms refuses_until = 0, serves_until = 0;
     std::uint32_t failures = 0; ///< in a row, up to member_failures_max
     time_ms pause_ms = 0, paused_until = 0;
@@ -93,6 +105,7 @@ private:
     void note_answer(time_us now);
     void pause(time_ms now, time_ms at_least_ms);
     void end_pause();
+    time_ms long_job_allowance_ms() const;
     bool is_behind(time_us since_us, time_us now) const;
   };
   struct service_load {

@@ -43,11 +43,18 @@ struct timed_worker {
 /// Three workers for members only, a member that only calls, and one that does nothing.
 struct job_service {
   explicit job_service(node_options front = {}) {
+    std::vector<composite_member> engines;
+    for (const auto& name : workers) engines.push_back({w.key(name).identity(), 1});
+    const auto any_one = make_composite(1, engines).value();
+    group = identity_of(any_one);
+    front.groups[group] = any_one;
     w.start("front", {}, std::move(front));
     w.start("idle");
     for (const auto& name : workers) {
       work_ms[name] = 10;
-      w.start(name, [this, name](node& n) { spawn(n, name); });
+      w.start(name, [this, name](node& n) {
+        if (!starts_empty) spawn(n, name);
+      });
     }
     w.domain("lab", {"front", "idle", "a", "b", "c"});
     w.run_for(5000);
@@ -123,6 +130,8 @@ struct job_service {
   std::map<std::string, journal> done;
   std::map<std::string, time_ms> work_ms;
   std::set<std::string> upgraded;
+  bool starts_empty = false; ///< a worker's node restarts without its engine
+  identity group;            ///< of the workers, of which any one answers
   int jobs = 0;
   test::world w{test::seed(), {.latency_min = 1, .latency_max = 3}};
   const identity lab = w.key("domain lab").identity();
@@ -244,6 +253,59 @@ TEST_CASE("a trusted member that hangs under load keeps two calls waiting, and g
   s.work_ms["a"] = 10;
   s.w.run_for(60'000);
   CHECK(s.ask() == "a");
+}
+
+TEST_CASE("a trusted member that hangs loses its place by its usual answer time, whatever the timeout") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  for (int i = 0; i < 10; ++i) s.ask({.ttl_ms = 60'000});
+  s.work_ms["a"] = 600'000;
+  s.done["a"].clear();
+  for (int i = 0; i < 30; ++i) {
+    s.call({.ttl_ms = 60'000});
+    s.w.run_for(300);
+  }
+  CHECK(s.done["a"].size() == 2);
+}
+
+TEST_CASE("a trusted member that is known for long jobs keeps them, although its last answers were quick") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+  s.work_ms["a"] = 4000;
+  s.ask({.ttl_ms = 60'000});
+  s.work_ms["a"] = 10;
+  for (int i = 0; i < 9; ++i) s.ask({.ttl_ms = 60'000});
+  s.work_ms["a"] = 4000;
+  for (int i = 0; i < 20; ++i) {
+    s.call({.ttl_ms = 60'000});
+    s.w.run_for(250);
+  }
+  CHECK(s.done["a"].size() == 30);
+}
+
+TEST_CASE("a paused member has its place back as soon as its node or its engine has restarted") {
+  for (const bool is_node : {true, false}) {
+    CAPTURE(is_node);
+    job_service s;
+    REQUIRE(s.w["front"].set_trust(s.w["a"].id(), 200));
+    s.work_ms["a"] = 600'000;
+    for (int i = 0; i < 2; ++i) {
+      s.call({.ttl_ms = 10'000});
+      s.w.run_for(12'000);
+    }
+    s.work_ms["a"] = 10;
+    REQUIRE(s.ask() != "a");
+    if (is_node) {
+      s.w.crash("a");
+      s.w.restart("a");
+    } else {
+      REQUIRE(s.w["a"].release(s.w.key("a").identity(), false));
+      s.w.run_for(1000);
+      s.spawn(s.w["a"], "a");
+    }
+    s.w.run_for(5000);
+    CHECK(s.ask() == "a");
+  }
 }
 
 TEST_CASE("a member that has missed many calls at once gets its place back") {
@@ -482,6 +544,60 @@ TEST_CASE("a member that stops cleanly under load costs no call, and none is han
     CHECK((*answer && **answer));
     CHECK(s.times_handled(job++) == 1);
   }
+}
+
+TEST_CASE("a member of a group that stops cleanly under load finishes its calls, and passes the others on") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["b"].id(), 200));
+  s.work_ms["b"] = 300;
+  const auto group = s.w["front"].remote<first::worker_actor>(s.group);
+  std::vector<test::reply<first::receipt>> answers;
+  for (time_ms at = 0; at < 4000; at += 50)
+    s.w.after(at, [&] { answers.push_back(s.w.call<first::receipt>(group, first::job{std::to_string(++s.jobs)})); });
+  s.w.run_for(1000);
+  s.w["b"].stop();
+  s.w.run_for(6000);
+  REQUIRE(answers.size() == 80);
+  CHECK(s.done["b"].size() >= 15);
+  for (int job = 1; const auto& answer : answers) {
+    CHECK((*answer && **answer));
+    CHECK(s.times_handled(job++) == 1);
+  }
+}
+
+TEST_CASE("calls that wait for a domain reach a member whose node is back before its engine") {
+  for (const bool are_all_back : {false, true}) {
+    CAPTURE(are_all_back);
+    job_service s;
+    for (const auto& name : s.workers) s.w.crash(name);
+    s.w.run_for(20'000);
+    const std::array answers{s.call({.ttl_ms = 60'000}), s.call({.reliable = true, .ttl_ms = 60'000}),
+                             s.call({.ttl_ms = 60'000, .hedged = true})};
+    s.w.run_for(3000);
+    s.starts_empty = true;
+    for (const auto& name : s.workers)
+      if (are_all_back || name == "b") s.w.restart(name);
+    s.w.run_for(6000);
+    s.spawn(s.w["b"], "b");
+    s.w.run_for(6000);
+    for (int job = 1; const auto& answer : answers) {
+      CHECK((*answer && **answer));
+      CHECK(s.times_handled(job++) == 1);
+    }
+  }
+}
+
+TEST_CASE("a call that has waited for a domain fails long before its timeout if all members return without engines") {
+  job_service s;
+  for (const auto& name : s.workers) s.w.crash(name);
+  s.w.run_for(20'000);
+  const auto answer = s.call({.ttl_ms = 3'600'000});
+  s.w.run_for(3000);
+  s.starts_empty = true;
+  for (const auto& name : s.workers) s.w.restart(name);
+  REQUIRE(s.w.run_until([&] { return answer->has_value(); }, 30'000));
+  CHECK_FALSE(**answer);
+  CHECK(s.refusal().code == errc::engine_down);
 }
 
 TEST_CASE("no member is paused while all are slow") {

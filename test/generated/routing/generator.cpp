@@ -110,6 +110,7 @@ private:
     auto& s = servers_[below(servers_.size())];
     const bool is_of_node = below(2) == 0;
     auto& level = is_of_node ? s.node_trust : s.engine_trust;
+    if (is_of_node && level == trust_banned) s.note_new_link();
     level = level != trust_default && below(2) == 0 ? trust_default : one_of<std::uint8_t>({0, 100, 200, 255});
     w_.note("trust in the " + std::string{is_of_node ? "node " : "engine "} + s.name + ": " + std::to_string(level));
     w_.expect(w_["front"].set_trust(is_of_node ? s.node : s.engine, level).has_value(), "trust is set");
@@ -126,7 +127,10 @@ private:
             : one_of({condition::slow, condition::dead, has_hanging ? condition::slow : condition::hanging,
                       has_hanging ? condition::dead : condition::hanging});
     w_.note(s.name + " is " + std::array{"healthy", "slow", "hanging", "dead"}.at(static_cast<std::size_t>(next)));
-    if (std::exchange(s.state, next) == condition::dead) w_.restart(s.name);
+    if (std::exchange(s.state, next) == condition::dead) {
+      w_.restart(s.name);
+      s.note_new_link();
+    }
     if (next == condition::dead) w_.crash(s.name);
     s.was_slow |= next == condition::slow;
     w_.run_for(15'000); // the caller's link follows

@@ -64,6 +64,11 @@ struct server {
            (c.routing.rtt_max_ms == 0 || round_trip_ms <= c.routing.rtt_max_ms);
   }
 
+  /// A server gets a trial call as soon as it has a new link.
+  void note_new_link() {
+    for (auto& [to, pause] : pauses) pause.sure_until = 0;
+  }
+
   /// The second missed call in a row begins a pause. A call that waited for half of 10 s begins a pause of 50 s, and
   /// one that waited longer a pause of 60 s. A pause that is running does not grow.
   void note_missed_call(target to, time_ms now, bool is_certain) {
