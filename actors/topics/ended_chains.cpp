@@ -1,6 +1,7 @@
 // See ended_chains.hpp.
 #include "hanse/actors/topics/ended_chains.hpp"
 
+#include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -124,7 +125,9 @@ bool topic_shell::ended_chains::report_gaps(const identity& topic) {
       const auto mark = stream.cursor.mark_of(chain);
       if (mark >= last) return;
       stream.cursor.pass(chain, last);
-      shell_.lose_logged(token, s, {topic, {chain, mark + 1, last}, gap_reason::not_kept}, true);
+      const topic_gap gap{topic, {chain, mark + 1, last}, gap_reason::not_kept};
+      for (auto* observer : shell_.core_->services->observers()) observer->performs(shell_.machine(), {gap});
+      shell_.lose_logged(token, s, gap, true);
     };
     const auto since_ms = stream.is_resumed || stream.has_start ? stream.cursor.since_ms : s.began_ms;
     for (const auto& [range, reason, published_ms] : ended)

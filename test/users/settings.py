@@ -190,7 +190,7 @@ class Settings(Lab):
 
         until(lambda: club_at(guest)["members"] == 2)
         self.assertEqual(club_at(guest)["instance"], "west")
-        ok(*at(guest, "put", write("letter", "content")))
+        ok(*at(guest, "put", write("letter", "content"), "--replicas", "0"))
         self.assert_refused("quota", *at(founder, "put", "letter"))
         guest.process.terminate()
         until(lambda: club_at(founder)["members"] == 1)
