@@ -378,6 +378,7 @@ void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const
     auto& stream = shell_.stream_of(s, topic);
     if (stream.is_logged) continue;
     stream.is_logged = true;
+    stream.withheld.clear(); // the log reads them again from the cursor
     if (!stream.has_start && (was_live || !stream.cursor.marks.empty())) {
       stream.has_start = true;
       if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;

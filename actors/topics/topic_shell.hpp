@@ -127,6 +127,8 @@ private:
     std::set<chain_key> met = {}; ///< chains of which the multicast has brought an event since then
     std::map<chain_key, skipped_events> too_old = {};
     std::set<chain_key> doubted = {}; ///< those of `too_old` whose last event may be newer than its date says
+    std::deque<internal::entry_ptr> withheld = {}; ///< the rest of one batch, whose first entry waits for `arrivals`
+    std::optional<topic_cursor> arrivals = {};     ///< the replicas' last answer about what they had before `since_ms`
   };
 
   struct subscription;
@@ -426,13 +428,17 @@ private:
   void note_hosts(const topic_event& event);
   void deliver_now(topic_deliver& d);
   stream& stream_of(subscription& s, const identity& topic);
-  bool hand(std::uint64_t token, subscription& s, topic_delivery event);
+  bool hand(std::uint64_t token, subscription& s, topic_delivery event, bool is_new = false);
   void note_replayed(const topic_deliver& d);
   void tell_misdated(std::uint64_t token, subscription& s, stream& from, const std::optional<topic_cursor>& arrivals);
   void lose_logged(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept);
   void take_correction(std::uint64_t token, subscription& s, const topic_event& correction);
   void read_logs();
-  void hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry);
+  void hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry,
+            std::uint64_t last_old = UINT64_MAX);
+  void hand_withheld(std::uint64_t token, subscription& s, stream& from, const internal::topic_log& log,
+                     bool has_answer);
+  static std::uint64_t last_old_event(const subscription& s, const stream& from, const chain_key& chain);
   void send_events();
   void continue_listener(std::uint64_t token);
   caf::result<topic_fetch> fetch(std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms);

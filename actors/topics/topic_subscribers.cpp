@@ -276,22 +276,77 @@ void topic_shell::read_logs() {
       const auto bytes_max = room_to_read(s);
       if (bytes_max == 0) break;
       auto* log = logs_->touch(topic);
-      auto batch = log ? log->read(token, bytes_max, now()) : internal::log_batch{};
+      auto batch = log ? log->read(token, stream.withheld.empty() ? bytes_max : 0, now()) : internal::log_batch{};
       if (batch.start) {
         stream.cursor = *batch.start;
         stream.has_start = true;
         if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(topic, {std::move(batch.start)}, true));
       }
-      for (const auto& entry : batch.entries) hand(token, s, topic, *entry);
+      const bool has_answer = batch.arrivals && !stream.withheld.empty();
+      if (log && s.request.engine) {
+        if (batch.arrivals) stream.arrivals = batch.arrivals;
+        stream.withheld.insert(stream.withheld.end(), batch.entries.begin(), batch.entries.end());
+        hand_withheld(token, s, stream, log->log(), has_answer);
+      } else {
+        for (const auto& entry : batch.entries) hand(token, s, topic, *entry);
+      }
       tell_misdated(token, s, stream, batch.arrivals);
-      if (log && !stream.doubted.empty()) log->ask_arrivals(token, stream.cursor.since_ms);
-      if (!batch.entries.empty()) readable_.insert(token);
+      if (log && !(stream.doubted.empty() && stream.withheld.empty())) log->ask_arrivals(token, stream.cursor.since_ms);
+      if (!batch.entries.empty() || has_answer) readable_.insert(token);
     }
   }
   send_events();
 }
 
-void topic_shell::hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry) {
+/// Passes a log's entries to a durable subscriber, which also gets the events that only their dates make seem old. It
+/// stops at such an event until the replicas have said whether they had it before the subscription, because the later
+/// entries may depend on it. `has_answer`: they have said so since these entries were read.
+void topic_shell::hand_withheld(std::uint64_t token, subscription& s, stream& from, const internal::topic_log& log,
+                                bool has_answer) {
+  const auto seems_old = [&from](const topic_event& e) {
+    return e.mode != event_mode::join && e.published_ms < from.cursor.since_ms;
+  };
+  for (; !from.withheld.empty(); from.withheld.pop_front()) {
+    const auto& entry = *from.withheld.front();
+    const auto& [chain, first, last] = entry.range;
+    std::uint64_t last_old = UINT64_MAX;
+    if (from.cursor.mark_of(chain) == 0 && std::ranges::any_of(entry.events, seems_old)) {
+      // An earlier answer can only prove that events are old. A replica that had more may have returned since.
+      if (!has_answer && (!from.arrivals || from.arrivals->mark_of(chain) < last)) return;
+      last_old = last_old_event(s, from, chain);
+      // Before a resumption, the subscriber may have skipped the entry, and handled events that depend on it.
+      if (last_old < last) {
+        const auto is_overtaken = log.is_overtaken({chain, last}, from.cursor);
+        if (!is_overtaken || *is_overtaken) last_old = UINT64_MAX;
+      }
+    }
+    hand(token, s, from.cursor.topic, entry, last_old);
+  }
+}
+
+/// Returns up to which event a chain counts as older than the subscription. Precondition: `from` has `arrivals`.
+std::uint64_t topic_shell::last_old_event(const subscription& s, const stream& from, const chain_key& chain) {
+  bool is_corrected = false;
+  for (const auto& entry : from.withheld) {
+    if (entry->range.chain != chain) continue;
+    const auto correction = std::ranges::find_if(entry->events, internal::corrects_dates);
+    if (correction == entry->events.end()) continue;
+    if (correction->published_ms < from.cursor.since_ms + s.clock_steps_ms) return correction->seq;
+    is_corrected = true;
+    break;
+  }
+  const auto& arrivals = *from.arrivals;
+  if (arrivals.since_ms == from.cursor.since_ms) return arrivals.mark_of(chain);
+  // The replicas are newer than the subscription, and take all that they have copied for old. But a chain is new if the
+  // subscription has already covered an earlier one of its publisher.
+  const auto earliest = from.cursor.marks.lower_bound({chain.publisher, 0});
+  if (is_corrected || (earliest != from.cursor.marks.end() && earliest->first < chain)) return 0;
+  return arrivals.since_ms == 0 ? UINT64_MAX : arrivals.mark_of(chain);
+}
+
+/// The events after `last_old` are new, whatever their dates say.
+void topic_shell::hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry,
+                       std::uint64_t last_old) {
   auto& stream = s.streams.at(topic);
   const auto& [chain, first, last] = entry.range;
   const bool is_refused =
@@ -302,7 +357,8 @@ void topic_shell::hand(std::uint64_t token, subscription& s, const identity& top
       if (internal::corrects_dates(e))
         take_correction(token, s, e);
       else if (e.mode != event_mode::join &&
-               !hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true})) {
+               !hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true},
+                     e.seq > last_old)) {
         stream.too_old[chain].last = e.seq;
         stream.doubted.insert(chain);
       }
@@ -336,14 +392,14 @@ void topic_shell::lose_logged(std::uint64_t token, subscription& s, const topic_
 // --- to subscribers ---
 
 /// Skips the events that the subscriber has had. After a resumption, it notices those that the multicast lacks.
-/// Returns false if it has skipped the event only because of its date.
-bool topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event) {
+/// Returns false if it has skipped the event only because of its date, which does not count if it `is_new`.
+bool topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event, bool is_new) {
   if (event.is_causal) {
     auto& stream = stream_of(s, event.topic);
     const chain_key chain{event.publisher, event.epoch};
     const auto mark = stream.cursor.mark_of(chain);
     const bool is_first = stream.is_resumed && !event.is_kept && stream.met.insert(chain).second;
-    const bool has_date = stream.has_start || stream.is_resumed;
+    const bool has_date = !is_new && (stream.has_start || stream.is_resumed);
     if (mark == 0 ? has_date && event.published_ms < stream.cursor.since_ms : event.seq <= mark) {
       stream.may_have_gap = false;
       return mark != 0;

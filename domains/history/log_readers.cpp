@@ -277,6 +277,7 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
 expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
   auto& r = readers_.at(token);
   log_batch batch{std::exchange(r.untold_start, std::nullopt), {}, std::exchange(r.untold_arrivals, std::nullopt)};
+  if (bytes_max == 0) return batch;
   if (r.ready.empty() && !asking_.contains(token)) HANSE_CHECK(fill(token, r, bytes_max, now));
   for (std::size_t size = 0; !r.ready.empty() && (size == 0 || size + r.ready.front()->size() <= bytes_max);) {
     size += r.ready.front()->size();

@@ -259,6 +259,25 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
   return cursor;
 }
 
+expected<bool> topic_log::is_overtaken(const chain_mark& event, const topic_cursor& cursor) const {
+  const auto position_of = [this](const chain_key& key, std::uint64_t seq) -> expected<std::uint64_t> {
+    const auto found = chains_.find(key);
+    if (found == chains_.end()) return std::uint64_t{0};
+    const auto& c = found->second;
+    if (seq == c.top.last) return c.top.position;
+    if (seq <= c.stored_floor || seq > c.stored) return std::uint64_t{0}; // unknown
+    HANSE_TRY(const auto keys, keys_from(key, seq, 1));
+    return keys.front().position;
+  };
+  HANSE_TRY(const auto own, position_of(event.chain, event.seq));
+  if (own == 0) return false;
+  for (const auto& [key, seq] : cursor.marks) {
+    HANSE_TRY(const auto passed, position_of(key, seq));
+    if (passed > own) return true;
+  }
+  return false;
+}
+
 /// Without history, the cursor names only the chains that are in use, and its date covers the others.
 expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms, time_ms now,
                                                                bool was_copying) const {

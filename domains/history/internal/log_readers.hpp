@@ -34,7 +34,8 @@ public:
   void close(std::uint64_t token);
   std::vector<std::uint64_t> tokens() const;
 
-  /// Returns at least one entry if there is one, and more up to `bytes_max`. Otherwise, `wakes` follows.
+  /// Returns at least one entry if there is one, and more up to `bytes_max`. Otherwise, `wakes` follows. If
+  /// `bytes_max` is 0, the batch has only the answers that have come.
   expected<log_batch> read(std::uint64_t token, std::size_t bytes_max, time_ms now);
 
   /// Returns where a subscription begins, if this log can tell.

@@ -191,6 +191,9 @@ public:
   /// If it `was_copying` other logs at `at_ms`, chains that have only grown by events of earlier dates do not count.
   expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms, bool was_copying = false) const;
 
+  /// Returns whether a reader at `cursor` has passed an event that this log has got later than `event`.
+  expected<bool> is_overtaken(const chain_mark& event, const topic_cursor& cursor) const;
+
   /// Returns the date of the latest event that the log has or has had, or 0.
   expected<time_ms> latest_date() const;
 

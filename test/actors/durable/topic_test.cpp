@@ -62,7 +62,7 @@ struct topic_world {
 struct plain_topic_world {
   explicit plain_topic_world(const std::vector<std::string>& names) : w{test::seed()} {
     for (const auto& name : names) w.start(name);
-    const auto ticket = w[names.front()].create_domain("lab")->ticket();
+    ticket = w[names.front()].create_domain("lab")->ticket();
     for (std::size_t i = 1; i < names.size(); ++i) REQUIRE(w[names[i]].join(ticket));
     w.run_for(10'000);
   }
@@ -83,6 +83,7 @@ struct plain_topic_world {
 
   bool has_unlogged(const std::string& name) { return !w.disk_of(name).tables["topic-unlogged"].empty(); }
 
+  std::string ticket;
   std::string heard;
   std::uint64_t missed = 0;
   world w;
@@ -398,7 +399,7 @@ TEST_CASE("a node that is about to leave a topic stays for an event that arrives
   CHECK_FALSE(t.w["witness"].parts()->topics->report(t.words_at("keeper").id())->info.here);
 }
 
-TEST_CASE("a durable subscriber is told once of an event that a slow clock has dated before its beginning") {
+TEST_CASE("a durable subscriber that was away gets, once, an event that a slow clock has dated before its beginning") {
   topic_world t{test::seed()};
   t.w.start("device");
   REQUIRE(t.w["device"].join(t.ticket));
@@ -417,10 +418,58 @@ TEST_CASE("a durable subscriber is told once of an event that a slow clock has d
     t.w.restart("a");
     t.await_subscription();
     t.w.run_for(10'000);
-    CHECK(t.missed == 1);
+    CHECK(run(t.w, "a", "") == "first misdated ");
     if (round == 0) t.w.crash("a");
   }
-  CHECK(run(t.w, "a", "") == "first ");
+  CHECK(t.missed == 0);
+}
+
+TEST_CASE("a durable subscriber gets the events of a slow clock in causal order, and none from before its beginning") {
+  for (const bool is_kept : {false, true})
+    for (const bool is_away : {false, true}) {
+      CAPTURE(is_kept);
+      CAPTURE(is_away);
+      plain_topic_world t{{"client", "device"}};
+      if (is_kept) REQUIRE(t.words_at("client").keep());
+      t.w.run_for(5000);
+      REQUIRE(t.words_at("device").publish("old "));
+      t.w.run_for(150'000);
+      const auto restart_device = [&t](std::int64_t ahead_ms) {
+        t.w["device"].stop();
+        t.w.crash("device");
+        t.w.set_clock("device", ahead_ms);
+        t.restart("device");
+      };
+      restart_device(0);
+      const std::function<void(scripted&)> subscribe = [&t, ticket = t.ticket](scripted& e) {
+        e.context.join(e.self, ticket).then([&t, &e](const async_domain& lab) {
+          lab.topic<word_actor>("words")
+              .subscribe(caf::actor_cast<word_actor>(e.self), {.on_gap = [&t](auto count) { t.missed += count; }})
+              .then([](const subscription&) {});
+        });
+      };
+      t.w.start("a", [&t, subscribe](node& n) {
+        REQUIRE(n.spawn_engine<scripted_actor, scripted>({.key = t.w.key("engine a")}, script{only_note}, subscribe));
+      });
+      t.w.run_for(30'000);
+      if (is_away) {
+        REQUIRE(t.words_at("device").publish("first "));
+        t.w.run_for(10'000);
+        t.w.crash("a");
+      }
+      restart_device(-3'600'000);
+      REQUIRE(t.words_at("device").publish("misdated "));
+      t.w.run_for(5000);
+      restart_device(0);
+      REQUIRE(t.words_at("device").publish("last"));
+      t.w.run_for(30'000);
+      if (is_away) t.w.restart("a");
+      t.w.run_for(90'000);
+      reboot(t.w, "a");
+      t.w.run_for(60'000);
+      CHECK(run(t.w, "a", "") == std::string{is_away ? "first " : ""} + "misdated last");
+      CHECK(t.missed == 0);
+    }
 }
 
 TEST_CASE("a durable subscriber is told how many events are gone") {
