@@ -38,6 +38,7 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
     HANSE_CHECK(
         options.protocols.membership.add(id, internal::with_waiting_blocks_within(*found.factory, waiting_bytes_max)));
   }
+  options.machine.clock_lead_ms = [services = core->services] { return services->clock_lead_ms(); };
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
                                                options.machine, core->services->capacity().nodes);
   const auto complain = [&](std::string_view event, const error& why) {

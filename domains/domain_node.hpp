@@ -39,6 +39,7 @@ struct domain_node_config {
   /// The version of the first advert that this node has signed with its present data; node_domains sets it. If a domain
   /// names it as an introducer by an earlier advert, it has lost its data since. 0: unknown, or it has no disk.
   std::uint64_t first_version = 0;
+  std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; node_domains sets it
 };
 
 /// A domain that this node should enter.

@@ -39,6 +39,7 @@ private:
   void troubled(std::string_view event, const identity& subject, const error& why) override;
   void refused_peer(const identity& peer, const error& why) override;
   void gave_up_order(internal::order_loss why, const identity& other) override;
+  time_ms clock_lead_ms() const override { return services_->clock_lead_ms(); }
   bool is_from_refused_link() const;
 
   template <class F>

@@ -23,6 +23,7 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
   in.number("idle_ms", compare_ms_min, compare_ms_max, c.sync.idle_ms);
   HANSE_CHECK(in.finish());
   if (setup.is_new) c.lace.tip_answers_min = 1;
+  c.clock_lead_ms = setup.clock_lead_ms;
   return std::unique_ptr<membership_protocol>{
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
@@ -78,7 +79,8 @@ membership_factory internal::with_waiting_blocks_within(membership_factory facto
 domain_lattice::domain_lattice(const identity& domain, const key_pair& own, advert_judge adverts, random_source& random,
                                const lattice_config& config)
     : map_(domain, std::move(adverts)), lace_(domain, own, map_, config.lace), sync_(lace_, random, config.sync),
-      values_(std::make_unique<internal::shared_values>(domain, own, map_, sync_)), config_(config) {
+      values_(std::make_unique<internal::shared_values>(domain, own, map_, sync_, config.clock_lead_ms)),
+      config_(config) {
   sync_.on_compare = [this](const identity& peer) { values_->compare(peer); };
 }
 

@@ -29,6 +29,7 @@ struct lattice_config {
   std::uint32_t confirm_ms = 10'000;
   std::uint32_t archive_ms = 30'000;           ///< an archive that has not arrived after this time is given up
   std::size_t archive_step_bytes = 128 * 1024; ///< bytes of an archive that one tick processes
+  std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
 };
 
 /// `random` must outlive the machine.

@@ -235,6 +235,7 @@ struct membership_setup {
   advert_judge adverts;
   random_source& random;
   bool is_new = true; ///< this node has not written here yet, so a single answer may confirm its tip
+  std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
 };
 
 using protocol_parameters = std::map<std::string, std::string>;

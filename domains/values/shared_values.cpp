@@ -45,8 +45,9 @@ bool has_new_date(const value_entry& entry) {
 
 } // namespace
 
-shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync)
-    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), table_(domain),
+shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
+                             std::function<time_ms()> clock_lead_ms)
+    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), table_(domain, std::move(clock_lead_ms)),
       rounds_(lace_sync_config{}.forward_ms) {
   table_.on_change = [this](std::string_view key) {
     if (!before_.contains(key)) before_.emplace(key, value_of(key));

@@ -84,14 +84,18 @@ void value_table::replace(const position& at, value_list next, bool erases_rows)
     hashes_.erase(value_range::around(at.first, depth));
 }
 
+time_ms value_table::expiry_time(time_ms now) const {
+  return now - std::min(now, clock_lead_ms_ ? clock_lead_ms_() : 0);
+}
+
 bool value_table::would_keep(const value_ptr& entry, time_ms now) const {
-  return has(pruned(with(find(entry->key), entry), now), entry);
+  return has(pruned(with(find(entry->key), entry), expiry_time(now)), entry);
 }
 
 void value_table::add(const value_ptr& entry, time_ms now, bool is_stored) {
   const auto at = position_of(entry->key);
   const auto slot = slots_.find(at);
-  auto next = slot == slots_.end() ? value_list{entry} : pruned(with(slot->second, entry), now);
+  auto next = slot == slots_.end() ? value_list{entry} : pruned(with(slot->second, entry), expiry_time(now));
   if (has(next, entry)) {
     replace(at, std::move(next), true);
     if (!is_stored) writes_.push_back({row_of(*entry), to_bytes(entry->wire.view())});
@@ -106,9 +110,10 @@ void value_table::remove(const value_ptr& entry) {
 }
 
 void value_table::sweep(time_ms now) {
+  const auto passed = expiry_time(now);
   for (const auto& [at, entries] : slots_) { // the latest entry stays, so no slot goes
     if (entries.size() == 1) continue;
-    if (auto next = pruned(entries, now); next != entries) replace(at, std::move(next), true);
+    if (auto next = pruned(entries, passed); next != entries) replace(at, std::move(next), true);
   }
 }
 

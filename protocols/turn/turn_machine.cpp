@@ -630,12 +630,17 @@ void turn_machine::refuse_access(const error& why) {
   if (survives(finish_handling())) end_turn();
 }
 
+/// A wrong date must not make the engine forget what it has handled, or a repetition would take effect again.
+time_ms turn_machine::expiry_ms() const {
+  return now() - std::min(now(), config_.clock_lead_ms ? config_.clock_lead_ms() : 0);
+}
+
 /// Ends the open turn and returns false if its request repeats an idempotency key.
 bool turn_machine::is_first_with_its_key() {
   const auto& request = turn_->input->in.message;
   const bool is_for_domain = request.destination != config_.engine && !moves_.is_sibling(request.destination);
   if (!request.idempotency_key() || is_for_domain) return true;
-  const auto known = keys_.check(turn_->input->in, now());
+  const auto known = keys_.check(turn_->input->in, expiry_ms());
   turn_->holds_key = known && known->may_run;
   if (turn_->holds_key) return true;
   if (!known) {
@@ -1145,8 +1150,7 @@ void turn_machine::flush() {
 
 void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
-  // A wrong date must not make the engine forget what it has handled, or a repetition would take effect again.
-  const auto passed_ms = now() - std::min(now(), config_.clock_lead_ms ? config_.clock_lead_ms() : 0);
+  const auto passed_ms = expiry_ms();
   static_cast<void>(keys_.sweep(passed_ms));
   static_cast<void>(sender_.given().trim(passed_ms)); // if the disk cannot be read, `survives` halts the engine
   watermarks_.write(passed_ms);

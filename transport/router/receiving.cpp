@@ -367,7 +367,7 @@ static void to_engine_once(router_parts& r, inbound in, const admission& pass) {
   const auto take = [&] { return r.idempotent.take(m, r.now(), r.known.account_of(in.peer)); };
   auto known = take();
   if (known.code() == errc::queue_full) {
-    for (auto& old : r.idempotent.make_room(m.source, r.now())) r.scope.write(std::move(old));
+    for (auto& old : r.idempotent.make_room(m.source, r.scope.expiry_ms())) r.scope.write(std::move(old));
     known = take();
   }
   if (known && known->is_first) {

@@ -183,7 +183,7 @@ void router::tick() {
   if (now < r.swept_ms + replay_sweep_ms) return;
   r.ids.replays().sweep(now);
   r.owed.sweep(now);
-  for (auto& old : r.idempotent.sweep(now)) r.scope.write(std::move(old));
+  for (auto& old : r.idempotent.sweep(r.scope.expiry_ms())) r.scope.write(std::move(old));
   r.swept_ms = now;
 }
 

@@ -129,6 +129,9 @@ public:
 
   /// A message may overtake one of its causes. `other` is the node or engine that this is about.
   virtual void gave_up_order(internal::order_loss /*why*/, const identity& /*other*/) {}
+
+  /// Returns by how much the clock may be ahead. Idempotency keys stay for that much longer.
+  virtual time_ms clock_lead_ms() const { return 0; }
 };
 
 /// Adds to the batch of `key` in a short list of (key, items) pairs.
@@ -156,6 +159,7 @@ struct router_scope {
   receiver own_receiver() const { return std::shared_ptr<const void>{std::shared_ptr<void>{}, this}; }
 
   time_ms now() const noexcept { return now_us / 1000; }
+  time_ms expiry_ms() const { return now() - std::min(now(), observer.clock_lead_ms()); } ///< has certainly come
 
   /// Writes a record without waiting for it. All such records of one input are committed together.
   void write(record r) {

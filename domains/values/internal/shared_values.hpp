@@ -28,8 +28,9 @@ inline constexpr std::size_t value_peers_waiting_max = 8;                      /
 /// Not thread-safe. Call `flush` after every other call that is not const.
 class shared_values {
 public:
-  /// `map` and `sync` must outlive it.
-  shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync);
+  /// `map` and `sync` must outlive it. For `clock_lead_ms`, see value_table.
+  shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
+                std::function<time_ms()> clock_lead_ms);
   shared_values(const shared_values&) = delete;
   shared_values& operator=(const shared_values&) = delete;
 

@@ -34,7 +34,9 @@ struct value_range {
 /// Not thread-safe.
 class value_table {
 public:
-  explicit value_table(const identity& domain) : domain_(domain) {}
+  /// `clock_lead_ms` returns by how much the clock may be ahead. Replaced entries stay for that much longer.
+  explicit value_table(const identity& domain, std::function<time_ms()> clock_lead_ms = {})
+      : domain_(domain), clock_lead_ms_(std::move(clock_lead_ms)) {}
 
   /// Called before the entries of a key change.
   std::function<void(std::string_view key)> on_change = [](std::string_view) {};
@@ -79,11 +81,13 @@ public:
 private:
   using position = std::pair<std::uint64_t, std::string>;
 
+  time_ms expiry_time(time_ms now) const;
   position position_of(std::string_view key) const;
   bytes row_of(const value_entry& entry) const;
   void replace(const position& at, value_list next, bool erases_rows);
 
   identity domain_;
+  std::function<time_ms()> clock_lead_ms_;
   std::map<position, value_list> slots_;
   std::map<identity, std::size_t> authors_;
   mutable std::map<value_range, short_hash> hashes_; ///< of the ranges that have not changed since they were hashed

@@ -187,6 +187,7 @@ private:
   turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
   void reject(turn_result result, const error& why);
+  time_ms expiry_ms() const; ///< the time that has certainly come
   void set_aside(turn_result result, const error& why);
   void keep_as_dead_letter(const error& why);
   void answer_turn(post p);

@@ -246,6 +246,59 @@ TEST_CASE("an idempotency key moves with its engine, and an undone turn does not
   CHECK(run(w, "a", "") == "x");
 }
 
+namespace {
+
+/// A plain engine that counts its payments.
+struct plain_till {
+  explicit plain_till(int* payments) : payments(payments) {}
+  scripted_actor::behavior_type make_behavior() const {
+    return {[payments = payments](run_atom, const std::string& word) {
+              *payments += word == "pay" ? 1 : 0;
+              return word;
+            },
+            [](const std::string&) {}};
+  }
+  int* payments;
+};
+
+} // namespace
+
+TEST_CASE("an idempotency key outlives a start with a clock that is ahead") {
+  world w{test::seed()};
+  w.start("client");
+  int runs = 0;
+  bool is_durable = false;
+  SUBCASE("at a plain engine") {}
+  SUBCASE("at a durable engine") {
+    is_durable = true;
+  }
+  const script handle = [&runs](scripted&, const std::string& word) {
+    runs += word == "pay" ? 1 : 0;
+    return word;
+  };
+  w.start("a", [&](node& n) {
+    const engine_options options{.key = w.key("engine a")};
+    if (is_durable)
+      REQUIRE(n.spawn_engine<scripted_actor, scripted>(options, handle));
+    else
+      REQUIRE(n.spawn_engine<scripted_actor, plain_till>(options, &runs));
+  });
+  const remote_options once{.idempotency_key = 7};
+  REQUIRE(run(w, "a", "pay", once) == "pay");
+  w.run_for(2000);
+  w.set_clock("a", std::int64_t{8} * 86'400'000);
+  reboot(w, "a");
+  w.run_for(120'000);
+  REQUIRE(w.ask<std::string>(w["a"].remote<scripted_actor>(id_of(w, "a"), {.idempotency_key = 8}), run_atom_v,
+                             std::string{"other"}));
+  w.run_for(2000);
+  w.set_clock("a", 0);
+  reboot(w, "a");
+  w.run_for(60'000);
+  CHECK(run(w, "a", "pay", once) == "pay");
+  CHECK(runs == 1);
+}
+
 TEST_CASE("an idempotency key is refused unless its caller is the same after a restart") {
   world w{test::seed()};
   w.start("client");

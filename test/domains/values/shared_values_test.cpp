@@ -229,6 +229,27 @@ TEST_CASE("a key keeps the entries of its last eight authors, and after a month 
   CHECK(c.get(11, "k") == "22");
 }
 
+TEST_CASE("a replaced entry does not expire by a clock that may be ahead") {
+  time_ms lead_ms = 0;
+  club c{11};
+  c.config.clock_lead_ms = [&lead_ms] { return lead_ms; };
+  c.admit(12);
+  const auto rows = [&c] { return c.node(12).disk["lace"].size(); };
+  REQUIRE(c.set(12, "k", "replaced"));
+  c.run(1'000);
+  REQUIRE(c.set(11, "k", "latest"));
+  c.run(1'000);
+  const auto before = rows();
+  c.unlink(c.node(11), c.node(12));
+  c.now += lead_ms = 31 * day_ms;
+  c.run(1'000);
+  CHECK(rows() == before);
+  lead_ms = 0;
+  c.now += day_ms;
+  c.run(1'000);
+  CHECK(rows() == before - 1);
+}
+
 TEST_CASE("a member whose share is full can overwrite, and gets room when others erase or days pass") {
   club c{12};
   const std::string page(map_value_max, 'x');
