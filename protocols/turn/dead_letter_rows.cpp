@@ -9,6 +9,33 @@
 
 namespace hanse::internal {
 
+namespace {
+
+/// Returns the part of a message that a set_aside_row has. Larger arguments do not fit a row.
+byte_view listed_body_of(const envelope& message) {
+  const auto arguments = split_call(message.body.view()).arguments;
+  return arguments.size() <= body_size_max ? arguments : byte_view{};
+}
+
+/// Returns the key of the entry that `note_failed` has made for a dead letter, if it is still in the list. Entries do
+/// not name their dead letters, so this is the last one with that message from before the dead letter was stored.
+expected<std::optional<std::string>> find_listed(const turn_rows& rows, const envelope& message, time_ms stored_ms) {
+  HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::set_aside)));
+  const auto body = listed_body_of(message);
+  std::optional<std::string> found;
+  std::uint64_t count = 0;
+  for (const auto& [key, value] : stored) {
+    const auto row = decode_set_aside_row(value); // a damaged entry must not keep the dead letter from being retried
+    if (!row || row->number != 0 || row->count < count || row->at_ms > stored_ms) continue;
+    if (row->source != message.source || !equal(row->body, body)) continue;
+    found = key;
+    count = row->count;
+  }
+  return found;
+}
+
+} // namespace
+
 bytes encode(const dead_letter_row& row) {
   if (row.node) return encode_array(row.at_ms, hanse::encode(row.why), hanse::encode(row.message), row.node);
   return encode_array(row.at_ms, hanse::encode(row.why), hanse::encode(row.message));
@@ -66,8 +93,7 @@ std::size_t dead_letters::keep(envelope message, fault_body why, const identity&
 }
 
 void dead_letters::note_failed(const envelope& message, const error& why, time_ms now, std::uint64_t number) {
-  const auto arguments = split_call(message.body.view()).arguments;
-  const auto body = arguments.size() <= body_size_max ? arguments : byte_view{}; // a larger one does not fit a row
+  const auto body = listed_body_of(message);
   const auto slot = header_.set_aside++ % set_aside_slots;
   const auto reason = to_bytes(to_string(why));
   rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
@@ -100,6 +126,7 @@ expected<dead_letter> dead_letters::read(std::uint64_t number) const {
   kept.message.reliable = kept.message.is_patient = true;
   kept.rows = overflow_rows_of(kept.message.message);
   kept.rows.emplace_back(dead_letter_key(number), std::move(stored));
+  HANSE_TRY(kept.listed, find_listed(rows_, kept.message.message, row.at_ms));
   return kept;
 }
 
@@ -109,12 +136,14 @@ expected<unit> dead_letters::erase(const dead_letter& kept) {
     return ok();
   }
   caused_by_.clear();
+  if (kept.listed) rows_.turn[*kept.listed] = {};
   for (const auto& row : kept.rows) HANSE_CHECK(state_.write(row.first, {}));
   return state_.change_share(kept.node, -kept_cost(kept.message.message));
 }
 
 void dead_letters::erase_between_turns(const dead_letter& kept) {
   caused_by_.clear();
+  if (kept.listed) rows_.next[*kept.listed] = {};
   for (const auto& [key, value] : kept.rows) state_.erase_between_turns(key, value.size());
 }
 

@@ -46,7 +46,8 @@ struct dead_letter {
   post message;  ///< as a new one
   identity node; ///< of its sender, if the engine had confirmed it
   turn_rows::list rows;
-  bool is_set_aside = false; ///< it is an event of a set_aside_row, which takes no quota
+  bool is_set_aside = false;              ///< it is an event of a set_aside_row, which takes no quota
+  std::optional<std::string> listed = {}; ///< the key of the set_aside_row that tells of it, and goes with it
 
   bool is_for_object() const { return message.message.protocol == object_protocol(); }
   bool is_event() const { return node == message.message.destination; }

@@ -171,9 +171,8 @@ class RoomTest(NodeTest):
                 while "the door is open" not in await self.shell("engine", "failed", "door"):
                     await asyncio.sleep(0.05)
         self.assertEqual((await self.holdings())["b", "kept_bytes"], before["b", "kept_bytes"])
-        listed = (await self.shell("engine", "failed", "door")).count("the door is open")
         self.assertNotIn(("b", "kept_bytes"), await self.holdings("--drop", "b"))
-        self.assertEqual((await self.shell("engine", "failed", "door")).count("the door is open"), listed - 1)
+        self.assertNotIn("the door is open", await self.shell("engine", "failed", "door"))
 
     async def test_a_node_that_the_system_refuses_memory_says_so_and_ends(self):
         log = self.folder / "log"

@@ -796,6 +796,7 @@ TEST_CASE("turns: failed events take their topic's share as dead letters, and a 
     CHECK((event && event->message.destination == topic.id && event->message.body.size() == size));
     REQUIRE(a.end_turn());
   }
+  CHECK(a.count(row_kind::set_aside) == 0);
   CHECK(a.count(row_kind::dead_letter) + a.count(row_kind::skipped) + a.count(row_kind::share) == 0);
 }
 
