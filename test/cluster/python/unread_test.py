@@ -98,6 +98,7 @@ class Unread(NodeTest):
         [letter] = [m for m in failed if "number" in m]  # the ignored kind takes no quota
         [recall] = [m for m in failed if m["body"][0] == "recalled"]
         self.assertEqual(letter["body"], ["moved", "text"])
+        self.assertIn("shop has ignored events", await self.shell("node", "doctor"))
         await shop.stop()
         shop = await self.owner.durable_engine("shop/1.1", name="shop")(SecondShop)
         for number in letter["number"], recall["retry_number"]:

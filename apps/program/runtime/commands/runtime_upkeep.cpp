@@ -368,6 +368,12 @@ void examine_durable_engines(const node_parts& n, json& findings) {
   for (const auto& e : *engines) {
     const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
     if (e.has_given_up) findings.push_back(finding("messages", false, e.name + " has dead letters", advice, e.name));
+    if (e.has_skipped_events)
+      findings.push_back(
+          as_hint(finding("messages", false, e.name + " has ignored events that none of its handlers takes",
+                          "If it needs them, upgrade it and see `hanse engine failed`. Only the last " +
+                              std::to_string(set_aside_max) + " can be retried.",
+                          e.name)));
     if (e.quota_bytes != 0 && e.used_bytes >= e.quota_bytes - e.quota_bytes / 10)
       findings.push_back(finding("quota", false,
                                  e.name + " has filled " + std::to_string(e.used_bytes) + " of the " +

@@ -206,6 +206,8 @@ expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
     troubles.name = entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name;
     HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
     troubles.has_given_up = !first.empty();
+    HANSE_TRY(const auto set_aside, set_aside_messages(n, e.id));
+    troubles.has_skipped_events = std::ranges::any_of(set_aside, [](const auto& m) { return m.retry_number != 0; });
     troubles.used_bytes = e.bytes;
     const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
       troubles.quota_bytes = machine.quota_bytes();
