@@ -113,9 +113,11 @@ bool join_requester::next_key(attempt& a, time_ms now) const {
 
 void join_requester::pass_over(attempts::iterator i, error why, time_ms now, requester_effects& out) {
   auto& a = i->second;
-  if (a.at == 0) a.tries.clear(); // these are from the previous round; reports showed them until now
-  a.tries.push_back({a.order[a.at].node, std::move(why)});
-  out.push_back(join_passed_over{i->first, a.tries.back()});
+  a.tries.resize(std::max(a.tries.size(), a.at + 1)); // each entry shows the previous round until it is replaced
+  auto& last = a.tries[a.at];
+  // An introducer that waits for something uses up this node's tries, and its reason says more than the limit does.
+  if (why.code != errc::rate_limited || last.why.code != errc::in_doubt) last = {a.order[a.at].node, std::move(why)};
+  out.push_back(join_passed_over{i->first, last});
   if (++a.at < a.order.size())
     contact(a, now, out);
   else

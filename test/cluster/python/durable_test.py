@@ -240,6 +240,14 @@ class Durable(NodeTest):
         await sales.publish("sold", 16)
         await self.until(a.remote(engine.identity, "tally/1.0", reliable=True, timeout=120).total, 31)
 
+    async def test_an_operator_cannot_end_the_log_that_a_durable_subscriber_needs(self):
+        a = await self.start()
+        sales = await (await a.create_domain("lab")).topic("sales")
+        engine = await a.durable_engine("tally/1.0", name="tally")(Tally)
+        await sales.publish("sold", 1)
+        await self.until(a.remote(engine.identity, "tally/1.0", reliable=True).total, 1)
+        self.assertIn("the log stays", await self.shell("topic", "keep", "sales", "--end", fails=True))
+
     async def test_an_engine_that_unsubscribes_gets_no_more_events(self):
         class Leaves(Tally):
             def __init__(self, context):

@@ -37,6 +37,19 @@ TEST_CASE("a node can join through any introducer that is up") {
   }
 }
 
+TEST_CASE("a node reports what its introducers wait for, also when it has used up its tries") {
+  join_world w;
+  for (auto& [id, n] : w.introducers) n->refusal = {errc::in_doubt, "it waits for the history"};
+  w.serve(sample_config());
+  REQUIRE(w.join(sample_config()));
+  w.advance(120'000);
+  REQUIRE(w.requester.reports().at(0).round > 7);
+  for (const auto& p : w.all<join_passed_over>()) CHECK(p.attempt.why.code == errc::in_doubt);
+  for (auto& [id, n] : w.introducers) n->refusal = {};
+  w.advance(120'000);
+  CHECK(w.all<join_done>().size() == 1);
+}
+
 TEST_CASE("if all introducers are down, a node keeps trying at longer intervals, up to an optional limit") {
   join_world w;
   for (auto& [id, n] : w.introducers) n->down = true;

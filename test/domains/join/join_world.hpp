@@ -22,6 +22,7 @@ struct introducer_node {
   std::map<identity, member_level> members;
   bool approves = true; ///< false: the host has not decided yet
   bool down = false;
+  error refusal; ///< if set, the host refuses newcomers with it
 
   explicit introducer_node(std::uint64_t number, const join_introducer_config& config = {})
       : id(test::id(number)), random(number), machine(id, random, config) {}
@@ -95,6 +96,9 @@ struct join_world {
           requester_effects back;
           (void)requester.receive(n.id, channel(n.id), m->body, now, back);
           carry(std::move(back));
+        } else if (auto* r = std::get_if<join_approve>(&e); r && n.refusal.code != errc::none) {
+          n.machine.refuse(r->domain, r->node, n.refusal, n.out);
+          again = true;
         } else if (auto* a = std::get_if<join_approve>(&e); a && n.approves) {
           n.members.emplace(a->node, a->level);
           const std::vector<bytes> adverts{node_advert_of(11).wire};
