@@ -292,8 +292,11 @@ private:
       return;
     }
     internal::message_hold::end(*self_.lock()->get(), hold_);
-    if (done && later_->on_value) later_->on_value(*std::move(done));
-    if (!done && later_->on_error) later_->on_error(done.error());
+    if (!done) {
+      if (later_->on_error) later_->on_error(done.error());
+    } else if (later_->on_value) {
+      later_->on_value(*std::move(done));
+    }
   }
 
   const caf::weak_actor_ptr self_;
