@@ -8,7 +8,7 @@ joined_lab server device
 seq 30000 >data.txt
 file=$(value "$(on device --json put data.txt --private --replicas 1)" content)
 [[ $(on server node doctor) != *"former member"* ]] || fail "the device is still a member"
-says 'of replicas for device, which nobody repairs' on server domain replace lab device "$(identity_of heir)"
+says 'of replicas for device. They stay, but nobody repairs' on server domain replace lab device "$(identity_of heir)"
 crash device
 on heir domain join "$lab" >/dev/null
 until_says 'of replicas for the former member' on server node doctor
