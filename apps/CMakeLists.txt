@@ -37,7 +37,7 @@ if(NOT HANSE_BUILD_PROGRAM)
 endif()
 
 # Everything of the program but the node behind it. It does not use CAF.
-set(folders common program/watch program/commands)
+set(folders text control node/config node/backup cli)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_layer(app
   FOLDERS ${folders} ${lab_PROGRAM}
@@ -67,21 +67,24 @@ hanse_embed(durable_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/durable NAME
 hanse_embed(plugin_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/plugin CMakeLists.txt.in README.md.in
   transport.cpp.in transport.json.in carrier.cpp.in carrier.json.in policy.cpp.in policy.json.in
   dissemination.cpp.in dissemination.json.in storage.cpp.in storage.json.in)
-hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
+hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/cli/completion bash zsh fish)
 hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/lab/record/page page.html causes.js stores.js view.js)
-hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
+hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/cli/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)
 
 # The node behind the program and its own engines, on CAF. These are objects and not an archive: hanse_app calls back into
 # them (start_node), and archives that need each other depend on the linker's order.
-hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
-add_library(hanse_runtime OBJECT ${runtime_sources})
+set(folders node lab/agent lab/simulation)
+list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+hanse_sources(runtime_sources ${folders})
+list(FILTER runtime_sources EXCLUDE REGEX "/apps/node/(config|backup)/")
+add_library(hanse_runtime OBJECT ${runtime_sources} start_node.cpp)
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
 hanse_choose_optimisation(runtime)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
-add_executable(hanse_program program/main.cpp)
+add_executable(hanse_program main.cpp)
 set_target_properties(hanse_program PROPERTIES OUTPUT_NAME hanse)
 target_link_libraries(hanse_program PRIVATE hanse_runtime hanse_build_options)
 # Plug-ins take Hanse from the program, so it exports its symbols and contains every layer as a whole.

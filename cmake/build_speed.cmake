@@ -48,7 +48,7 @@ set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes l
 # The precompiled headers.
 set(HANSE_HEADERS_standard algorithm array chrono deque filesystem functional map memory mutex optional set span sstream string
   unordered_map variant vector)
-set(HANSE_HEADERS_program CLI/CLI.hpp nlohmann/json.hpp hanse/lab/plan/plan.hpp hanse/common/json/json_document.hpp)
+set(HANSE_HEADERS_program CLI/CLI.hpp nlohmann/json.hpp hanse/lab/plan/plan.hpp hanse/text/json/json_document.hpp)
 set(HANSE_HEADERS_actors hanse/hanse.hpp hanse/actors/node_parts.hpp)
 
 # hanse_precompile(NAME) defines the target hanse_precompiled_NAME.

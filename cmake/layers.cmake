@@ -7,7 +7,7 @@ file(MAKE_DIRECTORY ${HANSE_INCLUDE_DIR}/hanse)
 foreach(layer crypto protocols transport domains actors)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${layer} ${HANSE_INCLUDE_DIR}/hanse/${layer} SYMBOLIC)
 endforeach()
-foreach(floor common lab program)
+foreach(floor text control node lab cli)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/${floor} ${HANSE_INCLUDE_DIR}/hanse/${floor} SYMBOLIC)
 endforeach()
 

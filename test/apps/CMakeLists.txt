@@ -3,7 +3,7 @@ add_library(fake_node OBJECT fake/fake_node.cpp)
 target_include_directories(fake_node PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(fake_node PUBLIC hanse::app hanse_build_options)
 hanse_compile_quickly(fake_node)
-add_executable(hanse_fake ../../apps/program/main.cpp)
+add_executable(hanse_fake ../../apps/main.cpp)
 target_link_libraries(hanse_fake PRIVATE fake_node)
 
 hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json

@@ -2,7 +2,7 @@
 // Not for commands that start nodes or wait for signals; those run as processes (cluster tests).
 #pragma once
 
-#include "hanse/program/commands/command.hpp"
+#include "hanse/cli/command.hpp"
 
 #include <sstream>
 

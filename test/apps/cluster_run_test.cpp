@@ -1,7 +1,7 @@
 // Whole scenarios with processes of the fake node: success, failures of every kind, Ctrl-C, and that nothing survives.
 // The program under test is hanse_fake: the real main and cluster runner over test/apps/fake.
 #include "apps/captured_run.hpp"
-#include "hanse/common/control/control_client.hpp"
+#include "hanse/control/control_client.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
 #include "kit/temporary_directory.hpp"
 

@@ -1,12 +1,12 @@
 // put and get between the command line and a node that is a shelf: open files over the control socket, directories as
 // manifests, what a malicious manifest cannot do, and who gives up when.
 #include "apps/captured_run.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/control/control_server.hpp"
+#include "hanse/cli/content/content_tree.hpp"
+#include "hanse/control/control_server.hpp"
+#include "hanse/control/part_stream.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/content/eris.hpp"
-#include "hanse/program/commands/content/content_tree.hpp"
-#include "hanse/program/commands/content/part_stream.hpp"
+#include "hanse/text/text_file.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <doctest/doctest.h>

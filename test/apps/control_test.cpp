@@ -1,8 +1,8 @@
 // The control socket, server and client together, with a scripted backend.
 #include "apps/captured_run.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/control/control_client.hpp"
-#include "hanse/common/control/control_server.hpp"
+#include "hanse/control/control_client.hpp"
+#include "hanse/control/control_server.hpp"
+#include "hanse/text/text_file.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <condition_variable>

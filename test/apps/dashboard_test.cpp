@@ -2,7 +2,7 @@
 // How the page looks is for a browser: test/users/dashboard_browser.py.
 #include "apps/captured_run.hpp"
 #include "apps/watched_backend.hpp"
-#include "hanse/program/watch/dashboard.hpp"
+#include "hanse/cli/watch/dashboard.hpp"
 
 #include <httplib.h>
 

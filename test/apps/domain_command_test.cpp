@@ -1,9 +1,9 @@
 // hanse domain: files made, signed by several, shown and refused; and pre-shared keys.
 // Not the adverts' own rules (test/domains).
 #include "apps/captured_run.hpp"
-#include "hanse/common/config/domain_file.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/domains/config/psk.hpp"
+#include "hanse/node/config/domain_file.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // What a node answers to health checks.
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/actors/system_config.hpp"
-#include "hanse/program/runtime/node/runtime_health.hpp"
+#include "hanse/node/life/runtime_health.hpp"
 
 #include <caf/actor_system.hpp>
 #include <doctest/doctest.h>

@@ -1,7 +1,7 @@
 // Lines of values, what is refused as JSON, and suggestions.
 #include "apps/captured_run.hpp"
-#include "hanse/common/json/json_document.hpp"
-#include "hanse/common/json/object_reader.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/json/object_reader.hpp"
 
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>

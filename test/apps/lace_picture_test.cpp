@@ -2,7 +2,8 @@
 // With HANSE_PICTURES=DIR the picture is left there to be looked at.
 #include "apps/captured_run.hpp"
 #include "domains/membership/lattice_kit.hpp"
-#include "hanse/program/watch/lace_picture.hpp"
+#include "hanse/cli/watch/lace_picture.hpp"
+#include "hanse/control/requests/lace_graph.hpp"
 
 #include <cstdlib>
 #include <fstream>

@@ -1,6 +1,6 @@
 // Node configurations: what is read, what is refused and how it is told.
 #include "apps/captured_run.hpp"
-#include "hanse/common/config/node_config.hpp"
+#include "hanse/node/config/node_config.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include "hanse/actors/base/node_limits.hpp"

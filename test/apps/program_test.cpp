@@ -1,7 +1,7 @@
 // The command line: help, exit codes, and the commands that need no node.
 #include "apps/captured_run.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/config/domain_file.hpp"
+#include "hanse/node/config/domain_file.hpp"
+#include "hanse/text/text_table.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <cstdlib>

@@ -1,5 +1,5 @@
 // Tasks in virtual time take turns in one thread.
-#include "hanse/common/tasks/tasks.hpp"
+#include "hanse/control/tasks/tasks.hpp"
 
 #include <doctest/doctest.h>
 #include <stdexcept>

@@ -1,6 +1,6 @@
 // Files as people write them: units, comments and trailing commas.
-#include "hanse/common/config/node_config.hpp"
-#include "hanse/common/json/units.hpp"
+#include "hanse/node/config/node_config.hpp"
+#include "hanse/text/json/units.hpp"
 
 #include <doctest/doctest.h>
 

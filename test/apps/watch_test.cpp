@@ -1,9 +1,9 @@
 // The observer's rates and the screen of `hanse top`, with nodes whose answers are set here.
 #include "apps/captured_run.hpp"
 #include "apps/watched_backend.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/program/watch/observer.hpp"
-#include "hanse/program/watch/top_screen.hpp"
+#include "hanse/cli/watch/observer.hpp"
+#include "hanse/cli/watch/top_screen.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace watch_test {
 

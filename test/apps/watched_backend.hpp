@@ -1,7 +1,7 @@
 // A node for tests of watching: what it answers is set by the test. It knows no command that changes anything.
 #pragma once
 
-#include "hanse/common/control/control_server.hpp"
+#include "hanse/control/control_server.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <doctest/doctest.h>

@@ -2,14 +2,14 @@
 // there, publishes events and stores content. A second pair of nodes does the same undisturbed on the same machine. The
 // test compares the two, so it does not matter how busy the machine is.
 #include "cluster/hostile_keys.hpp"
-#include "hanse/program/runtime/engines/interfaces.hpp"
+#include "hanse/node/engines/interfaces.hpp"
 #include "kit/raw_peer.hpp"
 
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/common/control/control_client.hpp"
+#include "hanse/cli/content/content_tree.hpp"
+#include "hanse/control/control_client.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
-#include "hanse/program/commands/content/content_tree.hpp"
 
 #include <caf/actor_system_config.hpp>
 

@@ -1,6 +1,6 @@
 // Real node processes that are killed or stand still under reliable traffic: what was acknowledged has been handled
 // exactly once, and nothing is ever handled twice. The journal engine writes each number it handles, durably.
-#include "hanse/program/runtime/engines/interfaces.hpp"
+#include "hanse/node/engines/interfaces.hpp"
 
 #include "hanse/actors/engine/body.hpp"
 

@@ -4,7 +4,7 @@
 #include "kit/eventually.hpp"
 #include "kit/temporary_directory.hpp"
 
-#include "hanse/common/control/control_client.hpp"
+#include "hanse/control/control_client.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
 #include <doctest/doctest.h>

@@ -5,10 +5,10 @@
 
 #include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/store/database.hpp"
-#include "hanse/common/config/domain_file.hpp"
-#include "hanse/common/config/node_config.hpp"
 #include "hanse/crypto/migrations/batch_0_1.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/node/config/domain_file.hpp"
+#include "hanse/node/config/node_config.hpp"
 #include "hanse/protocols/signed/evidence.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 

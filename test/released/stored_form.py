@@ -11,7 +11,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 RELEASES = dict(re.findall(r"(0\.\d+)\) echo (\w+)", (ROOT / "test/released/releases.bash").read_text()))
-LAYERS = ["protocols", "transport", "domains", "actors", "apps/program"]
+LAYERS = ["protocols", "transport", "domains", "actors", "apps/program", "apps/node", "apps/cli"]
 RECORDS = ["protocols/turn", "domains/history/topic_log.cpp", "domains/history/internal/log_rows.hpp", "domains/values"]
 
 

@@ -1,6 +1,6 @@
 # No folders of apps include each other, directly or through others. layers.cmake includes this.
-# A folder is a floor or one of its direct subfolders, with all that it contains.
-set(folder_pattern "(common|lab|program)(/[a-z_]+)?")
+# A folder is a floor or one of the subfolders in this pattern, with all that it contains.
+set(folder_pattern "(text|lab)(/[a-z_]+)?|control(/tasks|/requests)?|node(/config|/backup)?|cli(/watch)?")
 file(STRINGS ${SOURCE_DIR}/cmake/interface.txt rows REGEX "^[a-z].* ")
 foreach(row IN LISTS rows)
   string(REGEX MATCH "(.+) (.+)" row "${row}")
@@ -30,8 +30,8 @@ foreach(file IN LISTS files)
   endforeach()
 endforeach()
 list(REMOVE_DUPLICATES folders)
-if(NOT included_by_program/commands)
-  list(APPEND failures "program/commands includes nothing: the check for cycles no longer sees the includes")
+if(NOT included_by_cli)
+  list(APPEND failures "cli includes nothing: the check for cycles no longer sees the includes")
 endif()
 
 # Searches depth first from the last folder of `path`, and reports an include for each step of a cycle.

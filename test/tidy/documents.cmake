@@ -12,7 +12,7 @@ foreach(layer crypto protocols transport domains actors apps)
   list(APPEND documents ${more})
   file(GLOB_RECURSE sources RELATIVE ${SOURCE_DIR} ${SOURCE_DIR}/${layer}/*.hpp ${SOURCE_DIR}/${layer}/*.cpp)
   foreach(source IN LISTS sources)
-    if(source MATCHES "^((apps/common|apps/program|[a-z]+)(/[a-z]+)?)/") # a layer, or a subject in it
+    if(source MATCHES "^([a-z]+(/[a-z]+)?)/") # a layer, or a subject in it
       list(APPEND folders ${CMAKE_MATCH_1})
     endif()
   endforeach()

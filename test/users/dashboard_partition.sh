@@ -2,7 +2,7 @@
 # The dashboard's script finds the sides of a partition in what real nodes report. Usage: dashboard_partition.sh HANSE
 set -euo pipefail
 command -v node >/dev/null || { echo "not tried: node is not here (Debian: apt install nodejs)"; exit 77; }
-scripts=$(cd "$(dirname "$0")/../../apps/program/watch/dashboard" && pwd)
+scripts=$(cd "$(dirname "$0")/../../apps/cli/watch/dashboard" && pwd)
 # shellcheck source=test/cluster/nodes.bash
 . "$(dirname "$0")/../cluster/nodes.bash"
 

@@ -15,7 +15,7 @@ from lab import SOURCES, Lab, ok, run, said
 
 class NewNames(Lab):
     def test_no_python_project_hides_a_module_or_is_named_like_a_keyword(self):
-        source = (SOURCES / "apps/program/commands/new_command.cpp").read_text()
+        source = (SOURCES / "apps/cli/new_command.cpp").read_text()
         listed = set(re.findall(r"\w+", re.search(r"python_names =(.*?);", source, re.S)[1]))
         taken = {name for name in {*sys.stdlib_module_names, *keyword.kwlist} if re.fullmatch("[a-z][a-z0-9_]*", name)}
         self.assertEqual(taken - listed, set())

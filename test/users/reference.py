@@ -60,7 +60,7 @@ class Reference(Lab):
 
     def test_the_requests_of_the_control_socket(self):
         arguments = {"host_engine": names_in(section("clients")) | {"protocols"}, "dial_engine": {"address"}}
-        for requests, keys, *_ in rows(section("control") + (SOURCES / "apps/common/control/requests.md").read_text()):
+        for requests, keys, *_ in rows(section("control") + (SOURCES / "apps/control/requests.md").read_text()):
             for request in names_in(requests):
                 arguments.setdefault(request, set()).update(names_in(keys))
         arguments["send"] |= arguments["why"]  # the preferences

@@ -1,14 +1,14 @@
 #include "hanse/lab/cluster/cluster.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/config/node_config.hpp"
 #include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/platforms/judged_log.hpp"
 #include "hanse/lab/platforms/processes.hpp"
+#include "hanse/node/config/node_config.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

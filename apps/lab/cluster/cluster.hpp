@@ -141,6 +141,12 @@ public:
   /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
   control_result ask(const std::string& node, nlohmann::json request, step_scope& scope, int file = -1);
 
+  template <request_type Request>
+  expected<typename Request::reply> ask(const std::string& node, const Request& request, step_scope& scope,
+                                        int file = -1) {
+    return reply_of<Request>(ask(node, request_message(request), scope, file));
+  }
+
   /// Returns the source of keys, which follows from the seed in a simulation.
   random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
 

@@ -1,8 +1,8 @@
 #include "hanse/lab/cluster/overlapping_faults.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/cluster/cluster.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 namespace {

@@ -1,6 +1,6 @@
 #include "hanse/lab/figures/cells.hpp"
 
-#include "hanse/common/base/quoting.hpp"
+#include "hanse/text/quoting.hpp"
 
 #include <charconv>
 #include <cmath>

@@ -1,9 +1,9 @@
 #include "hanse/lab/figures/comparison.hpp"
 
-#include "hanse/common/base/quoting.hpp"
 #include "hanse/lab/figures/cells.hpp"
 #include "hanse/lab/figures/curves.hpp"
 #include "hanse/lab/figures/plots.hpp"
+#include "hanse/text/quoting.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,10 +1,10 @@
 // The results of `hanse sim compare`: the figures of each run, and the tables and plots that are made from them.
 #pragma once
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/record/verdict.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 

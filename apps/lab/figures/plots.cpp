@@ -1,6 +1,6 @@
 #include "hanse/lab/figures/plots.hpp"
 
-#include "hanse/common/base/text_table.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <array>

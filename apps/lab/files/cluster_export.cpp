@@ -2,11 +2,11 @@
 // each other by their names from the start, as the keys are made here.
 #include "hanse/lab/files/cluster_export.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/config/node_config.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/lab/files/engine_program.hpp"
+#include "hanse/node/config/node_config.hpp"
 #include "hanse/protocols/routing/advert.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

@@ -1,7 +1,7 @@
 // A figure that a scenario declares in `figures`. docs/reference/experiments.md describes its keys.
 #pragma once
 
-#include "hanse/common/json/object_reader.hpp"
+#include "hanse/text/json/object_reader.hpp"
 
 #include <array>
 

@@ -1,7 +1,7 @@
 // Engines of a scenario that are programs beside their node: in "engines", those with a "command" in place of a "type".
 #pragma once
 
-#include "hanse/common/json/object_reader.hpp"
+#include "hanse/text/json/object_reader.hpp"
 
 namespace hanse::app {
 

@@ -1,7 +1,7 @@
 #include "hanse/lab/files/formula.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -2,10 +2,10 @@
 // docs/reference/scenarios.md describes them.
 #pragma once
 
-#include "hanse/common/json/object_reader.hpp"
 #include "hanse/lab/files/declared_figure.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/verdict.hpp"
+#include "hanse/text/json/object_reader.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,9 +1,9 @@
 #include "hanse/lab/files/site_file.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/lab/keys/scenario_keys.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <charconv>

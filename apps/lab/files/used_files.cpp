@@ -1,7 +1,7 @@
 #include "hanse/lab/files/used_files.hpp"
 
-#include "hanse/common/base/text_file.hpp"
 #include "hanse/lab/files/engine_program.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <cctype>
 #include <fnmatch.h>

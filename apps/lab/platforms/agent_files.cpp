@@ -1,7 +1,7 @@
 #include "hanse/lab/platforms/agent_files.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/json/json_document.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <fstream>
 #include <iomanip>

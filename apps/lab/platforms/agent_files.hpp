@@ -1,4 +1,4 @@
-// The files that the runner and the agent in a node's process exchange. program/runtime/agent/lab_agent.hpp says what
+// The files that the runner and the agent in a node's process exchange. lab/agent/lab_agent.hpp says what
 // an agent does.
 #pragma once
 

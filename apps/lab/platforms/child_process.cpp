@@ -2,8 +2,8 @@
 // Each child leads its own session, so that Ctrl-C in the terminal reaches this process only.
 #include "hanse/lab/platforms/child_process.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <cerrno>

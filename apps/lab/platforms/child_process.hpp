@@ -1,7 +1,7 @@
 // Starts child processes that cannot outlive this one, and signals and awaits them.
 #pragma once
 
-#include "hanse/common/control/line_channel.hpp"
+#include "hanse/control/line_channel.hpp"
 
 #include <condition_variable>
 #include <functional>

@@ -4,9 +4,9 @@
 // if a path depends on its sender.
 #include "hanse/lab/platforms/cluster_network.hpp"
 
-#include "hanse/common/base/text_file.hpp"
 #include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <algorithm>
 #include <cerrno>

@@ -2,7 +2,7 @@
 // Packets from a node pass at once. Packets to a node are delayed and lost, as with netem on the bridge's port.
 #include "hanse/lab/platforms/emulated_links.hpp"
 
-#include "hanse/common/base/text_file.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <algorithm>
 #include <cerrno>

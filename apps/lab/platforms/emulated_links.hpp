@@ -2,7 +2,7 @@
 // a thread of this process passes packets between them. Costs four system calls per packet.
 #pragma once
 
-#include "hanse/common/control/line_channel.hpp"
+#include "hanse/control/line_channel.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 
 #include <map>

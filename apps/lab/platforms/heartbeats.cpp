@@ -1,7 +1,7 @@
 #include "hanse/lab/platforms/heartbeats.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <poll.h>
 #include <sys/socket.h>

@@ -1,6 +1,6 @@
 #include "hanse/lab/platforms/host_deployment.hpp"
 
-#include "hanse/common/base/text_file.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <cstdlib>
 #include <sstream>

@@ -1,9 +1,9 @@
 // A request to an interpreter is one byte with a new socket. So any number of processes can share its socket.
 #include "hanse/lab/platforms/interpreters.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/json/json_document.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <cstdlib>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
 // All functions are thread-safe. The interpreters end with this process.
 #pragma once
 
-#include "hanse/common/control/line_channel.hpp"
+#include "hanse/control/line_channel.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 

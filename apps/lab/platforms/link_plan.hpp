@@ -1,5 +1,5 @@
 // The paths between nodes that shape and block their links themselves, on hosts and wherever namespaces cannot.
-// program/runtime/agent/link_shaper.hpp is the nodes' end.
+// lab/agent/link_shaper.hpp is the nodes' end.
 #pragma once
 
 #include "hanse/lab/files/scenario_file.hpp"

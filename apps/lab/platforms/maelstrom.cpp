@@ -2,13 +2,13 @@
 // both pipes are full. Messages between programs travel as their JSON text, unreliably, as in Maelstrom.
 #include "hanse/lab/platforms/maelstrom.hpp"
 
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/base/wall_clock.hpp"
-#include "hanse/common/control/control_backend.hpp"
-#include "hanse/common/json/body_text.hpp"
-#include "hanse/common/json/json_field.hpp"
+#include "hanse/control/control_backend.hpp"
+#include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <array>

@@ -2,7 +2,7 @@
 // this machine and for other hosts, and simulated_nodes.hpp for virtual time.
 #pragma once
 
-#include "hanse/common/control/control_backend.hpp"
+#include "hanse/control/control_backend.hpp"
 #include "hanse/lab/network/sim_network.hpp"
 #include "hanse/lab/platforms/step_scope.hpp"
 #include "hanse/lab/record/verdict.hpp"

@@ -6,7 +6,7 @@
 // does not export.
 #pragma once
 
-#include "hanse/common/tasks/tasks.hpp"
+#include "hanse/control/tasks/tasks.hpp"
 
 #include <string>
 #include <vector>

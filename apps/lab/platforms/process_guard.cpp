@@ -1,10 +1,10 @@
 // The guard adopts orphans, so a process that leaves the command's process group is still among its descendants.
 #include "hanse/lab/platforms/process_guard.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/control/line_channel.hpp"
+#include "hanse/control/line_channel.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <cerrno>
 #include <csignal>

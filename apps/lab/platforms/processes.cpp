@@ -1,12 +1,12 @@
 #include "hanse/lab/platforms/processes.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/control/control_backend.hpp"
-#include "hanse/common/control/control_client.hpp"
+#include "hanse/control/control_backend.hpp"
+#include "hanse/control/control_client.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <csignal>

@@ -6,15 +6,15 @@
 // The scripts are constants. Names and paths reach them as arguments, so no shell reads them as code.
 #include "hanse/lab/platforms/remote_hosts.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/lab/platforms/heartbeats.hpp"
 #include "hanse/lab/platforms/host_deployment.hpp"
 #include "hanse/lab/platforms/platform.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 #include "hanse/transport/pool/address.hpp"
 
 #include <csignal>

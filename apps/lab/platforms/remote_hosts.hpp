@@ -2,7 +2,7 @@
 // directory, and the control sockets of its nodes are forwarded to this machine.
 #pragma once
 
-#include "hanse/common/control/control_backend.hpp"
+#include "hanse/control/control_backend.hpp"
 #include "hanse/lab/files/used_files.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
 

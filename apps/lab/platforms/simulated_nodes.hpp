@@ -74,7 +74,7 @@ public:
 /// plug-ins, because they may crash, hang or draw a random number while they load.
 void prepare_simulations();
 
-/// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;
+/// Creates the simulation for nodes whose directories will be in `directory`. apps/node implements this;
 /// tests link a fake. Errors: `bad_config` for settings that need a real machine, and those of loading a plug-in.
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
                                                           const std::filesystem::path& directory);

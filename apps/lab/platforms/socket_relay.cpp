@@ -1,8 +1,8 @@
 // Between the two ends, "7+NODE" opens connection 7, "7 LINE" carries one of its lines, and "7-" closes it.
 #include "hanse/lab/platforms/socket_relay.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/control/control_backend.hpp"
+#include "hanse/control/control_backend.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <charconv>
 #include <poll.h>

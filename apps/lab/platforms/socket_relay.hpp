@@ -2,7 +2,7 @@
 // which runs there. That is all that Slurm's srun carries.
 #pragma once
 
-#include "hanse/common/control/line_channel.hpp"
+#include "hanse/control/line_channel.hpp"
 
 #include <list>
 #include <map>

@@ -1,9 +1,9 @@
 #include "hanse/lab/reader/peer_checks.hpp"
 
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/json/json_field.hpp"
 #include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/cluster.hpp"
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 namespace {

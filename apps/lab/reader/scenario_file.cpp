@@ -2,10 +2,6 @@
 // writes scenarios, to replay failures. keys/ has the keys of the rules, and steps/ the steps.
 #include "hanse/lab/files/scenario_file.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/config/node_config.hpp"
-#include "hanse/common/json/body_text.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/files/site_file.hpp"
 #include "hanse/lab/keys/scenario_keys.hpp"
@@ -13,6 +9,10 @@
 #include "hanse/lab/reader/fidelity_checks.hpp"
 #include "hanse/lab/reader/scenario_checks.hpp"
 #include "hanse/lab/steps/steps.hpp"
+#include "hanse/node/config/node_config.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <cmath>

@@ -1,9 +1,9 @@
 #include "hanse/lab/record/body_summary.hpp"
 
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/json/body_text.hpp"
-#include "hanse/common/json/json_document.hpp"
 #include "hanse/protocols/signed/evidence.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <nlohmann/json.hpp>
 

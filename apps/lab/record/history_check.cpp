@@ -1,12 +1,12 @@
 #include "hanse/lab/record/history_check.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/json/body_text.hpp"
-#include "hanse/common/json/json_document.hpp"
-#include "hanse/common/json/json_field.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/lab/shrink/contradiction.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -16,7 +16,7 @@ namespace hanse::app {
 namespace {
 
 /// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
-/// and "0x…" as bytes (runtime/commands/json_body.hpp).
+/// and "0x…" as bytes (node/commands/json_body.hpp).
 nlohmann::json as_returned(nlohmann::json value) {
   if (value.is_object() && !spelt_float(value)) {
     auto pairs = nlohmann::json::array();

@@ -1,6 +1,6 @@
 #include "hanse/lab/record/run_journal.hpp"
 
-#include "hanse/common/base/text_table.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

@@ -2,7 +2,7 @@
 // pictures, traces and the search all read it. All times are microseconds since the run began.
 #pragma once
 
-#include "hanse/common/tasks/tasks.hpp"
+#include "hanse/control/tasks/tasks.hpp"
 #include "hanse/lab/checks/history.hpp"
 #include "hanse/lab/checks/trace.hpp"
 #include "hanse/lab/plan/counts.hpp"

@@ -1,7 +1,7 @@
 #include "hanse/lab/record/run_record.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>

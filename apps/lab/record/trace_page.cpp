@@ -1,8 +1,8 @@
 #include "hanse/lab/record/trace_page.hpp"
 
-#include "hanse/common/base/templates.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/json/json_document.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/templates.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <map>

@@ -1,9 +1,9 @@
 // Writes the report of a run as text and as JSON. Printed paths can be pasted into a shell.
 #include "hanse/lab/runner/cluster_run.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <ostream>

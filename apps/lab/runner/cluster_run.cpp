@@ -1,13 +1,13 @@
 // Each background step has a task. Everything else happens in the caller of run().
 #include "hanse/lab/runner/cluster_run.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/platforms/plugin_statics.hpp"
 #include "hanse/lab/reader/peer_checks.hpp"
 #include "hanse/lab/runner/traffic_meter.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <fstream>

@@ -1,7 +1,7 @@
 // Writes the report of a run as JUnit XML: the part of the Jenkins xUnit plug-in's schema that all readers know.
 #include "hanse/lab/runner/cluster_run.hpp"
 
-#include "hanse/common/base/text_table.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <sstream>

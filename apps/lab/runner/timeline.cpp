@@ -1,8 +1,8 @@
 // Draws only with carriage returns and "erase to end of line", which every terminal supports.
 #include "hanse/lab/runner/timeline.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/record/run_record.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <cstdio>
 #include <ostream>

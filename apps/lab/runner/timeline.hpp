@@ -1,8 +1,8 @@
 // Shows the progress of a run: a line for each step and, on a terminal, the running step. No colour with NO_COLOR.
 #pragma once
 
-#include "hanse/common/base/terminal_text.hpp"
 #include "hanse/lab/steps/steps.hpp"
+#include "hanse/text/terminal_text.hpp"
 
 namespace hanse::app {
 

@@ -1,9 +1,9 @@
 // The steps that send messages and compare what nodes report: ping, send_file, inject, assert and wait_until.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/random.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

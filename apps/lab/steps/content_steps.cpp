@@ -1,10 +1,10 @@
 // The steps that put content, and get it while nodes with replicas are killed.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/crypto/random.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <cerrno>

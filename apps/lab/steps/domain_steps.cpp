@@ -1,13 +1,13 @@
 // The steps that create, join and change domains, and wait until nodes agree on them. This process owns the domains.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/config/domain_file.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/config/domain_advert.hpp"
 #include "hanse/domains/config/psk.hpp"
+#include "hanse/node/config/domain_file.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 

@@ -1,9 +1,9 @@
 // The steps about the events of engines: wait_for_event, and the checks of what correct nodes have reported.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/record/trace_page.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

@@ -1,8 +1,8 @@
 // The steps check_history and check_progress, which judge the calls that earlier steps have made.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/record/history_check.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

@@ -1,11 +1,11 @@
 // The steps that call engines and keep a history of the calls: call and load.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/record/history_check.hpp"
 #include "hanse/lab/record/trace_page.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -2,9 +2,9 @@
 // run leaves them out. Only the simulator has NATs.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

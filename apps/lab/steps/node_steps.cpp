@@ -2,9 +2,9 @@
 // move_engine, spawn_engine and stop_engine; and run, for anything else.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/quoting.hpp"
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/control/engine_move.hpp"
+#include "hanse/control/engine_move.hpp"
+#include "hanse/text/quoting.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 

@@ -1,8 +1,8 @@
 // The steps that begin an experiment: start_engines, and start_nodes for nodes that join late.
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/plan/plan.hpp"
+#include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
 

@@ -1,8 +1,8 @@
 #include "hanse/lab/steps/steps.hpp"
 
-#include "hanse/common/base/text_table.hpp"
-#include "hanse/common/json/body_text.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 

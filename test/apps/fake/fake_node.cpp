@@ -2,11 +2,11 @@
 // forwarding asks every peer in turn. Linked under the program's own main, it makes `hanse_fake`.
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
-#include "hanse/program/commands/node_runtime.hpp"
+#include "hanse/node/life/node_runtime.hpp"
 
-#include "hanse/common/base/text_file.hpp"
-#include "hanse/common/control/control_client.hpp"
-#include "hanse/program/runtime/agent/disk_rewind.hpp"
+#include "hanse/control/control_client.hpp"
+#include "hanse/lab/agent/disk_rewind.hpp"
+#include "hanse/text/text_file.hpp"
 
 #include <fstream>
 #include <mutex>

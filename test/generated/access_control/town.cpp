@@ -151,7 +151,7 @@ void town::start_host() {
     };
     w.power_on("host", o).environment.observers.push_back(this);
   };
-  must(host_->start(simulate), "the host starts");
+  must(host_->start(nullptr, simulate), "the host starts");
 }
 
 void town::found_domain() {

@@ -5,7 +5,7 @@
 
 #include <hanse/actors/base/node_observer.hpp>
 #include <hanse/lab/world/world.hpp>
-#include <hanse/program/runtime/runtime_backend.hpp>
+#include <hanse/node/runtime_backend.hpp>
 
 namespace outsiders {
 

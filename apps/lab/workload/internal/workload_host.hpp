@@ -1,5 +1,5 @@
 // One node of a run, as the engine of the work and a liar see it. workload_node.hpp implements this for a simulation,
-// and program/runtime/agent for a process.
+// and lab/agent for a process.
 #pragma once
 
 #include "hanse/actors/base/node_observer.hpp"

@@ -1,5 +1,5 @@
 """Lists the files that programs and judges read, so that a stored result knows what it depends on.
-apps/program/commands/sim/shard_store.hpp is the other side."""
+apps/cli/sim/shard_store.hpp is the other side."""
 
 from __future__ import annotations
 

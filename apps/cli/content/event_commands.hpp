@@ -1,0 +1,12 @@
+// The commands that publish and print the events of topics. Events are JSON lists as the node takes them.
+#pragma once
+
+#include "hanse/cli/command.hpp"
+
+namespace hanse::app {
+
+inline constexpr std::size_t events_at_once_max = 4096; ///< in a request or an answer; docs/reference/control.md
+
+command_adder add_pub_command, add_sub_command;
+
+} // namespace hanse::app

@@ -1,0 +1,147 @@
+// hanse topic create, list, show, keep and remove.
+#include "hanse/cli/content/event_commands.hpp"
+#include "hanse/cli/passphrase.hpp"
+#include "hanse/cli/request_command.hpp"
+#include "hanse/crypto/bytes.hpp"
+#include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/text/json/units.hpp"
+#include "hanse/text/text_table.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+namespace hanse::app {
+namespace {
+
+using nlohmann::json;
+
+struct topic_create_options {
+  std::string key, passphrase_file, domain, name;
+  std::vector<std::string> tags, publishers;
+};
+
+expected<signed_topic_advert> make_advert(const topic_create_options& o, const std::string& domain) {
+  topic_advert a;
+  HANSE_TRY(const auto key, load_key(o.key, {o.passphrase_file}));
+  a.topic = key.identity();
+  a.version = wall_clock_ms();
+  HANSE_TRY(a.domain, identity::parse(domain));
+  a.name = o.name;
+  a.tags = o.tags;
+  for (const auto& p : o.publishers) {
+    HANSE_TRY(const auto id, identity::parse(p));
+    a.publishers.push_back(id);
+  }
+  std::ranges::sort(a.tags);
+  std::ranges::sort(a.publishers);
+  HANSE_CHECK(check(a));
+  return sign(a, key);
+}
+
+void print_created(command_context& c, const json& answer) {
+  c.print(answer, [&] { c.out << "topic  " << field(answer, "topic") << '\n'; });
+  if (!answer.value("listed", true))
+    c.err << "hanse: the topic has neither its name nor its tags, because this node may not publish in the domain\n";
+  else if (answer.contains("wanted_name"))
+    c.err << "hanse: another topic holds this name; use the identity, or see `hanse topic remove`\n";
+}
+
+void create_by_name(command_context& c, const topic_create_options& o) {
+  if (o.name.empty() || !o.tags.empty() || !o.publishers.empty())
+    return c.usage_error("give --name alone, or --key for a topic with tags or publishers");
+  auto answer = c.ask("create the topic", {{"command", "topic_create"}, {"domain", o.domain}, {"name", o.name}});
+  if (answer) print_created(c, *answer);
+}
+
+void create(command_context& c, const topic_create_options& o) {
+  if (o.key.empty()) return create_by_name(c, o);
+  auto known = c.ask("find the domain", {{"command", "domain_status"}, {"domain", o.domain}});
+  if (!known) return;
+  const auto& domain = known->at("domains").at(0);
+  auto advert = make_advert(o, field(domain, domain.contains("origin") ? "origin" : "domain"));
+  if (!advert) return c.fail("create the topic", advert.error());
+  auto answer = c.ask("add the topic to the node", {{"command", "topic_add"}, {"advert", to_hex(advert->wire)}});
+  if (answer) print_created(c, *answer);
+}
+
+void print_topics(command_context& c, const json& answer) {
+  text_table table{{"topic", "name", ">nodes", ">delivered", "here"}};
+  for (const auto& t : answer.at("topics"))
+    table.add({field(t, "topic"), t.contains("wanted_name") ? '(' + field(t, "wanted_name") + ')' : field(t, "name"),
+               std::to_string(t.at("nodes").size()), field(t, "delivered"),
+               t.value("joined", false) ? "joined"
+               : t.value("here", false) ? "joining"
+                                        : "-"});
+  table.print(c.out);
+}
+
+struct topic_keep_options {
+  std::string topic, age, size;
+  bool ends = false, force = false;
+};
+
+/// Converts a limit of retention for the node. An age needs its unit, because 30 ms in place of 30 days erases the log.
+std::optional<json> retention_limit_in(const std::string& text, number_unit unit) {
+  if (text == "unlimited") return std::optional<json>{std::in_place, text};
+  auto number = parse_quantity(text, unit);
+  if (!number && unit == number_unit::bytes) number = parse_quantity(text + 'B', unit);
+  if (!number || *number == 0) return std::nullopt;
+  return std::optional<json>{std::in_place, *number};
+}
+
+void keep_topic(command_context& c, const topic_keep_options& o) {
+  json request{{"command", "topic_keep"}, {"topic", o.topic}, {"wanted", !o.ends}};
+  if (o.force) request["force"] = true;
+  if (!o.age.empty()) {
+    const auto limit = retention_limit_in(o.age, number_unit::milliseconds);
+    if (!limit) return c.usage_error("--age is a time with its unit, such as 30d, or the word unlimited");
+    request["age_ms"] = *limit;
+  }
+  if (!o.size.empty()) {
+    const auto limit = retention_limit_in(o.size, number_unit::bytes);
+    if (!limit) return c.usage_error("--bytes is a size above 0, such as 10GiB, or the word unlimited");
+    request["bytes"] = *limit;
+  }
+  if (const auto answer = c.ask("keep the topic", request, std::chrono::seconds{15}))
+    c.print(*answer, [&] { c.out << "done\n"; });
+}
+
+} // namespace
+
+void add_topic_commands(CLI::App& program, command_context& context) {
+  auto& t = add_group(program, "topic", "Create, list, show, keep and remove topics",
+                      "hanse topic create --key news.key --domain lab --name news");
+  auto [made, o] = add_command(
+      t, context, "create", "Create a topic, or publish a new version of it", create,
+      "Example:\n  hanse id new --out news.key\n  hanse topic create --key news.key --domain lab --name news");
+  made.add_option("--key", o.key, "The topic's key file; without it, the name alone identifies the topic");
+  made.add_option("--passphrase-file", o.passphrase_file, passphrase_file_help);
+  made.add_option("--domain", o.domain, "The domain that the topic belongs to")->required();
+  made.add_option("--name", o.name, "A name for people");
+  made.add_option("--tag", o.tags, "A subject of the topic; may be repeated");
+  made.add_option("--publisher", o.publishers,
+                  "An identity that may publish; may be repeated; by default all that the domain permits");
+  const auto* topic_help = "The topic's identity, or its name";
+  request_command(t, context, "list", "List the topics that the node knows", "hanse topic list", "list the topics",
+                  {{"command", "topic_list"}}, print_topics);
+  request_command show(t, context, "show", "Show a topic: participants, counts, forks", "hanse topic show news",
+                       "show the topic", {{"command", "topic_show"}}, print_members);
+  show.add("TOPIC", "topic", topic_help)->required();
+  auto [keep, kept] =
+      add_command(t, context, "keep", "Make this node a log replica: store a topic's events for all members",
+                  keep_topic, "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
+  keep.add_option("TOPIC", kept.topic, topic_help)->required();
+  auto* end = keep.add_flag("--end", kept.ends, "Stop being a log replica");
+  keep.add_flag("--force", kept.force, "End even the last log replica, which erases the log at all nodes")->needs(end);
+  keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
+  keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
+  request_command remove(t, context, "remove", "Remove a topic at all members; needs the permission expel",
+                         "hanse topic remove news", "remove the topic", {{"command", "topic_remove"}},
+                         [](command_context& c, const json&) { c.out << "done\n"; });
+  remove.add("TOPIC", "topic", topic_help)->required();
+  remove.add_flag("--force", "force", "Remove the topic even if it has a log, which erases its events");
+  add_pub_command(program, context);
+  add_sub_command(program, context);
+}
+
+} // namespace hanse::app

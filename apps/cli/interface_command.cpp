@@ -1,0 +1,134 @@
+#include "hanse/cli/interface_command.hpp"
+
+#include "hanse/actors/engine/plugin_description.hpp"
+#include "hanse/cli/interface_fit.hpp"
+#include "hanse/cli/request_command.hpp"
+#include "hanse/control/control_client.hpp"
+#include "hanse/text/file_names.hpp"
+#include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
+
+#include <sys/wait.h>
+#include <unistd.h>
+
+namespace hanse::app {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::size_t description_depth_max = 256;
+
+/// Loads the plug-in in a child process, because two builds of it use the same type ids.
+control_result engines_of_plugin(const std::string& file) {
+  std::array<int, 2> ends{};
+  if (::pipe(ends.data()) != 0) return io_failure(file, errno);
+  const unique_fd from_child{ends[0]};
+  unique_fd to_parent{ends[1]};
+  const auto child = ::fork();
+  if (child < 0) return io_failure(file, errno);
+  if (child == 0) {
+    const auto text = describe_plugin(file);
+    const auto reply = text ? control_result{json{{"engines", json::parse(*text)}}} : text.error();
+    ::_exit(::dprintf(to_parent.get(), "%s", encode_reply(reply).c_str()) < 0 ? exit_failed : exit_ok);
+  }
+  to_parent.reset();
+  std::string reply;
+  std::array<char, 4096> buffer{};
+  for (ssize_t size = 0; (size = ::read(from_child.get(), buffer.data(), buffer.size())) > 0;)
+    reply.append(buffer.data(), static_cast<std::size_t>(size));
+  ::waitpid(child, nullptr, 0);
+  return decode_reply(reply).value_or(error{errc::bad_config, file + " has crashed while it was loaded"});
+}
+
+control_result engines_of_running(command_context& c, const std::string& engine) {
+  const auto ask = [&c](const json& request) { return ask_node(c.socket(), request, std::chrono::seconds{15}); };
+  HANSE_TRY(const auto route, ask({{"command", "why"}, {"destination", engine}}));
+  if (field(route, "kind") == "unknown") (void)ask({{"command", "ping"}, {"destination", engine}}); // which looks it up
+  HANSE_TRY(const auto known, ask({{"command", "engines"}}));
+  for (const auto& e : known.at("engines")) {
+    if (e.at("identity") != route.at("destination") || e.at("protocols").empty()) continue;
+
+    // The engine's own protocol would not do, because a program might run a handler for the request.
+    const auto ask_in = [&](const char* protocol) {
+      return ask({{"command", "send"},
+                  {"destination", e.at("identity")},
+                  {"protocol", protocol},
+                  {"msgpack", to_hex(*body_from_text("[]", "?"))},
+                  {"expect_reply", true}});
+    };
+    auto answer = ask_in("hanse.actors/1.0");
+    if (answer.code() == errc::unsupported_protocol) answer = ask_in("hanse.description/1.0");
+    const error silent{errc::unsupported_version,
+                       engine + " does not describe itself, as engines do since 0.4 in C++ and since 0.5 in Python"};
+    if (answer.code() == errc::schema_mismatch || answer.code() == errc::unsupported_protocol) return silent;
+    if (!answer) return answer.error();
+    spell_out_body(*answer, "reply");
+    const auto& reply = answer->at("reply");
+    if (!reply.is_array() || reply.size() != 1 || !reply.front().is_string()) return silent;
+    auto described = parse_json(reply.front().get<std::string>(), description_depth_max);
+    if (!described || !described->is_object()) return silent;
+    described->update({{"type", field(e, "type", field(e, "name"))}, {"protocol", e.at("protocols").front()}});
+    return json{{"engines", json::array({*described})}};
+  }
+  return error{errc::not_found, engine + " is no file and no running engine; see `hanse engines`"};
+}
+
+/// Returns {"engines": […]} for a plug-in, a saved description, or a running engine.
+control_result describe_engines(command_context& c, const std::string& what) {
+  if (what.ends_with(".so") || what.find(".so.") != what.npos) return engines_of_plugin(what);
+  if (!is_json_name(what)) return engines_of_running(c, what);
+  HANSE_TRY(const auto text, read_text_file(what, json_file_size_max));
+  HANSE_TRY(auto saved, parse_json(plain_json(text), description_depth_max));
+  if (saved.contains("engines") && saved.at("engines").is_array()) return saved;
+  return error{errc::bad_value, what + " is not what `hanse --json engine describe` prints"};
+}
+
+void engine_describe(command_context& c, const std::string& what) {
+  const auto described = describe_engines(c, what);
+  if (!described) return c.fail_to_ask("describe " + what, described.error());
+  c.print(*described, [&] {
+    for (const auto& e : described->at("engines")) {
+      c.out << field(e, "type") << " speaks " << field(e, "protocol") << '\n';
+      if (e.contains("handlers"))
+        for (const auto& h : e.at("handlers")) c.out << "  " << field(h, "text") << '\n';
+      for (const auto& h : e.value("continuations", json::array()))
+        c.out << "  only for its objects: " << field(h, "text") << '\n';
+    }
+  });
+}
+
+struct engine_fits_options {
+  std::string older, newer;
+};
+
+void engine_fits(command_context& c, const engine_fits_options& o) {
+  const auto older = describe_engines(c, o.older);
+  if (!older) return c.fail_to_ask("describe " + o.older, older.error());
+  const auto newer = describe_engines(c, o.newer);
+  if (!newer) return c.fail_to_ask("describe " + o.newer, newer.error());
+  const auto misfits = find_misfits(older->at("engines"), newer->at("engines"));
+  if (!misfits) return c.fail("compare them", misfits.error());
+  c.print({{"fits", misfits->empty()}, {"misfits", *misfits}}, [&] {
+    for (const auto& misfit : *misfits) c.out << misfit << '\n';
+    c.out << o.newer << (misfits->empty() ? " can" : " cannot") << " replace " << o.older << " node by node\n";
+  });
+  if (!misfits->empty()) c.exit_code = exit_failed;
+}
+
+} // namespace
+
+void add_interface_commands(CLI::App& engine, command_context& context) {
+  const auto* help = "A running engine, a plug-in (.so), or a saved description (.json)";
+  auto [describe, what] = add_command(
+      engine, context, "describe", "Show the handlers of an engine, with the names and types of their fields",
+      engine_describe, "Example:\n  hanse --json engine describe build/jobs.so > released.json");
+  describe.add_option("WHAT", what, help)->required();
+
+  auto [fits, f] = add_command(engine, context, "fits", "Check that a new version of an engine works with the old one",
+                               engine_fits, "Example:\n  hanse engine fits ./released.json build/jobs.so");
+  fits.add_option("OLD", f.older, help)->required();
+  fits.add_option("NEW", f.newer, "The same for the new version")->required();
+}
+
+} // namespace hanse::app

@@ -1,0 +1,97 @@
+// How commands are added to the parser. A request_command asks a running node one question, and its options are the
+// arguments of the request.
+#pragma once
+
+#include "hanse/cli/command.hpp"
+#include "hanse/text/json/body_text.hpp"
+
+#include <CLI/CLI.hpp>
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+
+/// Adds a command that only has subcommands. `example` is a command line.
+inline CLI::App& add_group(CLI::App& parent, const char* name, const char* about, const std::string& example) {
+  auto* app = parent.add_subcommand(name, about)->footer("Example:\n  " + example);
+  app->require_subcommand(1);
+  return *app;
+}
+
+/// Adds a command that calls `run` with its options, and returns both. `footer` ends with an example.
+template <class Options>
+std::pair<CLI::App&, Options&> add_command(CLI::App& parent, command_context& c, const char* name, const char* about,
+                                           void (*run)(command_context&, const Options&), const char* footer) {
+  auto options = std::make_shared<Options>();
+  auto* app = parent.add_subcommand(name, about)->footer(footer)->callback([&c, run, options] { run(c, *options); });
+  return {*app, *options};
+}
+
+/// The same for a command without options.
+inline void add_command(CLI::App& parent, command_context& c, const char* name, const char* about,
+                        void (*run)(command_context&), const char* footer) {
+  parent.add_subcommand(name, about)->footer(footer)->callback([&c, run] { run(c); });
+}
+
+/// Adds a command that sends one Request and prints the reply. Returns the command and the request, whose members the
+/// caller makes its options. `example` is a command line, and `doing` completes "hanse: cannot …".
+template <request_type Request>
+std::pair<CLI::App&, Request&> add_question(CLI::App& parent, command_context& c, const char* name, const char* about,
+                                            const std::string& example, const char* doing,
+                                            void (*show)(command_context&, const typename Request::reply&),
+                                            std::chrono::milliseconds timeout = std::chrono::seconds{15}) {
+  auto request = std::make_shared<Request>();
+  auto* app = parent.add_subcommand(name, about)->footer("Example:\n  " + example);
+  app->callback([&c, doing, show, timeout, request] {
+    if (const auto reply = c.ask(doing, *request, timeout)) c.print(*reply, [&] { show(c, *reply); });
+  });
+  return {*app, *request};
+}
+
+/// Prints an answer for people.
+using answer_printer = std::function<void(command_context& c, const nlohmann::json& answer)>;
+
+/// Prints each member of the answer on a line of its own.
+void print_members(command_context& c, const nlohmann::json& answer);
+
+class request_command {
+public:
+  /// `example` is a command line. `doing` completes "hanse: cannot …". `request` has the members without an option.
+  request_command(CLI::App& parent, command_context& c, const char* name, const char* about, const std::string& example,
+                  const char* doing, nlohmann::json request, answer_printer show,
+                  std::chrono::milliseconds timeout = std::chrono::seconds{15})
+      : app_(parent.add_subcommand(name, about)), request_(std::make_shared<nlohmann::json>(std::move(request))) {
+    app_->footer("Example:\n  " + example);
+    app_->callback([&c, doing, timeout, r = request_, show = std::move(show)] {
+      auto answer = c.ask(doing, *r, timeout);
+      if (!answer) return;
+      if (r->contains("msgpack")) spell_out_body(*answer, "reply");
+      c.print(*answer, [&] { show(c, *answer); });
+    });
+  }
+
+  /// An option whose value becomes the member `key` of the request.
+  template <class T = std::string>
+  CLI::Option* add(const std::string& option, const std::string& key, const std::string& about) {
+    return app_->add_option_function<T>(
+        option, [r = request_, key](const T& value) { (*r)[key] = value; }, about);
+  }
+  /// A flag that sets the member `key` to `value`.
+  CLI::Option* add_flag(const std::string& option, const std::string& key, const std::string& about,
+                        bool value = true) {
+    return app_->add_flag_callback(
+        option, [r = request_, key, value] { (*r)[key] = value; }, about);
+  }
+  /// An option that takes JSON of this type. `what` names the type in an error message.
+  CLI::Option* add_json(const std::string& option, const std::string& key, nlohmann::json::value_t type,
+                        const std::string& what, const std::string& about);
+  /// The options --body and --handler, which become the member "msgpack".
+  void add_body();
+
+  CLI::App* operator->() const noexcept { return app_; }
+
+private:
+  CLI::App* app_;
+  std::shared_ptr<nlohmann::json> request_;
+};
+
+} // namespace hanse::app

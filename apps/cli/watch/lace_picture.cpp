@@ -1,0 +1,139 @@
+// Draws a blocklace. Each creator has a column and each height a row, so a block is below those that it follows. All
+// text comes from peers: it is escaped, and identities are shortened.
+#include "hanse/cli/watch/lace_picture.hpp"
+
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/json/json_members.hpp"
+#include "hanse/text/text_table.hpp"
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <sstream>
+
+namespace hanse::app {
+namespace {
+
+using nlohmann::json;
+
+constexpr int lane_width = 132, row_height = 44, radius = 9, margin_top = 74, left = 24;
+
+std::string short_id(const std::string& id) {
+  return id.size() <= 14 ? id : id.substr(0, 9) + "…" + id.substr(id.size() - 4);
+}
+
+std::string label_of(const json& creator) {
+  return field(creator, "name", short_id(field(creator, "identity")));
+}
+
+struct point {
+  int x = 0, y = 0;
+};
+
+/// The position of each block. Rows have no gaps. Blocks of one creator and height (a fork) are side by side.
+struct layout {
+  std::vector<point> at;
+  int width = 0, height = 0;
+
+  explicit layout(const json& graph) {
+    const auto& blocks = graph.at("blocks");
+    std::map<std::uint64_t, int> rows;
+    for (const auto& b : blocks) rows[b.at("height").get<std::uint64_t>()] = 0;
+    int row = 0;
+    for (auto& [h, r] : rows) r = row++;
+    std::map<std::pair<int, int>, int> used; // lane, row
+    for (const auto& b : blocks) {
+      const auto lane = b.at("creator").get<int>();
+      const auto r = rows.at(b.at("height").get<std::uint64_t>());
+      const auto beside = std::min(used[{lane, r}]++, 4);
+      at.push_back(
+          {left + lane * lane_width + lane_width / 2 + beside * (2 * radius + 8), margin_top + r * row_height});
+    }
+    width = std::max(320, 2 * left + static_cast<int>(graph.at("creators").size()) * lane_width);
+    height = margin_top + std::max(1, row) * row_height + 10;
+  }
+};
+
+std::string_view class_of(const json& graph, const json& block) {
+  if (block.value("is_fork", false)) return "bad";
+  if (graph.at("creators").at(block.at("creator").get<std::size_t>()).value("forked", false)) return "liar";
+  const auto kind = field(block, "kind");
+  if (kind == "configure" || kind == "checkpoint") return "owner";
+  if (kind == "add") return "add";
+  if (kind == "remove" || kind == "revoke") return "out";
+  if (kind == "ack" || kind == "dropped") return "ack";
+  return "put";
+}
+
+void draw_edges(std::ostream& out, const json& graph, const layout& l) {
+  const auto& blocks = graph.at("blocks");
+  for (std::size_t i = 0; i < blocks.size(); ++i)
+    for (const auto& pred : blocks[i].at("preds")) {
+      const auto p = pred.get<std::size_t>();
+      const auto a = l.at[i], b = l.at.at(p);
+      const bool own = blocks[i].at("creator") == blocks[p].at("creator");
+      out << "<path class=\"" << (own ? "own" : "merge") << "\" d=\"M" << a.x << ' ' << a.y - radius << "C" << a.x
+          << ' ' << (a.y + b.y) / 2 << ' ' << b.x << ' ' << (a.y + b.y) / 2 << ' ' << b.x << ' ' << b.y + radius
+          << "\"/>\n";
+    }
+}
+
+std::string svg_body(const json& graph, const layout& l) {
+  std::ostringstream out;
+  const auto& creators = graph.at("creators");
+  for (std::size_t i = 0; i < creators.size(); ++i) {
+    const auto x = left + static_cast<int>(i) * lane_width;
+    const auto liar = creators[i].value("forked", false);
+    out << "<rect class=\"lane" << (i % 2 ? " odd" : "") << "\" x=\"" << x << "\" y=\"8\" width=\"" << lane_width
+        << "\" height=\"" << l.height - 16 << "\"/>\n<text class=\"head" << (liar ? " liar" : "") << "\" x=\""
+        << x + lane_width / 2 << "\" y=\"30\">" << markup_text(printable(label_of(creators[i]), 16)) << "</text>\n"
+        << "<text class=\"sub" << (liar ? " liar" : "") << "\" x=\"" << x + lane_width / 2 << "\" y=\"47\">"
+        << (liar                             ? "writes at two places"
+            : creators[i]["level"].is_null() ? "no member"
+                                             : "level " + field(creators[i], "level"))
+        << "</text>\n";
+  }
+  draw_edges(out, graph, l);
+  const auto& blocks = graph.at("blocks");
+  for (std::size_t i = 0; i < blocks.size(); ++i) {
+    const auto& b = blocks[i];
+    out << "<g class=\"block " << class_of(graph, b) << "\"><circle cx=\"" << l.at[i].x << "\" cy=\"" << l.at[i].y
+        << "\" r=\"" << radius << "\"/><text x=\"" << l.at[i].x << "\" y=\"" << l.at[i].y + 4 << "\">"
+        << field(b, "seq") << "</text><title>" << markup_text(label_of(creators.at(b.at("creator").get<std::size_t>())))
+        << ", block " << field(b, "seq") << (b.value("is_fork", false) ? " (second life)" : "") << "\n"
+        << markup_text(field(b, "text", field(b, "kind"))) << "\n"
+        << field(b, "id") << "</title></g>\n";
+  }
+  return std::move(out).str();
+}
+
+constexpr const char* style = R"(
+:root,:host{--bg:#fff;--fg:#1c2430;--dim:#667085;--lane:#f4f6f9;--line:#d5dae2;--own:#8a94a6;--merge:#b7a6e8;
+--put:#3b82c4;--add:#2f9e6b;--out:#d97a1f;--owner:#7c4dd6;--ack:#6f7b8c;--bad:#d42a2a;--on:#fff}
+@media(prefers-color-scheme:dark){:root,:host{--bg:#12161c;--fg:#e6eaf0;--dim:#98a2b3;--lane:#181e27;--line:#2b3442;
+--own:#7d8899;--merge:#6f5fb0;--put:#5aa2e0;--add:#46bd86;--out:#f0984a;--owner:#a580f0;--ack:#8b97a8;--bad:#ff5a52;--on:#0b0f14}}
+svg{background:var(--bg);font:12px system-ui,sans-serif}
+.lane{fill:var(--bg)}.lane.odd{fill:var(--lane)}
+.head{fill:var(--fg);font-weight:600;text-anchor:middle}.sub{fill:var(--dim);font-size:11px;text-anchor:middle}
+.head.liar,.sub.liar{fill:var(--bad)}
+path{fill:none;stroke-width:1.5}.own{stroke:var(--own)}.merge{stroke:var(--merge)}
+.block circle{fill:var(--put);stroke:var(--bg);stroke-width:2}
+.block text{fill:var(--on);font-size:9px;font-weight:600;text-anchor:middle;pointer-events:none}
+.add circle{fill:var(--add)}.out circle{fill:var(--out)}.owner circle{fill:var(--owner)}.ack circle{fill:var(--ack)}
+.bad circle{fill:var(--bad);stroke:var(--bad);stroke-width:4}.liar circle{fill:var(--bad);fill-opacity:.55}
+)";
+
+} // namespace
+
+std::string draw_lace(const json& graph) {
+  const layout l{graph};
+  std::ostringstream out;
+  out << "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"" << l.width << "\" height=\"" << l.height
+      << "\" viewBox=\"0 0 " << l.width << ' ' << l.height << "\" role=\"img\">\n<style>" << style
+      << "</style>\n<title>Blocklace of " << markup_text(field(graph, "name")) << ' ' << field(graph, "domain")
+      << "</title>\n"
+      << svg_body(graph, l) << "</svg>\n";
+  return std::move(out).str();
+}
+
+} // namespace hanse::app

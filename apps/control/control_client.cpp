@@ -1,0 +1,143 @@
+// See control_client.hpp. The deadline covers connecting, writing and waiting together.
+#include "hanse/control/control_client.hpp"
+
+#include <cstdlib>
+#include <map>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::string environment(const char* name) {
+  auto* value = std::getenv(name);
+  return value ? value : "";
+}
+
+/// This program sends only commands and arguments that it knows, so a node that refuses one of them is older.
+control_result with_age_explained(const nlohmann::json& request, control_result answer) {
+  if (answer.code() != errc::bad_value) return answer;
+  const auto older = [](const std::string& unknown) {
+    return error{errc::unsupported_version,
+                 "the node is older than this program, and does not know \"" + unknown + "\"; restart it"};
+  };
+  const auto lines = '\n' + answer.error().detail;
+  if (lines.starts_with("\nunknown command \"")) return older(request.value("command", ""));
+  for (const auto& [key, value] : request.items())
+    if (lines.find('\n' + key + ": unknown key") != lines.npos) return older(key);
+  return answer;
+}
+
+/// A node of 0.9 reports in a field of its result that it has fulfilled only a part of these requests.
+control_result with_rest_as_error(const nlohmann::json& request, control_result answer,
+                                  const progress_watch& on_progress) {
+  static const std::map<std::string, const char*> fields{
+      {"topic_publish", "refused"}, {"domain_import", "problems"}, {"reload", "needs_restart"}};
+  const auto command = request.value("command", nlohmann::json{});
+  const auto field = command.is_string() ? fields.find(command.get<std::string>()) : fields.end();
+  if (!answer || !answer->is_object() || field == fields.end() ||
+      answer->value(field->second, nlohmann::json{}).empty())
+    return answer;
+  if (on_progress) on_progress(*answer);
+  return error{errc::truncated, "the node has fulfilled only a part of the request: " + to_line(*answer)};
+}
+
+} // namespace
+
+std::pair<fs::path, std::string> split_node_address(const fs::path& place) {
+  const auto file = place.filename().string();
+  const auto at = file.find('@');
+  std::error_code ignored;
+  if (at == file.npos || fs::is_socket(place, ignored)) return {place, {}};
+  return {place.parent_path() / file.substr(0, at), file.substr(at + 1)};
+}
+
+bool is_not_up(const error& e, const fs::path& place) {
+  return (e == errc::not_found || e == errc::unreachable) &&
+         e.detail.starts_with(split_node_address(place).first.string());
+}
+
+error no_node_at(const fs::path& place) {
+  return {errc::not_found, "no node answers at " + split_node_address(place).first.string() +
+                               "; start one with `hanse node run`, or name its socket with --socket"};
+}
+
+expected<control_session> control_session::open(const fs::path& place, const stop_event* cancel) {
+  auto [socket, node] = split_node_address(place);
+  HANSE_TRY(auto fd, connect_local(socket));
+  return control_session{line_channel{std::move(fd), control_line_max, cancel}, std::move(node)};
+}
+
+control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
+                                    const progress_watch& on_progress) {
+  auto result = exchange(request, timeout, file, on_progress);
+  if (!result && result.error().detail.find("report_failure: unknown key") != std::string::npos) { // a node of 0.9
+    auto older = request;
+    older.erase("report_failure");
+    result = exchange(older, timeout, file, on_progress);
+  }
+  while (result && result->contains("continue_after")) { // a long list comes in pages
+    auto rest = request;
+    rest["after"] = std::move((*result)["continue_after"]);
+    result->erase("continue_after");
+    HANSE_TRY(auto page, exchange(rest, timeout, file, on_progress));
+    for (auto& [key, value] : page.items())
+      if (auto& list = (*result)[key]; list.is_array() && value.is_array())
+        list.insert(list.end(), value.begin(), value.end());
+      else
+        list = std::move(value);
+  }
+  return with_rest_as_error(request, with_age_explained(request, std::move(result)), on_progress);
+}
+
+control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
+                                         const progress_watch& on_progress) {
+  auto deadline = steady_now() + timeout;
+  if (!node_.empty() && file != -1)
+    return error{errc::bad_value, "content needs the node's own control socket; log in to its machine"};
+  auto line =
+      to_line(node_.empty() ? request
+                            : nlohmann::json{{"command", "remote"},
+                                             {"node", node_},
+                                             {"request", request},
+                                             {"timeout_ms", std::max<std::int64_t>(1, timeout.count() * 9 / 10)}});
+  if (line.size() > control_line_max)
+    return error{errc::too_long,
+                 "the request is over " + std::to_string(control_line_max >> 20) + " MiB; send larger data as content"};
+  // A node with too many clients answers before it reads the request. Then the write fails, but the answer is there.
+  auto written = channel_.write_line(std::move(line), deadline, file);
+  if (!written && written.error() != errc::link_closed) return written.error();
+  while (true) {
+    auto reply = channel_.read_line(deadline);
+    if (!reply && reply.error() == errc::link_closed)
+      return error{errc::link_closed, "the node closed the control socket before it answered"};
+    if (!reply && reply.error() == errc::timed_out)
+      return error{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
+    if (!reply) return reply.error();
+    if (auto result = decode_reply(*reply)) return *std::move(result);
+    if (!on_progress) continue;
+    HANSE_TRY(const auto progress, parse_json(*reply, 2 * request_depth_max)); // a path in it may have any bytes
+    on_progress(progress);
+    deadline = steady_now() + timeout;
+  }
+}
+
+control_result ask_node(const fs::path& socket, const nlohmann::json& request, std::chrono::milliseconds timeout,
+                        const stop_event* cancel, int file, const progress_watch& on_progress) {
+  HANSE_TRY(auto session, control_session::open(socket, cancel));
+  return session.ask(request, timeout, file, on_progress);
+}
+
+fs::path default_node_directory() {
+  if (auto xdg = environment("XDG_CONFIG_HOME"); !xdg.empty()) return fs::path{xdg} / "hanse";
+  auto home = environment("HOME");
+  return fs::path{home.empty() ? "/" : home} / ".config" / "hanse";
+}
+
+fs::path choose_socket(const std::string& given) {
+  if (!given.empty()) return given;
+  if (auto named = environment("HANSE_SOCKET"); !named.empty()) return named;
+  return default_node_directory() / "data" / "control.sock";
+}
+
+} // namespace hanse::app

@@ -1,0 +1,224 @@
+// Non-blocking local sockets. Each wait also ends when the stop event is set.
+#include "hanse/control/line_channel.hpp"
+
+#include "hanse/text/text_file.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+#include <sys/un.h>
+#include <utility>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+
+expected<sockaddr_un> address_of(const fs::path& path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  auto text = path.string();
+  if (text.empty() || text.size() > socket_path_max)
+    return error{errc::too_long, text + ": a socket's path has 1 to " + std::to_string(socket_path_max) + " bytes"};
+  std::memcpy(address.sun_path, text.data(), text.size());
+  return address;
+}
+
+int poll_timeout(steady_time deadline) {
+  auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+  return static_cast<int>(std::clamp<std::chrono::milliseconds::rep>(left.count(), 0, 3'600'000));
+}
+
+expected<unique_fd> new_socket(const fs::path& path) {
+  unique_fd fd{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  if (!fd) return io_failure(path, errno);
+  return fd;
+}
+
+/// Some bytes and the place for an open file that travels with them.
+struct part_with_file {
+  part_with_file(const char* data, std::size_t size) : bytes{const_cast<char*>(data), size} {
+    message.msg_iov = &bytes;
+    message.msg_iovlen = 1;
+    message.msg_control = control.data();
+    message.msg_controllen = CMSG_LEN(sizeof(int));
+  }
+
+  iovec bytes;
+  std::array<std::size_t, CMSG_SPACE(sizeof(int)) / sizeof(std::size_t)> control{}; ///< aligned like a cmsghdr
+  msghdr message{};
+};
+
+/// Like send(2), but also sends an open file.
+ssize_t send_with_file(int socket, std::string_view data, int file) {
+  part_with_file part{data.data(), data.size()};
+  auto* c = CMSG_FIRSTHDR(&part.message);
+  c->cmsg_level = SOL_SOCKET;
+  c->cmsg_type = SCM_RIGHTS;
+  c->cmsg_len = CMSG_LEN(sizeof file);
+  std::memcpy(CMSG_DATA(c), &file, sizeof file);
+  return ::sendmsg(socket, &part.message, MSG_NOSIGNAL);
+}
+
+/// Removes the line that ends at `end` from `buffer`. A long line takes the buffer's memory along, so that it is not
+/// copied, and that memory is freed with it.
+std::string take_line(std::string& buffer, std::size_t end) {
+  constexpr std::size_t copied_size_max = 1 << 20;
+  if (end <= copied_size_max) {
+    auto line = buffer.substr(0, end);
+    buffer.erase(0, end + 1);
+    return line;
+  }
+  auto line = std::exchange(buffer, buffer.substr(end + 1));
+  line.resize(end);
+  return line;
+}
+
+} // namespace
+
+expected<unique_fd> connect_local(const fs::path& path) {
+  HANSE_TRY(auto address, address_of(path));
+  HANSE_TRY(auto fd, new_socket(path));
+  if (::connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return fd;
+  if (errno == ECONNREFUSED) return error{errc::unreachable, path.string() + ": nobody listens there"};
+  // A local connect that would block means that the backlog is full: a process listens but does not accept.
+  if (errno == EAGAIN) return error{errc::timed_out, path.string() + ": the node does not accept connections"};
+  return io_failure(path, errno);
+}
+
+expected<unique_fd> listen_local(const fs::path& path) {
+  HANSE_TRY(auto address, address_of(path));
+  HANSE_CHECK(make_private_directory(path.has_parent_path() ? path.parent_path() : fs::path{"."}));
+  auto other = connect_local(path);
+  if (other || other.error() == errc::timed_out)
+    return error{errc::already_exists, path.string() + ": another program answers at this socket"};
+  if (other.error() == errc::unreachable)
+    ::unlink(path.c_str());
+  else if (other.error() != errc::not_found)
+    return other.error();
+  HANSE_TRY(auto fd, new_socket(path));
+  if (::bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+    if (errno != EOPNOTSUPP && errno != EPERM) return io_failure(path, errno);
+    return error{errc::bad_config, path.string() + ": this file system cannot hold sockets; " +
+                                       "choose a local disk for control_socket or data_dir"};
+  }
+  if (::chmod(path.c_str(), 0600) != 0 || ::listen(fd.get(), SOMAXCONN) != 0) return io_failure(path, errno);
+  return fd;
+}
+
+bool peer_is_owner(int socket) noexcept {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (::getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return false;
+  return peer.uid == ::geteuid() || peer.uid == 0;
+}
+
+stop_event::stop_event() : fd_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+
+void stop_event::set() noexcept {
+  set_ = true;
+  const std::uint64_t one = 1;
+  [[maybe_unused]] auto n = ::write(fd_.get(), &one, sizeof one); // can only fail when it is set already
+}
+
+bool stop_event::wait_until(steady_time deadline) const noexcept {
+  if (auto* time = virtual_time::current()) return time->wait([this] { return is_set(); }, deadline);
+  return await_readable(fd_.get(), deadline) && set_;
+}
+
+bool await_readable(int fd, steady_time deadline) noexcept {
+  return await_poll(fd, POLLIN, deadline);
+}
+
+bool await_poll(int fd, short events, steady_time deadline) noexcept {
+  pollfd entry{fd, events, 0};
+  if (auto* time = virtual_time::current()) return time->wait([&] { return ::poll(&entry, 1, 0) > 0; }, deadline);
+  while (true) {
+    const auto n = ::poll(&entry, 1, poll_timeout(deadline));
+    if (n >= 0 || errno != EINTR) return n > 0;
+  }
+}
+
+line_channel::line_channel(unique_fd socket, std::size_t line_max, const stop_event* stop)
+    : socket_(std::move(socket)), line_max_(line_max), stop_(stop) {}
+
+expected<unit> line_channel::wait(short events, steady_time deadline) const {
+  pollfd entries[2] = {{socket_.get(), events, 0}, {stop_ ? stop_->fd() : -1, POLLIN, 0}};
+  while (true) {
+    auto n = ::poll(entries, 2, poll_timeout(deadline));
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return error{errc::io_error, std::strerror(errno)};
+    if (entries[1].revents != 0) return errc::cancelled;
+    if (n == 0) return errc::timed_out;
+    return ok();
+  }
+}
+
+expected<std::string> line_channel::read_line(steady_time deadline) {
+  while (true) {
+    if (auto end = buffer_.find('\n', scanned_); end != std::string::npos && end <= line_max_) {
+      auto line = take_line(buffer_, end);
+      scanned_ = 0;
+      auto file = files_ahead_.extract(lines_read_++);
+      file_ = file ? std::move(file.mapped()) : unique_fd{};
+      return line;
+    }
+    scanned_ = buffer_.size();
+    if (buffer_.size() > line_max_) return error{errc::too_long, "a line over " + std::to_string(line_max_) + " bytes"};
+    HANSE_CHECK(wait(POLLIN, deadline));
+    char chunk[65536];
+    auto n = read_some(chunk, sizeof chunk);
+    if (n < 0 && (errno == EINTR || errno == EAGAIN)) continue;
+    if (n == 0 || (n < 0 && errno == ECONNRESET)) return errc::link_closed;
+    if (n < 0) return error{errc::io_error, std::strerror(errno)};
+    buffer_.append(chunk, static_cast<std::size_t>(n));
+  }
+}
+
+ssize_t line_channel::read_some(char* into, std::size_t size) {
+  if (!accepts_files_) return ::read(socket_.get(), into, size); // not recv, because it may be a pipe
+  part_with_file part{into, size};
+  const auto n = ::recvmsg(socket_.get(), &part.message, MSG_CMSG_CLOEXEC); // the kernel closes what does not fit
+  const auto* c = n < 0 ? nullptr : CMSG_FIRSTHDR(&part.message);
+  if (c && c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS) {
+    int fd = -1;
+    std::memcpy(&fd, CMSG_DATA(c), sizeof fd);
+    // A read ends with the bytes that brought a file, so the file belongs to the line of the last byte (unix(7)).
+    const auto lines_before = std::count(into, into + std::max<ssize_t>(n, 1) - 1, '\n');
+    files_ahead_[lines_read_ + static_cast<std::uint64_t>(lines_before)] = unique_fd{fd};
+  }
+  return n;
+}
+
+void line_channel::shut_down() noexcept {
+  ::shutdown(socket_.get(), SHUT_RDWR);
+}
+
+expected<unit> line_channel::write_line(std::string line, steady_time deadline, int file) {
+  line += '\n';
+  std::string_view rest = line;
+  while (!rest.empty()) {
+    auto n = file >= 0 ? send_with_file(socket_.get(), rest, file)
+                       : ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
+    if (n < 0 && errno == ENOTSOCK) n = ::write(socket_.get(), rest.data(), rest.size()); // a pipe
+    if (n > 0) {
+      file = -1; // sent with the first bytes
+      rest.remove_prefix(static_cast<std::size_t>(n));
+      continue;
+    }
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0 && (errno == EPIPE || errno == ECONNRESET)) return errc::link_closed;
+    if (n < 0 && errno != EAGAIN) return error{errc::io_error, std::strerror(errno)};
+    HANSE_CHECK(wait(POLLOUT, deadline));
+  }
+  return ok();
+}
+
+} // namespace hanse::app

@@ -1,0 +1,33 @@
+// Lets a node that is for testing lose, repeat and delay messages, as the wires of a simulation do. A process has one
+// such node.
+#pragma once
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/control/control_backend.hpp"
+#include "hanse/transport/link/framing.hpp"
+
+namespace hanse::app {
+
+/// Gives a node TLS sessions that obey the commands below. Errors: those of tls_sessions.
+expected<unit> allow_message_faults(node_tuning& tuning, const key_pair& key);
+
+/// The command `inject` with the kind "messages". It sets or renews a rule, and sends the late payloads that are due.
+control_result disturb_messages(const node_parts& n, control_request& request);
+
+/// The command `inject` with the kind "partition". It replaces the nodes that unreliable messages cannot reach.
+control_result cut_off_nodes(const node_parts& n, control_request& request);
+
+/// Lets `rewrite` change each frame with messages or adverts, or drop it by returning false. Links call it in their own
+/// threads. Precondition: the node has not started.
+void rewrite_frames(std::function<bool(frame_kind, bytes& payload)> rewrite);
+
+/// Adds a frame to the link to a peer. It goes out with the link's next frame, or with `send_due_frames`.
+void add_frame(const identity& peer, frame_kind kind, const bytes& payload);
+
+/// Holds all messages to a peer back for so long.
+void hold_messages(const identity& peer, time_ms length);
+
+/// Sends the frames whose time has come. Returns whether any had waited. An actor must not call it.
+bool send_due_frames(const node_core& core);
+
+} // namespace hanse::app

@@ -1,0 +1,824 @@
+// The simulated platform: lets steps use a sim::simulated_run, and gives it the program's nodes if the scenario needs
+// them. It is here because it starts a runtime_backend for each.
+#include "hanse/node/runtime_backend.hpp"
+
+#include "hanse/control/tasks/wall_clock.hpp"
+#include "hanse/crypto/blake3.hpp"
+#include "hanse/crypto/keys/internal/file_sync.hpp"
+#include "hanse/lab/agent/lab_probe.hpp"
+#include "hanse/lab/agent/process_replica.hpp"
+#include "hanse/lab/agent/sent_meter.hpp"
+#include "hanse/lab/agent/tls_meter.hpp"
+#include "hanse/lab/cluster/agents.hpp"
+#include "hanse/lab/cluster/overlapping_faults.hpp"
+#include "hanse/lab/files/engine_program.hpp"
+#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/platforms/crash_site.hpp"
+#include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/lab/record/body_summary.hpp"
+#include "hanse/lab/record/run_record.hpp"
+#include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/replicas/stand_in_signatures.hpp"
+#include "hanse/lab/simulation/bare_nodes.hpp"
+#include "hanse/lab/simulation/engine_watch.hpp"
+#include "hanse/lab/simulation/picture_recorder.hpp"
+#include "hanse/lab/simulation/shared_adverts.hpp"
+#include "hanse/lab/simulation/simulated_program.hpp"
+#include "hanse/lab/workload/internal/simulated_run.hpp"
+#include "hanse/lab/world/wiring.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
+
+#include <csignal>
+
+namespace hanse::app {
+namespace {
+
+constexpr sim::range node_start_ms{20, 99}; // as long as a process takes
+
+/// Tells the watch for hangs that the simulator has done its own work for one more node, which takes no virtual time.
+void note_progress() {
+  test::time_advances.fetch_add(1, std::memory_order_relaxed);
+}
+
+/// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
+expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
+  HANSE_TRY(auto config, parse_node_config(text, directory / "config.json"));
+  if (const auto* real = setting_for_machines(config))
+    return error{errc::bad_config,
+                 directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
+  std::erase(config.schemes, "dtls"); // it needs sockets
+  config.advertise.clear();
+  config.log_file = directory / "node.log";
+  for (auto& e : config.engines) { // a process would run in the node's directory
+    HANSE_TRY(auto parameters, parse_json(e.parameters));
+    if (e.type == "file_receiver") parameters["dir"] = (directory / field(parameters, "dir")).string();
+    e.parameters = to_line(parameters);
+  }
+  return config;
+}
+
+/// Describes messages for people. It remembers recent bodies, because replicas send each of them to all their peers.
+class message_describer {
+public:
+  /// Returns the protocol and the body.
+  std::string words_of(const envelope& m) {
+    if (m.kind == message_kind::fault)
+      if (const auto fault = decode_fault(m.body.view()))
+        return "error " + printable(to_string(error{fault->code, fault->detail})) + " " + to_string(m.protocol);
+    const auto arguments = arguments_of(split_call(m.body.view()).arguments);
+    if (bodies_.size() == bodies_max) bodies_.clear();
+    const auto [body, is_new] = bodies_.try_emplace(to_bytes(arguments));
+    if (is_new) body->second = body_in_words(arguments);
+    const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
+    return kind + body->second + " " + to_string(m.protocol);
+  }
+
+  /// Returns only the size and the protocol. This is much quicker than `words_of`.
+  static std::string outline_of(const envelope& m) {
+    return std::to_string(m.body.size()) + " bytes " + to_string(m.protocol);
+  }
+
+  /// Returns a text that is the same for a message and its arrival.
+  std::string key_of(const envelope& m) {
+    const auto [source, is_new] = sources_.try_emplace(m.source);
+    if (is_new) source->second = to_short_string(m.source);
+    return source->second + std::to_string(m.id);
+  }
+
+private:
+  static constexpr std::size_t bodies_max = 32; ///< with more, large bodies take more memory
+
+  std::map<bytes, std::string> bodies_;
+  std::map<identity, std::string> sources_;
+};
+
+class simulation final : public simulated_nodes, virtual_time {
+public:
+  simulation(const scenario_file& plan, std::filesystem::path directory)
+      : plan_(plan), directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
+        run_(plan.scenario, plan.seed.value_or(1), plan.actions,
+             {switches(), plan.is_judged, plan.steps_begin_with_faults}) {
+    network.kind = "simulated";
+    for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
+    if (plan.has_bare_nodes)
+      bare_.emplace(world_, directory_);
+    else if (std::ranges::any_of(plan.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); }))
+      real_values_.emplace();
+    world_.wires().has_relays =
+        std::ranges::any_of(plan.nodes, [](const auto& n) { return n.config.contains("relay"); });
+    if (!plan.schedule && !sim::faulty_nodes(plan.actions).empty())
+      for (const auto& rule : plan.scenario.faults) // a wrong name counts even if this seed aims at no round
+        if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
+    if (plan.links_on_use) world_.wires().make_links_free();
+    internal::skips_syncs = true;
+    current_crash_witness = &witness_;
+    if (!hosts_.empty()) driver_.start_ms = node_start_ms;
+    run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
+    world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
+      if (journal_) journal_->add(trace_moment{journal_->now_us(), "misdeed", node, text, peer});
+    };
+    driver_.on_change = [this](sim::fault_kind what, std::uint32_t node, bool begins) {
+      const auto& name = names_[node];
+      const std::string kind{to_string(what)};
+      if (journal_ && begins) journal_->fault_begins(kind, name);
+      if (journal_ && !begins && (kind != "crash" || hosts_.empty() || hosts_.at(name).is_wanted))
+        journal_->fault_ends(kind, name);
+    };
+    driver_.has_program = [this](std::uint32_t node) {
+      return !hosts_.empty() && !hosts_.at(names_[node]).programs.empty();
+    };
+    driver_.on_unconfirmed_commit = [this](std::uint32_t node) {
+      if (journal_) journal_->may_have_lost_events(names_[node]);
+    };
+    driver_.report = [this, judges = driver_.report](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
+      if (what == sim::trace_kind::commit && journal_ && journal_->is_traced)
+        note("commit", names_[node], "commit of " + std::to_string(records));
+      judges(what, node, records);
+    };
+  }
+
+  ~simulation() override {
+    is_closing_ = true;
+    driver_.stop();
+    switches_.clear();
+    for (auto& [name, h] : hosts_) switch_off(name, true);
+    current_crash_witness = nullptr;
+    internal::skips_syncs = false;
+  }
+
+  identity identity_of(const std::string& name) override {
+    note_progress();
+    return world_.key(name).identity();
+  }
+
+  expected<unit> prepare(node_configs configs, step_scope&) override {
+    if (bare_) return bare_->prepare(std::move(configs));
+    for (const auto& [name, config] : configs) {
+      HANSE_CHECK(replace_file(directory_ / name / "config.json", to_line(config, 2) + "\n", 0600));
+      note_progress();
+    }
+    if (hosts_.empty()) run_.start_own_nodes();
+    return ok();
+  }
+
+  control_result start(const std::string& name, const std::vector<program_launch>& programs,
+                       step_scope& scope) override {
+    auto& h = hosts_.at(name);
+    h.launches = programs;
+    abort_ = &scope.abort;
+    const auto start_ms = node_start_ms.min + random().below(node_start_ms.max - node_start_ms.min + 1);
+    // The first starts all count from the beginning, so that they take the same time for any number of nodes.
+    wait([] { return false; }, (h.starts == 0 ? steady_time{} : now()) + milliseconds{start_ms});
+    if (!wait([&] { return !driver_.will_restart(h.index) && have_switched(); }, scope.deadline))
+      return error{errc::timed_out, name + " is down for a fault"};
+    {
+      std::lock_guard lock{h.changing};
+      if (h.backend) return error{errc::already_exists, name + " is running"};
+      h.is_wanted = true;
+      HANSE_CHECK(boot(name, h));
+    }
+    if (const auto twin = test::twin_name(name); world_.faulty().has_twin(name) && !hosts_.contains(twin)) {
+      HANSE_CHECK(copy_for_twin(directory_ / name, directory_ / twin));
+      hosts_[twin].index = h.index;
+      hosts_[twin].launches = programs;
+      hosts_[twin].engines = h.engines;
+      HANSE_CHECK(boot(twin, hosts_[twin]));
+    }
+    HANSE_CHECK(await_programs(name, scope));
+    while (true) { // a fault may restart the node meanwhile
+      auto status = ask(name, {{"command", "status"}}, scope.left(), -1, scope);
+      if (status || !scope.pause()) return status;
+    }
+  }
+
+  expected<unit> end(const std::string& name, int signal, step_scope&) override {
+    switch_off(name, signal == SIGKILL);
+    return ok();
+  }
+
+  void pause(const std::string& name, bool paused) override { driver_.hold(hosts_.at(name).index, paused); }
+
+  node_state state_of(const std::string& name) override {
+    const auto& h = hosts_.at(name);
+    const auto is_running = h.is_wanted && h.backend && world_.has_power(name);
+    return {0, h.starts, is_running, world_.is_paused(name), h.is_wanted && !is_running};
+  }
+
+  std::filesystem::path socket_of(const std::string& name) const override {
+    return control_socket_of(directory_, name);
+  }
+
+  judged<unit> check_alive(milliseconds, step_scope&) override {
+    if (!has_told_verdict_) HANSE_CHECK(verdict());
+    return programs_work();
+  }
+
+  const std::optional<check_verdict>& engine_verdict() const override { return engine_verdict_; }
+
+  control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
+                     step_scope&) override {
+    const auto deadline = now() + timeout;
+    const auto late = [timeout] {
+      return error{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
+    };
+    if (!wait([&] { return !world_.is_paused(name); }, deadline)) return late();
+    const auto backend = hosts_.at(name).backend;
+    if (!backend) return error{errc::unreachable, "the node is not running"};
+    world_.work_for(name);
+    auto answer =
+        backend->answer(json_document::of(std::move(request)), file, [&](const auto&) { return now() <= deadline; });
+    if (backend->life().is_ending() || !world_.has_power(name))
+      return error{errc::link_closed, "the node ended before it answered"};
+    if (now() > deadline) return late();
+    return answer;
+  }
+
+  expected<unit> shape(const std::string& name, const sim_path& path) override {
+    world_.network().set_paths_to(name, path);
+    shaped_.insert(name);
+    return ok();
+  }
+
+  expected<unit> undo_shapes() override {
+    for (const auto& name : slowed_) world_.set_commit_time(name, 1, 8);
+    for (const auto& name : shaped_) world_.network().set_paths_to(name, std::nullopt);
+    return ok();
+  }
+
+  bool controls_network() const override { return true; }
+
+  expected<unit> block(const node_paths& paths, const node_paths& losing) override {
+    driver_.block(paths, losing);
+    return ok();
+  }
+
+  void split(const std::string& name, const node_sides& sides) override {
+    bare_->network.split(name, sides.groups, sides.one_way);
+  }
+
+  void set_nat(const std::string& name, bool is_behind) override { world_.network().set_nat(name, is_behind); }
+
+  void forget_mappings(const std::string& name) override { world_.network().forget_mappings(name); }
+
+  random_source& random() override { return world_.random(); }
+
+  void record_to(run_journal* journal) override {
+    if (!journal) { // the cluster goes, and with it what `after_restart` uses
+      after_restart = nullptr;
+      wait([this] { return calls_after_restart_ == 0; });
+    }
+    journal_ = journal;
+    run_.state().log = journal ? journal->log() : nullptr;
+    engines_.reset();
+    if (picture_) picture_->journal = journal;
+    if (bare_ && journal && journal->is_measured())
+      bare_->network.on_send = [this](const post& p) {
+        meter_.count_direct(p);
+        bytes_of_bare_ += p.message.body.size();
+      };
+    if (!journal || !journal->is_traced) return;
+    const auto observer = [this](const test::sighting& s) { note_message(s); };
+    world_.observe(observer);
+    if (bare_) bare_->network.observer = observer;
+    std::map<identity, std::string> nodes;
+    for (const auto& [name, h] : hosts_) nodes.emplace(identity_of(name), name);
+    if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes), picture_.get());
+  }
+
+  void prepare_picture() override {
+    picture_ = std::make_unique<picture_recorder>();
+    world_.faulty().on_hold = [this](const std::string& node, const std::string& peer, const envelope& m) {
+      if (journal_) held_since_.emplace(std::tuple{node, peer, describer_.words_of(m)}, journal_->now_us());
+    };
+  }
+
+  void complete_picture(run_history& history) override { picture_->complete(history); }
+
+  void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
+                   std::map<std::string, identity> peers) override {
+    const auto shared = std::make_shared<const internal::peer_list>(std::move(peers));
+    for (const auto& [node, engine] : engines) hosts_.at(node).engines.peers[engine] = shared;
+  }
+
+  traffic_sample sent() override {
+    if (bare_) return {0, 0, meter_.other_messages(), bytes_of_bare_, 0, meter_.own_messages()};
+    auto bytes = bytes_of_ended_ + bytes_of_tls_;
+    for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
+    const auto& wires = world_.wires().counts();
+    bytes -= std::min(bytes, wires.free_bytes + wires.free_writes * tls_meter::record_overhead);
+    return {0, 0, meter_.other_messages(), bytes, meter_.advert_bytes(), meter_.own_messages()};
+  }
+
+  expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
+    auto& d = *run_.state().domain;
+    d.seal(run_.state());
+    const auto agree = [&]() -> expected<unit> {
+      while (const auto left = unsettled(run_.state()))
+        if (const auto waited = scope.pause(); !waited) return error{waited.code(), left->text};
+      return ok();
+    };
+    for (const auto member : members) { // introducers that enter at the same time would each found an instance
+      run_.node(member).act({.what = sim::action_kind::enter});
+      if (d.introduces(member)) HANSE_CHECK(agree());
+    }
+    HANSE_CHECK(agree());
+    simulated_domain made{d.owner, d.advert, d.keys, d.wrong_keys, {}};
+    for (const auto& topic : d.topics) made.topics.push_back(topic.value.topic);
+    return made;
+  }
+
+  void foresee(sim::action_kind what, const std::string& node, const std::string& member) override {
+    if (run_.is_dismissed()) return;
+    run_.node(hosts_.at(node).index).foresee({.what = what, .b = member.empty() ? 0 : hosts_.at(member).index});
+  }
+
+  expected<unit> perform_schedule(step_scope& scope) override {
+    run_.begin();
+    const auto is_cut_short = [&] { return run_.verdict() || !restarted_ || scope.abort.is_set(); };
+    const auto is_in_time = wait([&] { return !run_.has_faults_left() || is_cut_short(); }, scope.deadline);
+    if (is_in_time && !is_cut_short() && !plan_.is_judged) run_.heal();
+    wait([this] { return have_switched(); });
+    if (scope.abort.is_set()) return errc::cancelled;
+    HANSE_CHECK(verdict());
+    HANSE_CHECK(programs_work());
+    return is_in_time ? restarted_ : errc::timed_out;
+  }
+
+  expected<sim::counts> conclude_work(step_scope& scope) override {
+    if (plan_.steps_begin_with_faults) run_.settle();
+    wait([&] { return run_.is_over() || scope.abort.is_set(); }, now() + milliseconds{run_.settling_max_ms()});
+    if (scope.abort.is_set()) return errc::cancelled;
+    HANSE_CHECK(restarted_);
+    if (!run_.verdict()) run_.conclude();
+    HANSE_CHECK(verdict());
+    auto checked = run_.checked();
+    if (hosts_.empty()) return checked;
+    run_.dismiss();
+    // Processes count the same work under these names.
+    if (const auto calls = run_.state().planned_deliveries; calls > 0) checked["calls"] = calls;
+    if (plan_.scenario.domain) checked["assertions"] = 1;
+    return checked;
+  }
+
+  sim::run_result result() override {
+    for (const auto& scheme : memory_ ? memory_->stand_ins() : std::set<std::string>{})
+      network.note += (network.note.empty() ? "" : "; ") + ("the simulator stood in for " + scheme) +
+                      "://, whose code needs a machine and did not run";
+    auto ran = run_.result();
+    ran.round_fields = world_.faulty().round_fields();
+    ran.attack_hits = world_.faulty().attack_counts();
+    ran.hit_aims = driver_.hit_aims();
+    ran.undone_turns = undone_turns_;
+    ran.adversary_deeds = driver_.adversary_deeds();
+    ran.restated = world_.faulty().restated();
+    for (auto& [name, h] : hosts_)
+      for (auto& program : h.programs) program.kill(); // its notes would come too late for the report
+    return ran;
+  }
+
+  expected<unit> set_commit_time(const std::string& name, time_ms ms) override {
+    world_.set_commit_time(name, ms, ms);
+    slowed_.insert(name);
+    return ok();
+  }
+
+private:
+  struct host {
+    std::uint32_t index = 0;
+    std::uint32_t starts = 0;
+    std::unique_ptr<node_config> config; ///< null for a bare node
+    std::string config_text;             ///< from which `config` was parsed
+    std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
+    simulated_engines engines;
+    task_mutex changing;                   ///< held while the node starts or ends
+    std::shared_ptr<node_backend> backend; ///< null unless it runs; each request holds a copy
+    bool is_wanted = false;                ///< by the steps; then it starts again after a fault
+    std::vector<program_launch> launches;
+    std::list<simulated_program> programs; ///< they end before the backend
+  };
+
+  test::node_switches switches() {
+    if (plan_.nodes.empty()) return {};
+    return {[this](std::uint32_t node) { switch_node(names_[node], false); },
+            [this](std::uint32_t node) { switch_node(names_[node], true); }};
+  }
+
+  expected<unit> verdict() {
+    if (!run_.verdict()) return ok();
+    has_told_verdict_ = true;
+    return verdict_of(run_.state().judge);
+  }
+
+  expected<unit> programs_work() const {
+    if (engine_verdict_) return *engine_verdict_;
+    return ok();
+  }
+
+  bool is_twin(const std::string& name) { return world_.faulty().is_twin(name); }
+  bool is_judged(const std::string& name) { return !run_.is_dismissed() && !is_twin(name); }
+  bool is_experiment() const { return (journal_ && journal_->is_measured()) || !plan_.figures.empty(); }
+  bool have_switched() const { return std::ranges::all_of(switches_, &task::has_ended); }
+
+  void switch_off(const std::string& name, bool crashes) {
+    auto& h = hosts_.at(name);
+    h.is_wanted = false;
+    std::lock_guard lock{h.changing};
+    if (!crashes) return driver_.spare_during(h.index, [&] { shut_down(name, h, false); });
+    if (!is_twin(name)) driver_.forget(h.index);
+    shut_down(name, h, true);
+  }
+
+  static std::uint64_t bytes_sent_by(node_backend& backend) {
+    return backend.own_node().services().counters.bytes_sent.value;
+  }
+
+  /// The processor decides the form of batches, and so what a node draws. All nodes of an experiment have the same one,
+  /// so that `sim run` repeats a run of `sim compare`. A search for bugs draws it.
+  void choose_processor(machine_traits& machine) const {
+    if (!is_experiment() && has_rules(plan_)) return;
+    machine.has_sha256 = false;
+    machine.reads_blake3 = has_blake3();
+  }
+
+  /// Prepares a node for an experiment, in which it counts the bytes of a real one.
+  void measure(node_tuning& tuning) {
+    tuning.environment.observers.push_back(&meter_);
+    tuning.sessions = [this, plain = tuning.sessions](link_role role, const link_config& link) {
+      const auto pays_as = plan_.links_on_use ? std::nullopt : std::optional{role};
+      return std::make_unique<tls_meter>(plain(role, link), pays_as, bytes_of_tls_);
+    };
+  }
+
+  void note_sent(const std::string& protocol, const sent_meter::amount& amount) {
+    if (!journal_ || plan_.figures.empty()) return;
+    const auto now_us = journal_->now_us();
+    journal_->add(protocol_sample{now_us, now_us, protocol, amount.messages, amount.bytes});
+  }
+
+  std::string running_engine() const {
+    const auto h = hosts_.find(std::string{world_.running_node()});
+    const auto engine = world_.running_engine();
+    return engine.empty() && h != hosts_.end() ? h->second.engines.starting : engine;
+  }
+
+  /// Lets the run learn of engine events and failures from what a node logs.
+  void follow_log(const std::string& name, node_options& o) {
+    const auto shown = std::exchange(o.log, std::max(o.log, log_level::info)); // the checks need these lines
+    o.sink = [this, name, shown, write = o.sink](log_level level, std::string_view event, log_fields fields) {
+      if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
+      if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
+      if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
+      if (event == "needs_whole_node") fail_for_engine(could_not_run({errc::bad_config, fields.front().second}));
+      if (level > shown) return;
+      fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
+      write(level, event, fields);
+    };
+  }
+
+  expected<unit> boot_bare(const std::string& name, host& h) {
+    const auto simulate = [&](node_options& o) {
+      follow_log(name, o);
+      auto& observers = world_.power_on(name, o).environment.observers;
+      // The world's observer keeps a second copy of each engine event, which only such faults need.
+      if (std::ranges::none_of(plan_.scenario.faults, &sim::fault_rule::follows_events)) observers.clear();
+    };
+    HANSE_TRY(h.backend, bare_->start(name, h.engines, simulate));
+    run_.state().record(sim::trace_kind::start, h.index, ++h.starts);
+    return ok();
+  }
+
+  expected<unit> boot(const std::string& name, host& h) {
+    note_progress();
+    if (bare_) return boot_bare(name, h);
+    HANSE_TRY(auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
+    if (h.starts == 0 || text != h.config_text) {
+      HANSE_TRY(auto parsed, simulated_config(text, directory_ / name));
+      h.config = std::make_unique<node_config>(std::move(parsed));
+      h.config_text = std::move(text);
+    }
+    auto backend = std::make_shared<runtime_backend>(
+        *h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors(), &h.engines);
+    const auto simulate = [this, name, &h](node_options& o) {
+      follow_log(name, o);
+      if (!plan_.stores_content) { // opening the databases of content would be a third of the start
+        auto parts = std::make_shared<part_options>(*o.parts);
+        parts->blocks.table = h.content;
+        o.parts = std::move(parts);
+      }
+      auto& tuning = world_.power_on(name, o);
+      if (o.memory) memory_ = o.memory.get();
+      choose_processor(tuning.environment.machine);
+      if (journal_ && journal_->is_measured()) measure(tuning);
+      tuning.share_adverts = plan_.scenario.gossip;
+      if (is_judged(name)) run_.node(h.index).equip(o, tuning);
+      if (plan_.links_on_use && !is_twin(name)) adverts_.equip(name, o, tuning);
+      if (plan_.links_on_use && !has_domain_) tuning.share_adverts = false; // no node needs to hear of all others
+      auto& environment = tuning.environment;
+      environment.shares_metrics = true;
+      environment.skips_audits = is_experiment(); // it does not look for bugs in Hanse
+      if (picture_) {
+        picture_->follow(name, world_.disk_of(name));
+        environment.observers.push_back(picture_.get());
+      }
+      environment.now_us = [&h, clock = environment.now_us] {
+        return clock() + static_cast<std::uint64_t>(1000 * h.config->control.clock_ahead_ms);
+      };
+      environment.run_actors = [this, name, run_world = environment.run_actors](const condition& done) {
+        if (is_world_running_) return run_world(done); // the work calls nodes from there, and no task may interrupt it
+        wait(done);
+        world_.work_for(name);
+      };
+    };
+    HANSE_CHECK(make_private_directory(h.config->data_dir));
+    HANSE_CHECK(backend->start(make_lab_probe(*backend, probe_place::simulation), simulate));
+    if (is_judged(name)) run_.node(h.index).board(backend->own_node());
+    ++h.starts;
+    h.backend = backend;
+    for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h, *backend), launch);
+    return ok();
+  }
+
+  /// Fails the run, unless an engine has done so before. The lines after the first explain the problem.
+  void fail_for_engine(const check_verdict& why) {
+    if (engine_verdict_) return;
+    engine_verdict_ = why;
+    if (!journal_) return;
+    const auto& problem = why.detail;
+    const auto end = std::min(problem.find('\n'), problem.size());
+    journal_->add(trace_moment{.at_us = journal_->now_us(),
+                               .what = "violation",
+                               .node = "",
+                               .text = problem.substr(0, end),
+                               .explanation = problem.substr(std::min(end + 1, problem.size()))});
+  }
+
+  /// The first field names the engine, and the second the reason. A faulty node promises nothing.
+  void note_undone_turn(const std::string& node, const log_fields& fields) {
+    if (plan_.undone_turns == undone_turn_rule::expected || world_.faulty().is_faulty(node) || fields.size() < 2)
+      return;
+    const auto& reason = fields[1].second;
+    ++undone_turns_[reason];
+    if (plan_.undone_turns == undone_turn_rule::fail && is_exception(reason))
+      fail_for_engine(
+          failed_at("a turn of " + fields[0].second,
+                    {errc::engine_down, "a turn of " + node + '/' + fields[0].second + " was undone: " + reason +
+                                            R"(; if that is intended, write "undone_turns": "expected")"}));
+  }
+
+  /// The first field names the engine, and the second the reason. A node stops its durable engines if its disk fails.
+  void note_failed_engine(const std::string& node, const log_fields& fields) {
+    if (plan_.engines_may_fail || is_closing_ || is_twin(node) || world_.faulty().is_faulty(node) ||
+        driver_.has_failed_disk(hosts_.at(node).index))
+      return;
+    const auto& engine = fields[0].second;
+    const auto reason = fields[1].second + " (at " + std::to_string(world_.now_ms()) + " ms)";
+    fail_for_engine(
+        failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, reason)}));
+  }
+
+  program_place place_of_programs(const std::string& name, const host& h, runtime_backend& backend) {
+    const auto reads_fields = [](const sim::action& a) {
+      return intercepts(a.what) || a.what == sim::action_kind::adversary;
+    };
+    const auto on_failure = [this, index = h.index](const check_verdict& why) {
+      if (!driver_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
+    };
+    return {.world = world_,
+            .backend = backend,
+            .node = name,
+            .directory = directory_ / name,
+            .wall_ms = [&clock = h.backend->own_node().services()] { return clock.now_ms(); },
+            .hash_seed = plan_.seed.value_or(1) + h.index,
+            .needs_field_names = std::ranges::any_of(plan_.actions, reads_fields),
+            .picture = picture_.get(),
+            .abort = abort_,
+            .may_fail = plan_.engines_may_fail,
+            .on_failure = on_failure,
+            .note =
+                [this](const std::string& text) {
+                  if (journal_) journal_->note_unjudged(text);
+                },
+            .draw = [this, name](std::string text) { note("misdeed", name, std::move(text)); },
+            .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : driver_.writes_left(index); },
+            .count_writes = std::bind_front(&test::fault_driver::count_writes, &driver_, h.index)};
+  }
+
+  /// Waits until the programs of a node host their engines, or a fault has ended them.
+  expected<unit> await_programs(const std::string& name, const step_scope& scope) {
+    const auto& programs = hosts_.at(name).programs;
+    const auto late = [&] { return std::ranges::find(programs, false, &simulated_program::is_ready); };
+    wait([&] { return engine_verdict_ || scope.abort.is_set() || late() == programs.end(); },
+         std::min(scope.deadline, now() + plan_.ready_timeout));
+    HANSE_CHECK(programs_work());
+    if (late() == programs.end()) return ok();
+    if (scope.abort.is_set()) return errc::cancelled;
+    const auto& engine = late()->engine;
+    return error{errc::timed_out,
+                 "the program of " + name + '/' + engine + " hosts no engine called \"" + engine + '"'};
+  }
+
+  void shut_down(const std::string& name, host& h, bool crashes) {
+    auto backend = std::move(h.backend);
+    if (!backend) return;
+    note_progress();
+    bytes_of_ended_ += bytes_sent_by(*backend);
+    const auto lose_power = [&] {
+      if (is_twin(name)) world_.power_off(name);
+      if (world_.has_power(name)) run_.node(h.index).suffers(sim::trace_kind::crash, 0);
+    };
+    if (!is_twin(name)) run_.node(h.index).destroy();
+    if (crashes) lose_power();
+    backend->life().begin_ending();
+    std::exchange(h.programs, {}).clear();          // other tasks read the list while this one waits
+    wait([&] { return backend.use_count() == 1; }); // for the requests under way
+    backend.reset();
+    lose_power();
+  }
+
+  /// Ends or starts a node for the driver. That takes a task, because the driver calls while the world runs.
+  void switch_node(const std::string& name, bool is_on) {
+    if (is_closing_) return;
+    switches_.emplace_back([this, name, is_on] {
+      switches_.remove_if([](const task& t) { return t.has_ended(); }); // here, so that no task waits for itself
+      auto& h = hosts_.at(name);
+      std::unique_lock lock{h.changing};
+      if (!is_on) return shut_down(name, h, true);
+      if (!h.is_wanted || h.backend || !restarted_) return;
+      auto started = boot(name, h);
+      lock.unlock(); // the next fault may end the node while it is called
+      if (started && after_restart) started = finish_restart(name);
+      if (restarted_) restarted_ = std::move(started);
+    });
+  }
+
+  expected<unit> finish_restart(const std::string& name) {
+    step_scope scope{now() + plan_.ready_timeout, *abort_};
+    HANSE_CHECK(await_programs(name, scope));
+    const auto call = after_restart; // the run may have ended meanwhile, or end during the call
+    if (!call) return ok();
+    ++calls_after_restart_;
+    auto done = call(name, scope);
+    --calls_after_restart_;
+    return done;
+  }
+
+  void note(const char* what, const std::string& node, std::string text) {
+    if (journal_) journal_->add(trace_moment{journal_->now_us(), what, node, std::move(text)});
+  }
+
+  /// Notes a fault of paths or of messages. The driver tells of those of nodes, which may begin later.
+  void note_fault(const std::vector<sim::action>& fault, bool is_caused) {
+    using enum sim::action_kind;
+    if (is_caused)
+      for (const auto& a : fault) journal_->add(a);
+    const auto& a = fault.front();
+    const std::string kind{a.what == block ? "partition" : to_string(a.what)};
+    const auto end = a.y + aftermath_of(a);
+    auto name = "#" + std::to_string(a.at) + "-" + std::to_string(end);
+    std::string detail;
+    const bool is_of_node = hits_engines(a.what) || a.what == clock_drift;
+    if (is_of_node) name += "-" + names_[a.a];
+    if (intercepts(a.what) || a.what == sim::action_kind::adversary || is_of_node) {
+      const auto line = describe(on_clock_of_run(a, journal_->work_began_us()), plan_.scenario);
+      detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
+    } else if (a.what == block || a.what == clog) {
+      detail = paths_in_words(paths_of(fault, names_));
+    } else if (hits_messages(a.what)) {
+      name = detail = link_in_words(a, names_);
+      for (const auto& only : {a.protocol, a.handler}) detail += only.empty() ? "" : ", only " + only;
+    } else {
+      return;
+    }
+    journal_->fault_begins(kind, name, detail);
+    const auto until = plan_.is_judged ? std::min(end, plan_.scenario.duration_ms) : end;
+    world_.after(std::max(until, a.at) - a.at, [this, kind, name] {
+      if (journal_) journal_->fault_ends(kind, name);
+    });
+  }
+
+  /// The first field names the engine, and the second the event.
+  void note_event(const std::string& node, const log_fields& fields) {
+    if (!journal_) return;
+    reported_event event{journal_->now_us(), node, fields[1].second};
+    for (std::size_t i = 0; i < fields.size(); ++i)
+      if (i != 1) event.add_field(std::string{fields[i].first}, fields[i].second);
+    if (!is_twin(node)) journal_->add(std::move(event));
+    if (!journal_->is_traced) return;
+    std::string text;
+    for (std::size_t i = 1; i < fields.size(); ++i)
+      text += (i == 1 ? "" : " " + std::string{fields[i].first} + "=") + fields[i].second;
+    journal_->add(trace_moment{.at_us = journal_->now_us(),
+                               .what = "event",
+                               .node = node,
+                               .text = std::move(text),
+                               .label = fields[1].second});
+  }
+
+  void note_message(const test::sighting& s) {
+    using kind = test::sighting::kind;
+    if (!journal_) return;
+    constexpr std::array names{"sent", "received", "lost", "refused"};
+    const auto& m = s.message;
+    const auto fate = s.what == kind::lost ? "lost: " : s.what == kind::refused ? to_string(error{s.why}) + ": " : "";
+    const bool is_named = picture_ && s.what != kind::received;
+    auto named = is_named ? picture_->name_later(m, fate, ' ' + to_string(m.protocol)) : nullptr;
+    const bool is_own = m.protocol.name.starts_with("hanse.");
+    const auto words = [&] { // a search reads the bodies of Hanse's own protocols only if a domain is under test
+      return !is_own || picture_ || plan_.scenario.domain ? describer_.words_of(m) : message_describer::outline_of(m);
+    };
+    trace_moment moment{journal_->now_us(),
+                        names[static_cast<std::size_t>(s.what)],
+                        name_of(s.node),
+                        s.what == kind::received ? "" : fate + words(),
+                        name_of(s.peer),
+                        describer_.key_of(m),
+                        is_own,
+                        "",
+                        world_.faulty().name_of_handler(m),
+                        m.protocol.name,
+                        std::move(named)};
+    if (s.what == kind::sent && !held_since_.empty())
+      if (const auto held = held_since_.extract({moment.node, moment.peer, moment.text}))
+        moment.held_us = held.mapped();
+    journal_->add(std::move(moment));
+  }
+
+  /// Returns the scenario's name of a node of the world.
+  std::string name_of(std::string_view host) {
+    const auto& all = run_.state().hosts;
+    const auto found = std::ranges::find(all, host);
+    return found == all.end() ? std::string{host} : names_[static_cast<std::size_t>(found - all.begin())];
+  }
+
+  /// Only latencies with fractions let the microseconds mean anything.
+  steady_time now() const override {
+    if (world_.network().has_fractions()) return steady_time{std::chrono::microseconds{world_.now_us()}};
+    return steady_time{milliseconds{world_.now_ms()}};
+  }
+
+  void run_until(const condition& done, steady_time deadline) override {
+    const auto left = std::chrono::ceil<milliseconds>(std::min(deadline, now() + std::chrono::hours{1}) - now());
+    is_world_running_ = true;
+    world_.run_until([&] { return world_.is_idle() && done(); }, static_cast<time_ms>(left.count()));
+    is_world_running_ = false;
+  }
+
+  const scenario_file& plan_;
+  const std::filesystem::path directory_;
+  const std::vector<std::string> names_;
+  const mem_network* memory_ = nullptr; ///< of the world, once a node has started
+  std::map<std::string, host> hosts_;
+  std::set<std::string> shaped_, slowed_; ///< the nodes whose links or disks a step has changed
+  run_journal* journal_ = nullptr;
+  expected<unit> restarted_ = ok();                       ///< the first error of a start after a fault
+  std::optional<check_verdict> engine_verdict_;           ///< the first failure of an engine, a program or a turn
+  sim::counts undone_turns_;                              ///< by reason
+  const stop_event* abort_ = nullptr;                     ///< of the run
+  std::optional<sim::real_value_signatures> real_values_; ///< because programs verify them
+  bool is_closing_ = false, is_world_running_ = false, has_told_verdict_ = false;
+  std::unique_ptr<picture_recorder> picture_; ///< null unless the run is drawn; it outlives the nodes
+  message_describer describer_;
+  std::multimap<std::tuple<std::string, std::string, std::string>, std::int64_t>
+      held_since_; ///< by sender, receiver and text
+  const bool has_domain_ = plan_.scenario.domain || has_step(plan_.steps, "domain_create");
+  shared_adverts adverts_;
+  sent_meter meter_{std::bind_front(&simulation::note_sent, this)};
+  std::uint64_t bytes_of_tls_ = 0, bytes_of_ended_ = 0,
+                bytes_of_bare_ = 0; ///< beside those that the running nodes have counted
+  const crash_witness witness_{[this] { return world_.running_node(); }, [this] { return world_.now_ms(); },
+                               [this] { return running_engine(); }};
+  sim::simulated_run run_;
+  test::world& world_ = run_.state().world;
+  test::fault_driver& driver_ = run_.state().faults;
+  std::optional<bare_nodes> bare_; ///< with "fidelity": "engines"
+  std::list<task> switches_;
+  std::size_t calls_after_restart_ = 0; ///< under way
+  std::optional<engine_watch> engines_;
+};
+
+} // namespace
+
+void prepare_simulations() {
+  (void)register_types({}); // only a plug-in can fail
+}
+
+expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
+                                                          const std::filesystem::path& directory) {
+  // Plug-ins are loaded before the actor system is made. The nodes of a group have the same ones.
+  for (std::size_t first = 0;
+       const auto& group : plan.nodes.empty() ? std::vector<sim::node_group>{} : plan.scenario.groups) {
+    const auto& n = plan.nodes[std::exchange(first, first + group.count)];
+    HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
+    HANSE_CHECK(register_types(config));
+    note_progress();
+  }
+  prepare_simulations();
+  return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};
+}
+
+} // namespace hanse::app

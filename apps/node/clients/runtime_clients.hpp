@@ -1,0 +1,42 @@
+// Engines that live in programs at the client socket, written in any language. An actor receives the engine's messages,
+// which go to the socket as lines.
+// docs/reference/clients.md describes the lines.
+#pragma once
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/node/hosting/engine_host.hpp"
+#include "hanse/node/life/node_life.hpp"
+
+namespace hanse::app {
+
+/// Thread-safe. The arguments of the constructor must outlive the object.
+class program_engines {
+public:
+  program_engines(const node_parts& parts, const node_life& life, const engine_key_files& keys,
+                  guarded_engines& engines, bool requires_secrets)
+      : parts_(parts), life_(life), keys_(keys), engines_(engines), requires_secrets_(requires_secrets) {}
+
+  /// The command `host_engine`. It returns when the program disconnects or its engine is stopped.
+  control_result host(control_request& request);
+
+private:
+  /// Returns the key of a program's engine, which is always the same for a name or a seed.
+  expected<key_pair> key_for(const std::string& name, byte_view seed) const;
+
+  /// Checks that a program may run the named engine `e`, and gives it the rules that it keeps.
+  expected<unit> claim(engine_host& h, engine_entry& e, const access_rules& given, const std::string& secret,
+                       bool is_durable) const;
+
+  const node_parts& parts_;
+  const node_life& life_;
+  const engine_key_files& keys_;
+  guarded_engines& engines_;
+  const bool requires_secrets_;
+  task_mutex names_mutex_; ///< one program at a time takes a name for its engine
+};
+
+/// Connects to the node of an engine, which is given as "hengine1…". For a program, the address counts as
+/// advertised by another node.
+control_result dial_engine(const node_parts& n, control_request& request);
+
+} // namespace hanse::app

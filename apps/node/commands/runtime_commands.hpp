@@ -1,0 +1,81 @@
+// The commands of the control socket, a table for each subject. Commands keep no state. Each table names the parts of
+// the runtime that its commands use, and these must outlive it.
+#pragma once
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/control/control_backend.hpp"
+#include "hanse/node/life/node_life.hpp"
+#include "hanse/text/json/json_members.hpp"
+
+namespace hanse::app {
+
+class guarded_engines;
+class program_subscriptions;
+
+/// A command reads its arguments, calls `request.check()`, and acts.
+struct named_command : std::pair<const char*, control_backend::command> {
+  using pair::pair;
+  named_command(const char* name, std::function<control_result(control_request&)> run) : pair{name, {std::move(run)}} {}
+};
+using command_table = std::vector<named_command>;
+
+/// Nodes, routes, traces and messages: runtime_queries.cpp.
+command_table node_commands(const node_parts& n, const node_config& config, const node_life& life);
+
+/// The others are in the file of their subject, such as runtime_topics.cpp.
+command_table domain_commands(const node_parts& n, const node_life& life);
+command_table sync_file_commands(const node_parts& n, const node_life& life);
+command_table holder_commands(const node_parts& n);
+command_table value_commands(const node_parts& n, const node_life& life);
+command_table topic_commands(const node_parts& n, program_subscriptions& subscriptions);
+command_table block_commands(const node_parts& n, const node_life& life);
+command_table engine_commands(const node_parts& n, guarded_engines& engines);
+command_table spread_commands(const node_parts& n);
+command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life,
+                              guarded_engines& engines);
+
+/// With `own`, the node is its own client for requests that name a file.
+command_table move_commands(guarded_engines& engines, control_backend& own, const node_life& life);
+
+/// Makes the command for a Request. It calls `run` with `parts`, the Request, and the control_request if `run` takes
+/// that.
+template <request_type Request, class Run, class... Parts>
+named_command serve(Run run, Parts&... parts) {
+  const auto answer = [run, &parts...](control_request& context) -> control_result {
+    HANSE_TRY(auto request, read_request<Request>(*context.in.whole()));
+    const expected<typename Request::reply> reply = [&] {
+      if constexpr (std::is_invocable_v<Run, Parts&..., Request, control_request&>)
+        return std::invoke(run, parts..., std::move(request), context);
+      else
+        return std::invoke(run, parts..., std::move(request));
+    }();
+    if (!reply) return reply.error();
+    return message_of(*reply);
+  };
+  return {Request::info.command, control_backend::command{answer, Request::info.audience == audience::programs}};
+}
+
+/// Makes a command that calls `run` with `parts` and the request. If `run` takes no request, the command has no
+/// arguments.
+template <class Run, class... Parts>
+auto command_of(Run run, Parts&... parts) {
+  return [run, &parts...](control_request& request) -> control_result {
+    if constexpr (std::is_invocable_v<Run, Parts&..., control_request&>) {
+      return std::invoke(run, parts..., request);
+    } else {
+      HANSE_CHECK(request.check());
+      return std::invoke(run, parts...);
+    }
+  };
+}
+
+/// Reads the domain that a command is about, and checks all arguments.
+expected<identity> read_domain(const node_parts& n, control_request& r);
+
+/// Says that a command domain_… has done what its name says.
+nlohmann::json domain_done_json(control_request& r, const identity& domain);
+
+/// Reads a path, or "" if the client gave none. It must be absolute, because the node runs in another directory.
+std::string absolute_path(object_reader& in, const std::string& key, bool required = false);
+
+} // namespace hanse::app

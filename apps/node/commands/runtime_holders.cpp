@@ -1,0 +1,76 @@
+// The command `holders`: who holds how much of the node's capacity, and how the operator frees it.
+#include "hanse/actors/turns/internal/holdings.hpp"
+#include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/runtime_commands.hpp"
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::size_t holdings_listed_max = 1000; ///< their list fits a message to an operator's node
+
+/// What has no size comes first, by its amount.
+double part_of_capacity(const internal::holding& h) {
+  return static_cast<double>(h.amount) / static_cast<double>(std::max<std::size_t>(h.size, 1));
+}
+
+expected<std::map<identity, std::string>> names_known_to(node& n) {
+  std::map<identity, std::string> names;
+  HANSE_TRY(const auto peers, n.peers());
+  HANSE_TRY(const auto engines, n.engines());
+  for (const auto& p : peers) names[p.id] = p.name;
+  for (const auto& e : engines) names[e.id] = e.name;
+  return names;
+}
+
+/// Finds a holder by its identity, by the beginning of that, or by its name.
+expected<identity> find_holder(const std::string& text, const std::vector<internal::holding>& all,
+                               std::map<identity, std::string>& names) {
+  std::set<identity> found;
+  for (const auto& h : all)
+    if (names[h.holder] == text || to_short_string(h.holder) == text || to_string(h.holder) == text)
+      found.insert(h.holder);
+  if (found.size() == 1) return *found.begin();
+  if (found.empty()) return error{errc::not_found, text + " holds nothing at this node; see `hanse node holders`"};
+  return error{errc::bad_value, "several holders are called " + text + "; give the identity"};
+}
+
+control_result holders(const node_parts& n, control_request& r) {
+  const auto to_drop = r.in.text("drop");
+  if (r.in.has("drop") && to_drop.empty()) r.in.problem("drop", "expected the name or the identity of a holder");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(auto names, names_known_to(*n.node));
+  HANSE_TRY(auto all, internal::holdings_of(*n.node));
+  json answer{{"holdings", json::array()}, {"reached", json::object()}};
+  if (!to_drop.empty()) {
+    HANSE_TRY(const auto holder, find_holder(to_drop, all, names));
+    HANSE_CHECK(internal::drop_holdings(*n.node, holder));
+    HANSE_TRY(all, internal::holdings_of(*n.node));
+    std::erase_if(all, [&](const auto& h) { return h.holder != holder; });
+    answer["dropped"] = to_string(holder);
+  }
+  std::ranges::stable_sort(all, std::greater{}, part_of_capacity);
+  const auto& limits = n.node->services().capacity();
+  for (const auto& h : std::span{all}.first(std::min(all.size(), holdings_listed_max)))
+    answer["holdings"].push_back({{"holder", to_string(h.holder)},
+                                  {"name", names[h.holder]},
+                                  {"what", std::string{h.what}},
+                                  {"amount", h.amount},
+                                  {"limit", h.size == 0 ? json{} : json(h.size)},
+                                  {"engine", h.engine ? json(to_string(h.engine)) : json{}},
+                                  {"engine_name", names[h.engine]}});
+  answer["left_out"] = all.size() - answer["holdings"].size();
+  for (const auto& traits : internal::all_limits())
+    if (const auto times = (limits.*traits.member).times_reached()) answer["reached"][traits.name] = times;
+  return answer;
+}
+
+} // namespace
+
+command_table holder_commands(const node_parts& n) {
+  return {{"holders", command_of(holders, n)}};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,93 @@
+#include "hanse/node/config/access_config.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+nlohmann::json json_of_callers(const caller_set& set) {
+  auto j = nlohmann::json::object();
+  if (set.is_anybody) j["anybody"] = true;
+  for (const auto& id : set.identities) j["identities"].push_back(to_string(id));
+  if (set.domain) j.update({{"members_of", to_string(set.domain)}, {"level", set.level_max}});
+  return j;
+}
+
+expected<caller_set> stored_caller_set(const nlohmann::json& j) {
+  caller_set set;
+  if (j.contains("members_of")) {
+    HANSE_TRY(const auto domain, identity::parse(j.at("members_of").get<std::string>()));
+    set = caller_set::members_of(domain, j.at("level").get<std::uint8_t>());
+  }
+  set.is_anybody = j.value("anybody", false);
+  for (const auto& text : j.value("identities", std::vector<std::string>{})) {
+    HANSE_TRY(set.identities.emplace_back(), identity::parse(text));
+  }
+  return set;
+}
+
+} // namespace
+
+caller_set read_caller_set(object_reader& in, const domain_finder& find_domain) {
+  caller_set set;
+  set.is_anybody = in.flag("anybody");
+  for (const auto& text : in.texts("identities"))
+    if (const auto id = identity::parse(text))
+      set.identities.push_back(*id);
+    else
+      in.problem("identities", "expected the identity of an engine, node or group, found \"" + text + '"');
+  const auto domain = in.text("members_of");
+  set.level_max = static_cast<std::uint8_t>(in.count("level", 0, set.level_max, set.level_max));
+  if (domain.empty()) {
+    if (set.level_max != caller_set{}.level_max) in.problem("level", "a level needs a domain in \"members_of\"");
+  } else if (const auto id = find_domain(domain)) {
+    set.domain = *id;
+  } else {
+    in.problem("members_of", "expected a domain, found \"" + domain + "\": " + id.error().detail);
+  }
+  if (set.is_anybody && (set.domain || !set.identities.empty()))
+    in.problem("anybody", "anybody may call, or only some; not both");
+  return set;
+}
+
+access_rules read_access_rules(object_reader& in, const domain_finder& find_domain) {
+  access_rules rules;
+  in.object("callers", [&](object_reader& set) { rules.callers = read_caller_set(set, find_domain); });
+  in.object("handler_callers", [&](object_reader& handlers) {
+    for (const auto& name : handlers.keys()) {
+      if (name.starts_with('_')) handlers.problem(name, "only a handler with a name can have callers of its own");
+      handlers.object(name,
+                      [&](object_reader& set) { rules.handler_callers[name] = read_caller_set(set, find_domain); });
+    }
+  });
+  return rules;
+}
+
+access_rules with_earlier_rules(access_rules given, const access_rules& earlier) {
+  if (!given.callers) given.callers = earlier.callers;
+  for (const auto& [name, callers] : earlier.handler_callers) {
+    if (callers.is_anybody) continue;
+    const auto rule = given.handler_callers.try_emplace(name, callers).first;
+    if (rule->second.is_anybody) given.handler_callers.erase(rule); // the engine may have lost that handler
+  }
+  return given;
+}
+
+void write_access_rules(const access_rules& rules, nlohmann::json& settings) {
+  if (rules.callers) settings["callers"] = json_of_callers(*rules.callers);
+  for (const auto& [name, set] : rules.handler_callers) settings["handler_callers"][name] = json_of_callers(set);
+}
+
+expected<access_rules> stored_access_rules(const nlohmann::json& settings) {
+  access_rules rules;
+  if (settings.contains("callers")) {
+    HANSE_TRY(rules.callers, stored_caller_set(settings.at("callers")));
+  }
+  const auto handlers = settings.value("handler_callers", nlohmann::json::object());
+  for (const auto& [name, set] : handlers.items()) {
+    HANSE_TRY(rules.handler_callers[name], stored_caller_set(set));
+  }
+  return rules;
+}
+
+} // namespace hanse::app

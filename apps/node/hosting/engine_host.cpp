@@ -1,0 +1,89 @@
+#include "hanse/node/hosting/engine_host.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/internal/engine_catalog.hpp"
+#include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/node/config/access_config.hpp"
+#include "hanse/node/engines/interfaces.hpp"
+#include "hanse/text/json/json_members.hpp"
+
+namespace hanse::app {
+
+engine_host::engine_host(std::filesystem::path directory, const engine_key_files& keys)
+    : keys_(keys), types_(hanse::engines::builtin()), records_(std::move(directory)) {}
+
+expected<unit> engine_host::add_plugins() {
+  return add_plugin_engines(types_);
+}
+
+expected<unit> engine_host::open(hanse::node& n) {
+  node_ = &n;
+  return records_.open();
+}
+
+expected<unit> engine_host::run(const engine_record& e) {
+  auto key = keys_.key_of(e);
+  if (key) return run(e, *std::move(key));
+  note_start(e.id, key.error());
+  return key.error();
+}
+
+expected<unit> engine_host::run(const engine_record& e, key_pair key) {
+  engine_options options;
+  options.name = e.name;
+  options.key = std::move(key);
+  options.advert_version = e.version;
+  options.serves = e.serves;
+  options.peers = e.peers;
+  options.callers = e.access.callers;
+  // An echo knows nothing, and lets newcomers test their link.
+  if (!options.callers && e.type == "echo" && node_->core()->has_default_rule) options.callers = caller_set::anybody();
+  options.handler_callers = e.access.handler_callers;
+  if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
+  node_->core()->catalog->keep_rules(e.id, {}); // the record has all rules that still hold
+  if (simulated && e.is_configured && simulated->peers.contains(e.name))
+    options.shared_peers = simulated->peers.at(e.name);
+  if (simulated) simulated->starting = e.name;
+  const auto spawned = types_.spawn(*node_, e.type, std::move(options), e.parameters);
+  if (simulated) simulated->starting.clear();
+  const auto started = spawned ? ok() : spawned.error();
+  note_start(e.id, started);
+  return started;
+}
+
+void engine_host::note_start(const identity& engine, const expected<unit>& started) {
+  std::erase_if(failed_starts_,
+                [&](const auto& entry) { return entry.first == engine || !records_.find(entry.first); });
+  if (!started) failed_starts_.emplace(engine, started.error());
+}
+
+error engine_host::failed_start_of(const identity& engine) const {
+  const auto found = failed_starts_.find(engine);
+  return found == failed_starts_.end() ? error{} : found->second;
+}
+
+access_rules engine_host::keep_rules(const identity& engine, const engine_config& config) const {
+  const auto& given = config.access;
+  auto rules = with_earlier_rules(given, records_.earlier_rules(engine, config));
+  const auto is_kept = [&given](const auto& rule) { return !given.handler_callers.contains(rule.first); };
+  if ((!given.callers && rules.callers && !rules.callers->is_anybody) ||
+      std::ranges::any_of(rules.handler_callers, is_kept))
+    node_->services().log(
+        log_level::warning, "rules_kept",
+        {{"engine", config.name},
+         {"reason", "it was started without rules that it had before; {\"anybody\": true} ends a rule"}});
+  return rules;
+}
+
+bool engine_host::is_running(const identity& engine) const {
+  const auto& core = *node_->core();
+  return internal::ask<engine_entry>(core, core.router, get_engine_atom_v, engine).has_value();
+}
+
+nlohmann::json engine_host::describe_running(const engine_record& e) const {
+  auto j = HANSE_MEMBERS(e, name, type);
+  j.update({{"identity", e.id}, {"node", node_->id()}, {"local", true}, {"state", "running"}});
+  return j;
+}
+
+} // namespace hanse::app

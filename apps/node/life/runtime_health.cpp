@@ -1,0 +1,119 @@
+#include "hanse/node/life/runtime_health.hpp"
+
+#include "hanse/control/http_server.hpp"
+#include "hanse/text/json/json_field.hpp"
+#include "hanse/text/text_table.hpp"
+
+#include <caf/actor_system.hpp>
+#include <caf/telemetry/collector/prometheus.hpp>
+#include <caf/telemetry/metric_registry.hpp>
+
+#include <fstream>
+#include <set>
+#include <sys/resource.h>
+#include <unistd.h>
+
+namespace hanse::app {
+
+namespace {
+
+constexpr std::chrono::seconds scrape_wait{3}; // for findings; less: a slow examination shows one scrape later
+
+/// Processor time and memory of this process, under the names that Prometheus' own clients use.
+std::string process_metrics() {
+  rusage used{};
+  ::getrusage(RUSAGE_SELF, &used);
+  const auto seconds = [](const timeval& t) { return static_cast<double>(t.tv_sec) + 1e-6 * double(t.tv_usec); };
+  std::uint64_t pages = 0, resident_pages = 0;
+  std::ifstream{"/proc/self/statm"} >> pages >> resident_pages;
+  return "# HELP process_cpu_seconds_total Processor time of the process, in seconds.\n"
+         "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total " +
+         std::to_string(seconds(used.ru_utime) + seconds(used.ru_stime)) +
+         "\n# HELP process_resident_memory_bytes Resident memory of the process, in bytes."
+         "\n# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes " +
+         std::to_string(resident_pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE))) + "\n";
+}
+
+/// CAF ends the name of a gauge in "_total", which Prometheus keeps for counters.
+std::string with_valid_names(std::string text) {
+  constexpr std::string_view gauge = "caf_system_queued_messages", suffix = "_total";
+  for (std::size_t at = 0; (at = text.find(gauge, at)) != text.npos;)
+    if (text.compare(at += gauge.size(), suffix.size(), suffix) == 0) text.erase(at, suffix.size());
+  return text;
+}
+
+std::string metric_label(const char* name, const std::string& value) {
+  std::string text = std::string{name} + "=\"";
+  for (const char c : printable(value)) text += c == '"' || c == '\\' ? std::string{'\\', c} : std::string{c};
+  return text + '"';
+}
+
+/// Returns a sample for each value that the label "node" has in other metrics: findings have the name, and the rest the
+/// short identity. A new label on those metrics would change the results of queries that say `without` or `ignoring`.
+std::string info_metric(const std::string& name, const identity& self) {
+  std::string text = "# HELP hanse_node_info The name and identity of the node, for each value of the label node.\n"
+                     "# TYPE hanse_node_info gauge\n";
+  for (const auto& node : std::set{name, to_short_string(self)})
+    text += "hanse_node_info{" + metric_label("node", node) + ',' + metric_label("node_name", name) + ',' +
+            metric_label("node_id", to_string(self)) + "} 1\n";
+  return text;
+}
+
+/// Returns a sample for each fault and hint, and one for each number of a finding.
+std::string finding_metrics(const std::string& node, const nlohmann::json& findings) {
+  std::map<std::string, std::map<std::string, std::string>> gauges; // values by name and labels
+  for (const auto& f : findings) {
+    auto labels = metric_label("node", node);
+    const auto add_label = [&](const char* key) {
+      if (!field(f, key).empty()) labels += ',' + metric_label(key, f.at(key).get<std::string>());
+    };
+    add_label("subject");
+    const auto numbers = f.value("gauges", nlohmann::json::object());
+    for (const auto& [name, value] : numbers.items()) gauges[name][labels] = value.dump();
+    for (const auto* key : {"about", "level", "advice"}) add_label(key);
+    if (f.at("ok") != true || field(f, "level") == "hint") gauges["hanse_finding"][labels] = "1";
+  }
+  std::string text;
+  for (const auto& [name, samples] : gauges) {
+    text +=
+        "# HELP " + name + " From hanse node doctor; see docs/reference/monitoring.md.\n# TYPE " + name + " gauge\n";
+    for (const auto& [labels, value] : samples) text += name + '{' + labels + "} " + value + '\n';
+  }
+  return text;
+}
+
+} // namespace
+
+expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
+                                             const node_life& life, recent_findings& findings, const identity& self) {
+  auto server = std::make_shared<http_server>(4);
+  auto& http = server->http;
+  http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
+  http.Get("/metrics", [&, info = info_metric(config.name, self)](const httplib::Request&, httplib::Response& res) {
+    caf::telemetry::collector::prometheus collector;
+    const auto text = collector.collect_from(system.metrics());
+    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait).at("findings")) : "";
+    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + info + found,
+                    "text/plain; version=0.0.4");
+  });
+  const auto reply = [](httplib::Response& res, const char* problem, const char* all_is_well) {
+    res.status = problem ? 503 : 200;
+    res.set_content(problem ? problem : all_is_well, "text/plain");
+  };
+  const auto silence = [&life, &findings] {
+    return life.is_ready() && !findings.is_answering() ? "the node does not answer\n" : nullptr;
+  };
+  http.Get("/healthz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
+    reply(res, life.has_failed() ? "the node has failed; its log says why\n" : silence(), "ok\n");
+  });
+  http.Get("/readyz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
+    reply(res, life.is_ready() ? silence() : "the node is starting or stopping\n", "ready\n");
+  });
+  if (const auto port =
+          server->start(config.metrics.address, config.metrics.port, "choose another one in the configuration");
+      !port)
+    return error{port.code(), "metrics: " + port.error().detail};
+  return std::shared_ptr<void>{std::move(server)};
+}
+
+} // namespace hanse::app

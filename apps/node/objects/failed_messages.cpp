@@ -1,0 +1,231 @@
+// See failed_messages.hpp.
+#include "hanse/node/objects/failed_messages.hpp"
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/turns/internal/copies.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/turn/internal/dead_letter_rows.hpp"
+#include "hanse/protocols/turn/internal/sibling_messages.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
+#include "hanse/text/json/body_text.hpp"
+#include "hanse/text/json/json_members.hpp"
+
+#include <thread>
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::size_t failed_body_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
+constexpr std::size_t dead_letters_per_page = 16;   ///< their list fits a message to an operator's node
+constexpr std::size_t workflows_examined = 64;
+constexpr int delivery_polls = 100; ///< a delivered message leaves the disk a second later
+constexpr std::chrono::milliseconds delivery_poll_pause{40};
+constexpr std::size_t held_rows_at_once = 64;
+
+/// Whether a message to a sibling has an object, or a message for one. A part that cannot be read may have.
+bool carries_data(const envelope& message) {
+  using word = internal::sibling_message_kind;
+  const auto part = internal::read_sibling_part(message);
+  return !part || part->of.word == word::message || (part->of.word == word::object && !part->payload.empty());
+}
+
+/// Whether a stored message of this kind is `wanted`. Damaged rows count as none, because they must not keep an engine
+/// from being deleted.
+bool has_message(const internal::turn_rows& rows, internal::row_kind kind,
+                 const std::function<bool(const envelope&)>& wanted) {
+  for (std::string from;;) {
+    const auto page = rows.scan(internal::row_key(kind), from, held_rows_at_once);
+    if (!page || page->empty()) return false;
+    for (const auto& [row, value] : *page) {
+      if (kind == internal::row_kind::unsent) {
+        if (const auto unsent = decode_envelope(shared_bytes::copy_of(value)); unsent && wanted(*unsent)) return true;
+      } else if (const auto dead = internal::decode_dead_letter_row(value); dead && wanted(dead->message)) {
+        return true;
+      }
+    }
+    from = page->back().first + '\0';
+  }
+}
+
+/// Leaves out the answers to plain callers, which have expired by the time that anybody looks.
+bool has_stored_call(node& n, const identity& engine, const std::function<bool(const envelope&)>& wanted) {
+  const auto disk = n.core()->durable->disk();
+  return disk && has_message(internal::rows_of(*disk, engine), internal::row_kind::unsent,
+                             [&wanted](const envelope& e) { return !internal::is_answer_kind(e) && wanted(e); });
+}
+
+/// Returns none for damaged data, too.
+std::optional<internal::resharding_state> stored_resharding(const internal::turn_rows& rows) {
+  auto resharding = internal::read_resharding(rows);
+  return resharding ? *std::move(resharding) : std::nullopt;
+}
+
+/// A retired engine has given all its objects away, so its other messages belong to objects that live on, too.
+bool holds_for_siblings(node& n, const identity& engine, const std::set<identity>& deleted, internal::row_kind kind) {
+  const auto disk = n.core()->durable->disk();
+  if (!disk) return false;
+  const auto rows = internal::rows_of(*disk, engine);
+  const auto resharding = stored_resharding(rows);
+  if (!resharding) return false;
+  const auto is_left = [&](const identity& sibling) {
+    return !resharding->is_lost(sibling) && !deleted.contains(sibling);
+  };
+  const bool has_heirs = resharding->at == internal::resharding_state::stage::finished &&
+                         std::ranges::count(resharding->to, engine) == 0 &&
+                         std::ranges::any_of(resharding->to, is_left);
+  return has_message(rows, kind, [&](const envelope& message) {
+    const auto call = internal::read_call(message.body.view());
+    if (call && internal::is_sibling_message(message, call->header))
+      return is_left(message.destination) && carries_data(message);
+    return has_heirs && !internal::is_any_answer(message);
+  });
+}
+
+json with_failed_body(json item, byte_view body) {
+  item["bytes"] = body.size();
+  if (body.size() <= failed_body_shown_max) item["msgpack"] = to_hex(arguments_of(body));
+  spell_out_body(item, "body");
+  return item;
+}
+
+} // namespace
+
+json describe_dead_letter(const given_up_message& m) {
+  auto item = HANSE_MEMBERS(m, number, at_ms, receiver, protocol);
+  item["reason"] = to_string(m.why);
+  item["in_doubt"] = m.why.code == errc::in_doubt;
+  return item;
+}
+
+json describe_failed(const failed_object& turn) {
+  auto item = HANSE_MEMBERS(turn, number, key, tries, next_try_ms);
+  item["at_ms"] = turn.number / 1000;
+  item["source"] = turn.sender;
+  item["reason"] = to_string(turn.why);
+  return item;
+}
+
+control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after) {
+  json answer{{"messages", json::array()}};
+  if (after == 0) {
+    HANSE_TRY(const auto set_aside, set_aside_messages(n, engine));
+    for (const auto& m : set_aside) {
+      auto item = HANSE_MEMBERS(m, at_ms, source, reason);
+      item["receiver"] = engine;
+      if (m.retry_number != 0) item["retry_number"] = m.retry_number;
+      answer["messages"].push_back(with_failed_body(std::move(item), m.body));
+    }
+  }
+  HANSE_TRY(const auto dead_letters, given_up_messages(n, engine, after, dead_letters_per_page));
+  HANSE_TRY(const auto holding, failed_objects(n, engine, after, dead_letters_per_page));
+  std::map<std::uint64_t, json> by_number;
+  for (const auto& m : dead_letters) {
+    by_number[m.number] = with_failed_body(describe_dead_letter(m), m.body);
+    by_number[m.number]["source"] = engine;
+  }
+  for (const auto& turn : holding) {
+    by_number[turn.number] = describe_failed(turn);
+    by_number[turn.number]["receiver"] = engine;
+  }
+  while (by_number.size() > dead_letters_per_page) by_number.erase(std::prev(by_number.end()));
+  for (auto& [number, item] : by_number) answer["messages"].push_back(std::move(item));
+  if (by_number.size() == dead_letters_per_page) answer["continue_after"] = by_number.rbegin()->first;
+  return answer;
+}
+
+bool holds_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
+  return holds_for_siblings(n, engine, deleted, internal::row_kind::unsent) ||
+         holds_for_siblings(n, engine, deleted, internal::row_kind::dead_letter);
+}
+
+void await_forwarded_messages(node& n, const identity& engine, const std::set<identity>& deleted) {
+  for (int polls = 0; polls < delivery_polls && holds_for_siblings(n, engine, deleted, internal::row_kind::unsent);
+       ++polls)
+    std::this_thread::sleep_for(delivery_poll_pause);
+}
+
+std::vector<undelivered_messages> undelivered_of(node& n, const identity& engine) {
+  std::vector<undelivered_messages> all;
+  const auto read_outbox = [&all](internal::turn_machine& machine) -> expected<unit> {
+    if (machine.is_closed()) return errc::engine_down;
+    for (const auto& receiver : machine.outbox().destinations())
+      all.push_back({receiver, machine.outbox().count_to(receiver), machine.causes().followers_at(receiver)});
+    return ok();
+  };
+  // The disk of a running engine still has the messages that were delivered in the last second.
+  if (const auto open = n.core()->durable->find(engine); open && internal::with_machine(*open, read_outbox)) return all;
+  std::map<identity, std::uint64_t> counts;
+  has_stored_call(n, engine, [&counts](const envelope& call) {
+    ++counts[call.destination];
+    return false;
+  });
+  for (const auto& [receiver, count] : counts) all.push_back({receiver, count});
+  return all;
+}
+
+std::set<identity> await_own_messages(node& n, const identity& engine, const std::set<identity>& ignored) {
+  for (int polls = 0;; ++polls) {
+    std::set<identity> in_outbox, waiting;
+    for (const auto& some : undelivered_of(n, engine))
+      if (!ignored.contains(some.receiver)) in_outbox.insert(some.receiver);
+    if (in_outbox.empty()) return waiting;
+    has_stored_call(n, engine, [&](const envelope& message) {
+      const auto call = internal::read_call(message.body.view());
+      if (in_outbox.contains(message.destination) && !(call && internal::is_sibling_message(message, call->header)))
+        waiting.insert(message.destination);
+      return waiting.size() == in_outbox.size();
+    });
+    const auto running = n.core()->durable->find(engine);
+    if (waiting.empty() || !running || running->state().is_closed || polls == delivery_polls) return waiting;
+    std::this_thread::sleep_for(delivery_poll_pause);
+  }
+}
+
+bool has_undelivered(node& n, const identity& engine) {
+  return has_stored_call(n, engine, [](const envelope&) { return true; });
+}
+
+std::optional<internal::resharding_state> spread_of(node& n, const identity& engine) {
+  const auto disk = n.core()->durable->disk();
+  return disk ? stored_resharding(internal::rows_of(*disk, engine)) : std::nullopt;
+}
+
+expected<std::vector<engine_problems>> troubles_of_engines(node& n) {
+  HANSE_TRY(const auto stored, stored_engines(n));
+  HANSE_TRY(const auto running, n.local_engines());
+  std::vector<engine_problems> all;
+  for (const auto& e : stored) {
+    auto& troubles = all.emplace_back();
+    const auto entry = std::ranges::find(running, e.id, &engine_entry::id);
+    troubles.name = entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name;
+    HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
+    troubles.has_given_up = !first.empty();
+    HANSE_TRY(const auto set_aside, set_aside_messages(n, e.id));
+    troubles.has_skipped_events = std::ranges::any_of(set_aside, [](const auto& m) { return m.retry_number != 0; });
+    troubles.used_bytes = e.bytes;
+    const auto read_machine = [&troubles, &e](internal::turn_machine& machine) -> expected<unit> {
+      troubles.quota_bytes = machine.quota_bytes();
+      troubles.resharding = machine.moves().check_siblings();
+      troubles.missing_causes = machine.missing_causes();
+      std::ranges::copy(machine.causes().awaited(), std::back_inserter(troubles.missing_causes));
+      troubles.owners = machine.doubts().owners();
+      std::erase(troubles.owners, e.id);
+      HANSE_TRY(const auto askers, machine.doubts().awaited_askers());
+      troubles.awaited_askers.assign(askers.begin(), askers.end());
+      return ok();
+    };
+    if (const auto open = n.core()->durable->find(e.id)) HANSE_CHECK(internal::with_machine(*open, read_machine));
+    HANSE_TRY(troubles.retired_receivers, internal::retired_receivers_of(*n.core(), e.id));
+    HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
+    HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, workflows_examined));
+  }
+  return all;
+}
+
+} // namespace hanse::app

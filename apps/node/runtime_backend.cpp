@@ -1,0 +1,199 @@
+#include "hanse/node/runtime_backend.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/base/internal/shortened.hpp"
+#include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/node/commands/runtime_commands.hpp"
+#include "hanse/node/commands/runtime_remote.hpp"
+#include "hanse/node/engines/interfaces.hpp"
+#include "hanse/node/hosting/engine_start.hpp"
+#include "hanse/node/life/configured_options.hpp"
+#include "hanse/node/life/runtime_health.hpp"
+#include "hanse/transport/router/router.hpp"
+
+#include <thread>
+
+namespace hanse::app {
+
+namespace {
+
+/// The commands that programs at the client socket may use. None of them acts in the node's name or changes what it
+/// does for others.
+constexpr const char* for_programs[] = {
+    "content_get", "content_put",  "dial_engine", "domain_members",  "domain_status",     "engines",    "host_engine",
+    "status",      "topic_events", "topic_list",  "topic_subscribe", "topic_unsubscribe", "domain_get", "domain_watch"};
+
+log_sink with_short_values(const log_sink& sink) {
+  return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {
+    for (auto& [name, value] : fields) value = internal::shortened(value);
+    sink(level, event, fields);
+  };
+}
+
+} // namespace
+
+expected<unit> register_types(const node_config& config) {
+  [[maybe_unused]] static const bool once = [] {
+    hanse::init_global_meta_objects();
+    engines::init_global_meta_objects();
+    return true;
+  }();
+  for (auto& file : config.plugins) HANSE_CHECK(load_plugin(file));
+  return ok();
+}
+
+runtime_config::runtime_config() {
+  set("caf.logger.console.verbosity", "quiet");
+  set("caf.logger.file.verbosity", "quiet");
+}
+
+runtime_backend::runtime_backend(node_config config, node_secrets secrets, end_handler on_end,
+                                 caf::actor_system* shared, simulated_engines* simulated)
+    : config_(std::move(config)), key_(std::move(secrets.key)), life_(std::move(on_end)),
+      system_(shared ? *shared : own_system_.emplace(caf_config_.emplace())),
+      engine_keys_(config_.data_path() / "engines", std::move(secrets.passphrase)),
+      engines_(config_.data_path() / "engines", engine_keys_) {
+  engines_.lock()->simulated = simulated;
+  add_commands();
+}
+
+runtime_backend::~runtime_backend() {
+  stop();
+}
+
+void runtime_backend::add(command_table table) {
+  for (auto& named : table) {
+    auto& c = named.second;
+    c.answer = [this, run = std::move(c.answer)](control_request& request) { return life_.run(run, request); };
+    commands[named.first] = std::move(c);
+  }
+}
+
+void runtime_backend::add_commands() {
+  add(node_commands(parts_, config_, life_));
+  add(engine_commands(parts_, engines_));
+  add(move_commands(engines_, *this, life_));
+  add(domain_commands(parts_, life_));
+  add(sync_file_commands(parts_, life_));
+  add(value_commands(parts_, life_));
+  add(topic_commands(parts_, program_subscriptions_));
+  add(block_commands(parts_, life_));
+  add(holder_commands(parts_));
+  add(upkeep_commands(parts_, config_, life_, engines_));
+  add(spread_commands(parts_));
+  add({{"dial_engine", command_of(dial_engine, parts_)},
+       {"findings", command_of(&recent_findings::answer, findings_)},
+       {"host_engine", command_of(&program_engines::host, program_engines_)},
+       {"reload", command_of(&runtime_backend::reload, *this)},
+       {"remote", command_of(ask_remote, parts_, life_)},
+       {"shutdown", command_of(&runtime_backend::shut_down, *this)}});
+  for (const auto* name : for_programs) commands.at(name).for_programs = true;
+}
+
+expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
+                                      const std::function<void(node_options&)>& simulate) {
+  probe_ = std::move(probe);
+  HANSE_CHECK(engines_.lock()->add_plugins());
+  HANSE_CHECK(reloader_.start(config_));
+  HANSE_TRY(health_,
+            config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_, key_.identity()));
+  HANSE_TRY(auto options, configured_options(config_, key_));
+  options.on_fatal = [this](const error& why) {
+    end_if_memory_has_run_out();
+    life_.request_end(why);
+  };
+  options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
+  if (const auto& file = config_.log_file; !file.empty()) {
+    HANSE_TRY(options.sink, simulate ? log_.open_among_many(file) : log_.open(file));
+  }
+  if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
+  if (simulate) simulate(options);
+  if (probe_) HANSE_CHECK(probe_->before_start(options, parts_));
+  HANSE_TRY(node_, node::start(system_, std::move(options)));
+  for (const auto& note : config_.outdated)
+    node_->services().log(log_level::warning, "setting_outdated", {{"reason", note}});
+  HANSE_TRY(parts_, node_->parts());
+  if (probe_) HANSE_CHECK(probe_->after_start(*node_));
+  memory_bytes = config_.limits.memory_bytes;
+  if (!simulate) HANSE_CHECK(open_sockets());
+  if (const auto bound = config_.limits.memory_bytes; !simulate && bound != 0) {
+    node_->services().log(log_level::info, "memory_bound", {{"bytes", std::to_string(bound)}});
+    if (const auto readable = open_file("/proc/self/statm"); !readable)
+      node_->services().note_trouble("memory_not_watched", "",
+                                     {errc::io_error, readable.error().detail + "; mount /proc"});
+    memory_ = watch_memory(bound, [this](const error& why) {
+      node_->services().log(log_level::error, "out_of_memory", {{"reason", why.detail}});
+      life_.request_end(why);
+    });
+  }
+  life_.set_ready(true);
+  return ok();
+}
+
+void runtime_backend::clients_refused(const char* socket, const error& why) {
+  node_->services().note_trouble("clients_refused", socket, why);
+}
+
+expected<unit> runtime_backend::open_sockets() {
+  HANSE_CHECK(serve_operators(*node_, config_.control));
+  auto server = control_server::start(config_.data_path() / "client.sock", *this, true);
+  if (server)
+    client_socket_ = *std::move(server);
+  else if (server.error() == errc::too_long || server.error() == errc::bad_config) // data_dir cannot hold a socket
+    node_->services().note_trouble(
+        "no_client_socket", "",
+        {server.code(), server.error().detail + "; programs need a data_dir that can hold a socket"});
+  else
+    return server.error();
+  if (const auto linked = client_socket_ ? client_socket_->link_into(config_.data_path() / "clients") : ok(); !linked)
+    node_->services().note_trouble(
+        "no_client_folder", "",
+        {linked.code(),
+         linked.error().detail + "; let programs use data_dir/client.sock, or choose a data_dir with hard links"});
+  return ok();
+}
+
+control_result runtime_backend::reload() {
+  HANSE_CHECK(log_.reopen());
+  return reloader_.reload(*node_);
+}
+
+control_result runtime_backend::shut_down() {
+  life_.request_end();
+  return nlohmann::json{{"stopping", true}, {"process", ::getpid()}};
+}
+
+void runtime_backend::wind_down() {
+  if (!node_ || life_.has_failed()) return;
+  const auto have_calls = [this] {
+    const auto engines = node_->local_engines();
+    return engines && std::ranges::any_of(*engines, [](auto& e) { return e.is_in_program && e.backlog.outcomes > 0; });
+  };
+  const auto is_delivering = [&core = *node_->core()] {
+    const auto said = internal::ask<bool>(core, core.router, wind_down_atom_v);
+    return said && *said;
+  };
+  const auto engines = node_->local_engines();
+  if (!engines || std::ranges::none_of(*engines, [](auto& e) { return e.is_in_program; })) return;
+  life_.set_ready(false);
+  (void)is_delivering(); // from now on, the engines get no new calls
+  const auto end = steady_now() + std::chrono::milliseconds{stop_patience_ms};
+  // A program's engine ends with its socket, and its undelivered answers with it.
+  while (!life_.has_failed()) {
+    const bool are_busy = steady_now() < end && have_calls();
+    if (!is_delivering() && !are_busy) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds{internal::backlog_poll_ms});
+  }
+}
+
+void runtime_backend::stop() {
+  life_.begin_ending();
+  client_socket_.reset(); // requests of programs still need the node
+  memory_ = {};
+  if (probe_) probe_->before_stop();
+  life_.stop([this] {
+    if (node_) node_->stop();
+  });
+}
+
+} // namespace hanse::app
