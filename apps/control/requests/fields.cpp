@@ -84,8 +84,7 @@ void read_parsed(const json& from, T& to, const field_reading& reading, expected
 }
 
 void read_single(const json& from, identity& to, const field_reading& reading) {
-  read_parsed<identity>(
-      from, to, reading, [](std::string_view text) { return parse_identity(text); }, "an identity");
+  read_parsed(from, to, reading, identity::parse, "an identity");
 }
 
 void read_single(const json& from, protocol_id& to, const field_reading& reading) {

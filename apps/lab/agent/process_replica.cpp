@@ -49,7 +49,7 @@ public:
     config.control.clock_ahead_ms += test::twin_ahead_ms;
     twin_.emplace(
         config, node_secrets{key_, {}}, [this](const error& why) { agent_.require(why); }, &n.core()->system);
-    return twin_->start([this](node_options& o) {
+    return twin_->start(nullptr, [this](node_options& o) {
       auto tuning = std::make_shared<node_tuning>(*o.tuning);
       tuning->schemes.clear();
       tuning->environment.observers.push_back(&twin_tap_);
