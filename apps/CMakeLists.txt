@@ -42,7 +42,7 @@ list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_layer(app
   FOLDERS ${folders} ${lab_PROGRAM}
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
-  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads)
+  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads $<BUILD_INTERFACE:msgpackc-cxx>)
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 file(GLOB files CONFIGURE_DEPENDS lab/steps/*_steps.cpp)
 list(FILTER files EXCLUDE REGEX "/rule_steps.cpp$") # no scenario names these

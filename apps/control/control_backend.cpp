@@ -64,19 +64,32 @@ errc errc_of(std::string_view name) noexcept {
   return errc::internal;
 }
 
+json reply_message(control_result result, std::uint64_t channel) {
+  auto message = json::object();
+  message["done"] = true;
+  message["ok"] = result.has_value();
+  message[result ? "result" : "error"] = result ? *std::move(result) : to_json(result.error());
+  if (channel != 0) message["channel"] = channel;
+  return message;
+}
+
+json progress_message(json fields, std::uint64_t channel) {
+  fields["done"] = false;
+  if (channel != 0) fields["channel"] = channel;
+  return fields;
+}
+
 std::string encode_reply(const control_result& result, std::uint64_t channel) {
-  json line{{"done", true}, {"ok", result.has_value()}};
-  if (!result) line["error"] = to_json(result.error());
-  if (channel != 0) line["channel"] = channel;
-  auto text = to_line(line);
-  // A result may have thousands of events, so it is not copied into `line`.
-  if (result) text.insert(text.size() - 1, R"(,"result":)" + to_line(*result));
-  return text;
+  return to_line(reply_message(result, channel));
 }
 
 std::optional<control_result> decode_reply(const std::string& line) {
   auto parsed = parse_json(line, 2 * request_depth_max); // an answer wraps what a request has brought
   auto reply = parsed ? std::move(*parsed) : json{};
+  return take_result(reply);
+}
+
+std::optional<control_result> take_result(json& reply) {
   if (!reply.is_object()) return control_result{error{errc::bad_value, "the node's answer is no JSON object"}};
   if (reply.value("done", json{}) != true) return std::nullopt;
   if (reply.value("ok", json{}) == true)

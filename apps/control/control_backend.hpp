@@ -8,6 +8,7 @@
 //   channel   a request with {"channel": N} runs beside others, and all lines about it have this number
 #pragma once
 
+#include "hanse/control/message_codec.hpp"
 #include "hanse/control/requests/request.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 #include "hanse/text/json/object_reader.hpp"
@@ -24,7 +25,6 @@ inline constexpr std::size_t request_depth_max = json_depth_max + arguments_dept
 /// no line will come.
 using request_input = std::function<expected<nlohmann::json>(std::chrono::steady_clock::time_point deadline)>;
 
-inline constexpr std::size_t control_line_max = 16 << 20; ///< bytes; enough for an event of 4 MiB in hexadecimal
 inline constexpr std::size_t control_clients_max = 1024;  ///< connections to one socket, all by this user
 inline constexpr std::size_t control_reserve_max = 64;    ///< further connections of the operator, for one request each
 inline constexpr std::size_t control_channels_max = 1024; ///< requests under way on one connection
@@ -82,6 +82,15 @@ public:
 
 /// The exit status of a node that has stopped as it was told to, but has lost messages or answers.
 inline constexpr int exit_lost_messages = 3;
+
+/// Returns the last message about a request. `channel` is that of the request, or 0.
+nlohmann::json reply_message(control_result result, std::uint64_t channel = 0);
+
+/// Returns a message that comes before the reply.
+nlohmann::json progress_message(nlohmann::json fields, std::uint64_t channel = 0);
+
+/// Takes the result out of a message from the node. Returns nothing for progress, and leaves such a message as it is.
+std::optional<control_result> take_result(nlohmann::json& reply);
 
 /// Encodes the last line of a reply. `channel` is that of the request, or 0.
 std::string encode_reply(const control_result& result, std::uint64_t channel = 0);

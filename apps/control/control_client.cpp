@@ -42,6 +42,11 @@ control_result with_rest_as_error(const nlohmann::json& request, control_result 
   return error{errc::truncated, "the node has fulfilled only a part of the request: " + to_line(*answer)};
 }
 
+/// An answer wraps what a request has brought, so it may be deeper.
+message_channel channel_to_node(unique_fd socket, const stop_event* cancel) {
+  return {std::move(socket), message_reader{2 * request_depth_max}, cancel};
+}
+
 } // namespace
 
 std::pair<fs::path, std::string> split_node_address(const fs::path& place) {
@@ -63,10 +68,13 @@ error no_node_at(const fs::path& place) {
 }
 
 expected<control_session> control_session::open(const fs::path& place, const stop_event* cancel) {
-  auto [socket, node] = split_node_address(place);
-  HANSE_TRY(auto fd, connect_local(socket));
-  return control_session{line_channel{std::move(fd), control_line_max, cancel}, std::move(node)};
+  HANSE_TRY(auto socket, connect_local(split_node_address(place).first));
+  return control_session{place, std::move(socket), cancel};
 }
+
+control_session::control_session(const fs::path& place, unique_fd socket, const stop_event* cancel)
+    : socket_(split_node_address(place).first), cancel_(cancel), channel_(channel_to_node(std::move(socket), cancel)),
+      node_(split_node_address(place).second) {}
 
 control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                     const progress_watch& on_progress) {
@@ -92,32 +100,48 @@ control_result control_session::ask(const nlohmann::json& request, std::chrono::
 
 control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                          const progress_watch& on_progress) {
-  auto deadline = steady_now() + timeout;
+  const auto deadline = steady_now() + timeout;
   if (!node_.empty() && file != -1)
     return error{errc::bad_value, "content needs the node's own control socket; log in to its machine"};
-  auto line =
-      to_line(node_.empty() ? request
-                            : nlohmann::json{{"command", "remote"},
-                                             {"node", node_},
-                                             {"request", request},
-                                             {"timeout_ms", std::max<std::int64_t>(1, timeout.count() * 9 / 10)}});
-  if (line.size() > control_line_max)
-    return error{errc::too_long,
-                 "the request is over " + std::to_string(control_line_max >> 20) + " MiB; send larger data as content"};
+  if (!has_chosen_encoding_) HANSE_CHECK(ask_for_frames(deadline, timeout));
+  if (node_.empty()) return round_trip(request, deadline, timeout, file, on_progress);
+  return round_trip({{"command", "remote"},
+                     {"node", node_},
+                     {"request", request},
+                     {"timeout_ms", std::max<std::int64_t>(1, timeout.count() * 9 / 10)}},
+                    deadline, timeout, file, on_progress);
+}
+
+expected<unit> control_session::ask_for_frames(steady_time deadline, std::chrono::milliseconds timeout) {
+  const auto answer = round_trip({{"command", frames_command}}, deadline, timeout, -1, {});
+  if (answer) {
+    channel_.use_frames();
+  } else if (answer.code() == errc::bad_value) { // a node of 0.9, which may have allowed this connection one request
+    HANSE_TRY(auto socket, connect_local(socket_));
+    channel_ = channel_to_node(std::move(socket), cancel_);
+  } else {
+    return answer.error();
+  }
+  has_chosen_encoding_ = true;
+  return ok();
+}
+
+control_result control_session::round_trip(const nlohmann::json& request, steady_time deadline,
+                                           std::chrono::milliseconds timeout, int file,
+                                           const progress_watch& on_progress) {
   // A node with too many clients answers before it reads the request. Then the write fails, but the answer is there.
-  auto written = channel_.write_line(std::move(line), deadline, file);
+  const auto written = channel_.write(request, deadline, file);
   if (!written && written.error() != errc::link_closed) return written.error();
   while (true) {
-    auto reply = channel_.read_line(deadline);
+    auto reply = channel_.read(deadline);
     if (!reply && reply.error() == errc::link_closed)
       return error{errc::link_closed, "the node closed the control socket before it answered"};
     if (!reply && reply.error() == errc::timed_out)
       return error{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
     if (!reply) return reply.error();
-    if (auto result = decode_reply(*reply)) return *std::move(result);
+    if (auto result = take_result(reply->message)) return *std::move(result);
     if (!on_progress) continue;
-    HANSE_TRY(const auto progress, parse_json(*reply, 2 * request_depth_max)); // a path in it may have any bytes
-    on_progress(progress);
+    on_progress(reply->message);
     deadline = steady_now() + timeout;
   }
 }

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
-#include "hanse/control/line_channel.hpp"
+#include "hanse/control/message_channel.hpp"
 
 namespace hanse::app {
 
@@ -30,12 +30,18 @@ public:
   }
 
 private:
-  control_session(line_channel channel, std::string node) : channel_(std::move(channel)), node_(std::move(node)) {}
+  control_session(const std::filesystem::path& place, unique_fd socket, const stop_event* cancel);
 
+  expected<unit> ask_for_frames(steady_time deadline, std::chrono::milliseconds timeout);
+  control_result round_trip(const nlohmann::json& request, steady_time deadline, std::chrono::milliseconds timeout,
+                            int file, const progress_watch& on_progress);
   control_result exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                           const progress_watch& on_progress);
 
-  line_channel channel_;
+  std::filesystem::path socket_;
+  const stop_event* cancel_;
+  message_channel channel_;
+  bool has_chosen_encoding_ = false;
   std::string node_; ///< the node that the one at the socket asks; empty: the one at the socket answers
 };
 

@@ -1,5 +1,6 @@
 #include "hanse/control/control_connection.hpp"
 
+#include <sys/socket.h>
 #include <system_error>
 
 namespace hanse::app {
@@ -14,33 +15,23 @@ constexpr std::chrono::seconds reserve_max{2};    // how long a silent client ma
 constexpr std::size_t channel_input_max = 4;      // lines that wait for their request; then the connection waits
 
 /// Returns the channel of a line, or 0 if it has none.
-std::uint64_t channel_of(const expected<json>& line) {
-  if (!line) return 0;
-  const auto found = line->find("channel");
-  return found != line->end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
+std::uint64_t channel_of(const json& line) {
+  const auto found = line.find("channel");
+  return found != line.end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
 }
 
-/// Returns false if a line certainly has no channel, hosts no engine and does not subscribe, so that only the backend
-/// has to parse it.
-bool may_concern_connection(const std::string& line) {
-  return line.find("channel") != line.npos || line.find("host_engine") != line.npos || line.find("\\u") != line.npos ||
-         line.find("topic_subscribe") != line.npos;
+bool is_command(const json& line, const char* name) {
+  const auto found = line.find("command");
+  return found != line.end() && *found == name;
+}
+
+bool asks_for_frames(const json& line) {
+  return line.size() == 1 && is_command(line, frames_command);
 }
 
 /// The rest of a node's memory is for its other work.
 std::size_t line_cost_max(const control_backend& backend) {
   return backend.memory_bytes == 0 ? SIZE_MAX : backend.memory_bytes / 2;
-}
-
-/// A longer line would cost too much whatever it contains, so it is not even read to its end.
-std::size_t line_size_max(const control_backend& backend) {
-  return std::min(control_line_max, line_cost_max(backend) / parsing_cost(" "));
-}
-
-std::string encode_progress(json line, std::uint64_t channel) {
-  line["done"] = false;
-  if (channel != 0) line["channel"] = channel;
-  return to_line(line);
 }
 
 } // namespace
@@ -51,9 +42,8 @@ error too_many_clients(const control_service& service) {
 }
 
 control_connection::control_connection(unique_fd socket, control_service& service)
-    : service_(service), lines_(std::move(socket), line_size_max(service.backend), &service.stop) {
-  lines_.accept_files();
-}
+    : service_(service),
+      messages_(std::move(socket), message_reader{request_depth_max, line_cost_max(service.backend)}, &service.stop) {}
 
 control_connection::~control_connection() {
   for (auto& [number, c] : channels_) {
@@ -70,72 +60,71 @@ void control_connection::serve() {
     auto line = read(steady_now() + idle_max);
     if (!line && line.error() == errc::timed_out && (has_channels || has_subscribed_)) continue;
     if (!line) return;
-    auto parsed = may_concern_connection(*line) ? parse_json(*line, request_depth_max) : expected<json>{json::object()};
-    const auto number = channel_of(parsed);
+    const auto number = channel_of(line->message);
     has_channels = has_channels || number != 0;
-    if (parsed && parsed->is_object() && parsed->value("command", json{}) == "host_engine") has_engine_ = true;
-    if (parsed && parsed->is_object() && parsed->value("command", json{}) == "topic_subscribe") has_subscribed_ = true;
-    if (number == 0 || parsed->contains("command")) parsed = json{}; // the backend parses a request itself
-    if (number == 0) {
-      if (!answer_in_order(*line)) return;
-    } else if (!parsed->is_null()) {
-      pass_to_channel(number, *std::move(parsed));
+    if (is_command(line->message, "host_engine")) has_engine_ = true;
+    if (is_command(line->message, "topic_subscribe")) has_subscribed_ = true;
+    if (!has_channels && asks_for_frames(line->message)) {
+      if (!switch_to_frames()) return;
+    } else if (number == 0) {
+      if (!answer_in_order(*std::move(line))) return;
+    } else if (!line->message.contains("command")) {
+      pass_to_channel(number, std::move(line->message));
     } else if (const auto opened = open_channel(number, *std::move(line)); !opened) {
-      write(encode_reply(opened.error(), number));
+      write(reply_message(opened.error(), number));
     }
   }
 }
 
 void control_connection::serve_once() {
-  const auto line = read(steady_now() + reserve_max);
+  auto line = read(steady_now() + reserve_max);
+  if (line && asks_for_frames(line->message) && switch_to_frames()) line = read(steady_now() + reserve_max);
   if (!line) return;
-  if (channel_of(parse_json(*line, request_depth_max)) == 0) {
-    const auto file = lines_.take_file();
-    const auto progress = [this](json note) { return write(encode_progress(std::move(note), 0)); };
-    if (!write(encode_reply(service_.backend.answer(*line, file.get(), progress)))) return;
+  if (channel_of(line->message) == 0) {
+    const auto progress = [this](json note) { return write(progress_message(std::move(note))); };
+    if (!write(reply_message(answer(*std::move(line), progress, {})))) return;
     if (!read(steady_now() + reserve_max)) return;
   }
-  write(encode_reply(too_many_clients(service_)));
+  write(reply_message(too_many_clients(service_)));
 }
 
-/// A parsed line can take thirty times the memory of its text.
-expected<std::string> control_connection::read_within_memory(steady_time deadline) {
-  auto line = lines_.read_line(deadline);
-  const auto most = line_cost_max(service_.backend);
-  if (!line || most == SIZE_MAX || parsing_cost(*line) <= most) return line;
-  return error{errc::too_long, "the line has more values than fit into half of the node's memory; send a large body as "
-                               "\"msgpack\", split the line, or raise limits.memory_bytes"};
-}
-
-expected<std::string> control_connection::read(steady_time deadline) {
-  auto line = read_within_memory(deadline);
-  if (!line && line.error() == errc::too_long) write(encode_reply(line.error()));
+expected<received_message> control_connection::read(steady_time deadline) {
+  auto line = messages_.read(deadline);
+  if (!line && line.error() == errc::too_long) write(reply_message(line.error()));
   return line;
 }
 
-bool control_connection::write(std::string line) {
+bool control_connection::write(const json& message) {
   const std::lock_guard lock{write_mutex_};
-  if (lines_.write_line(std::move(line),
-                        steady_now() + (has_engine_ || has_subscribed_ ? engine_write_max : write_max)))
+  if (messages_.write(message, steady_now() + (has_engine_ || has_subscribed_ ? engine_write_max : write_max)))
     return true;
-  lines_.shut_down(); // nothing may follow half a line
+  ::shutdown(messages_.socket(), SHUT_RDWR); // nothing may follow half a line
   return false;
 }
 
-bool control_connection::answer_in_order(const std::string& line) {
-  const auto file = lines_.take_file(); // closed when its request is answered
-  const auto progress = [this](json note) { return write(encode_progress(std::move(note), 0)); };
-  const auto input = [this](steady_time deadline) -> expected<json> {
-    HANSE_TRY(const auto next, read_within_memory(deadline));
-    auto parsed = parse_json(next, request_depth_max);
-    if (parsed) return parsed;
-    return json(json::value_t::discarded);
-  };
-  return write(encode_reply(service_.backend.answer(line, file.get(), progress, service_.for_programs, input, alive_)));
+bool control_connection::switch_to_frames() {
+  const bool is_written = write(reply_message(json::object()));
+  messages_.use_frames();
+  return is_written;
 }
 
-expected<unit> control_connection::open_channel(std::uint64_t number, std::string line) {
-  auto file = lines_.take_file();
+control_result control_connection::answer(received_message request, std::function<bool(json)> progress,
+                                          request_input input) {
+  if (request.flaw != errc::none) return request.flaw;
+  return service_.backend.answer(json_document::of(std::move(request.message)), request.file.get(), std::move(progress),
+                                 service_.for_programs, std::move(input), alive_);
+}
+
+bool control_connection::answer_in_order(received_message request) {
+  const auto progress = [this](json note) { return write(progress_message(std::move(note))); };
+  const auto input = [this](steady_time deadline) -> expected<json> {
+    HANSE_TRY(auto next, messages_.read(deadline));
+    return std::move(next.message);
+  };
+  return write(reply_message(answer(std::move(request), progress, input)));
+}
+
+expected<unit> control_connection::open_channel(std::uint64_t number, received_message request) {
   for (auto i = channels_.begin(); i != channels_.end();) {
     std::unique_lock lock{mutex_};
     const auto is_finished = i->second.is_finished;
@@ -154,8 +143,7 @@ expected<unit> control_connection::open_channel(std::uint64_t number, std::strin
   }
   auto& c = channels_[number];
   try {
-    c.thread =
-        std::thread{&control_connection::run_channel, this, number, std::ref(c), std::move(line), std::move(file)};
+    c.thread = std::thread{&control_connection::run_channel, this, number, std::ref(c), std::move(request)};
   } catch (const std::system_error&) {
     channels_.erase(number);
     --service_.channels;
@@ -164,15 +152,14 @@ expected<unit> control_connection::open_channel(std::uint64_t number, std::strin
   return ok();
 }
 
-void control_connection::run_channel(std::uint64_t number, channel& c, const std::string& line, unique_fd file) {
+void control_connection::run_channel(std::uint64_t number, channel& c, received_message request) {
   const auto progress = [&](json note) {
-    if (!write(encode_progress(std::move(note), number))) return false;
+    if (!write(progress_message(std::move(note), number))) return false;
     const std::lock_guard lock{mutex_};
     return c.cancelled == errc::none;
   };
   const auto input = [&](steady_time deadline) { return take_input(c, deadline); };
-  const auto reply = service_.backend.answer(line, file.get(), progress, service_.for_programs, input, alive_);
-  file.reset();
+  auto reply = answer(std::move(request), progress, input);
   --service_.channels;
   {
     const std::lock_guard lock{mutex_}; // before the last line, after which the client may use the number again
@@ -180,7 +167,7 @@ void control_connection::run_channel(std::uint64_t number, channel& c, const std
     c.input.clear();
     c.changed.notify_all();
   }
-  write(encode_reply(reply, number));
+  write(reply_message(std::move(reply), number));
 }
 
 /// Lines for a request that has ended are dropped. The client gets that request's last line.

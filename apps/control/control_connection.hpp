@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
-#include "hanse/control/line_channel.hpp"
+#include "hanse/control/message_channel.hpp"
 
 #include <atomic>
 #include <condition_variable>
@@ -49,17 +49,18 @@ private:
     bool is_finished = false;
   };
 
-  expected<std::string> read_within_memory(steady_time deadline);
-  expected<std::string> read(steady_time deadline);
-  bool write(std::string line);
-  bool answer_in_order(const std::string& line);
-  expected<unit> open_channel(std::uint64_t number, std::string line);
-  void run_channel(std::uint64_t number, channel& c, const std::string& line, unique_fd file);
+  expected<received_message> read(steady_time deadline);
+  bool write(const nlohmann::json& message);
+  bool switch_to_frames();
+  control_result answer(received_message request, std::function<bool(nlohmann::json)> progress, request_input input);
+  bool answer_in_order(received_message request);
+  expected<unit> open_channel(std::uint64_t number, received_message request);
+  void run_channel(std::uint64_t number, channel& c, received_message request);
   void pass_to_channel(std::uint64_t number, nlohmann::json line);
   expected<nlohmann::json> take_input(channel& c, steady_time deadline);
 
   control_service& service_;
-  line_channel lines_;
+  message_channel messages_;
   std::atomic<bool> has_engine_ = false;
   std::atomic<bool> has_subscribed_ = false;                     ///< its reader may be busy for any time
   const std::shared_ptr<void> alive_ = std::make_shared<unit>(); ///< see control_request::connection

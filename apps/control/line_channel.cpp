@@ -149,8 +149,8 @@ bool await_poll(int fd, short events, steady_time deadline) noexcept {
 line_channel::line_channel(unique_fd socket, std::size_t line_max, const stop_event* stop)
     : socket_(std::move(socket)), line_max_(line_max), stop_(stop) {}
 
-expected<unit> line_channel::wait(short events, steady_time deadline) const {
-  pollfd entries[2] = {{socket_.get(), events, 0}, {stop_ ? stop_->fd() : -1, POLLIN, 0}};
+expected<unit> await_socket(int socket, short events, const stop_event* stop, steady_time deadline) {
+  pollfd entries[2] = {{socket, events, 0}, {stop ? stop->fd() : -1, POLLIN, 0}};
   while (true) {
     auto n = ::poll(entries, 2, poll_timeout(deadline));
     if (n < 0 && errno == EINTR) continue;
@@ -172,7 +172,7 @@ expected<std::string> line_channel::read_line(steady_time deadline) {
     }
     scanned_ = buffer_.size();
     if (buffer_.size() > line_max_) return error{errc::too_long, "a line over " + std::to_string(line_max_) + " bytes"};
-    HANSE_CHECK(wait(POLLIN, deadline));
+    HANSE_CHECK(await_socket(socket_.get(), POLLIN, stop_, deadline));
     char chunk[65536];
     auto n = read_some(chunk, sizeof chunk);
     if (n < 0 && (errno == EINTR || errno == EAGAIN)) continue;
@@ -216,7 +216,7 @@ expected<unit> line_channel::write_line(std::string line, steady_time deadline, 
     if (n < 0 && errno == EINTR) continue;
     if (n < 0 && (errno == EPIPE || errno == ECONNRESET)) return errc::link_closed;
     if (n < 0 && errno != EAGAIN) return error{errc::io_error, std::strerror(errno)};
-    HANSE_CHECK(wait(POLLOUT, deadline));
+    HANSE_CHECK(await_socket(socket_.get(), POLLOUT, stop_, deadline));
   }
   return ok();
 }

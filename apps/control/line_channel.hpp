@@ -46,6 +46,9 @@ private:
   std::atomic<bool> set_ = false; ///< orders memory accesses, which a file descriptor alone does not
 };
 
+/// Waits in real time for `events` of poll(2). `stop` may be null. Errors: `timed_out`, `cancelled`, `io_error`.
+expected<unit> await_socket(int socket, short events, const stop_event* stop, steady_time deadline);
+
 /// Reads and writes lines on a socket. One thread may read while another one writes.
 class line_channel {
 public:
@@ -68,7 +71,6 @@ public:
   unique_fd take_file() noexcept { return std::move(file_); }
 
 private:
-  expected<unit> wait(short events, steady_time deadline) const;
   ssize_t read_some(char* into, std::size_t size);
 
   unique_fd socket_;

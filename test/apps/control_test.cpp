@@ -33,6 +33,7 @@ struct scripted_backend final : control_backend {
     commands["buggy"] = {[](control_request&) -> control_result { throw std::runtime_error("a bug"); }};
     commands["failing"] = {[](control_request&) -> control_result { return error{errc::io_error, "disk"}; }};
     commands["large"] = {[](control_request&) { return json{{"big", std::string(1'500'000, 'x')}}; }};
+    commands["bytes"] = {[](control_request&) { return json{{"data", json::binary({0, 10, 255})}}; }};
     commands["echo"] = {[](control_request& r) -> control_result {
       const json all{{"name", r.in.name("name")},
                      {"protocol", r.in.protocol("protocol", "echo/1.0")},
@@ -296,6 +297,32 @@ TEST_CASE("an invalid line gets an error, and the server goes on") {
   CHECK(has(raw(s.socket, "[]"), "bad_value"));
   CHECK(has(raw(s.socket, std::string(control_line_max + 10, ' ')), "too_long"));
   CHECK(s.ask({{"command", "status"}}));
+}
+
+TEST_CASE("bytes are bytes in a frame, and hexadecimal in a line") {
+  served s;
+  const auto data = json::binary({0, 10, 255});
+  const json request{{"command", "echo"}, {"name", "a"}, {"body", {-1, 2.5, nullptr, "text", data}}};
+  CHECK(s.ask(request)->at("body") == request["body"]);
+  CHECK(lasting_client{s}.ask({{"command", "bytes"}})["result"]["data"] == "000aff");
+}
+
+TEST_CASE("asking for frames does not use up the one request of a late client") {
+  served s{false, 1};
+  lasting_client first{s};
+  CHECK(first.ask({{"command", "status"}})["ok"] == true);
+  CHECK(s.ask({{"command", "status"}}));
+}
+
+TEST_CASE("a frame is refused if it is no MessagePack, too deep, or has more values than are allowed") {
+  const auto unpack = [](const std::string& hex) { return unpack_message(from_hex(hex).value(), 3, 10'000); };
+  CHECK(unpack("82a162cc01a161ca3f800000").value() == json{{"a", 1.0}, {"b", 1}}); // it need not be canonical
+  CHECK(unpack("81a1ffa1fe").value() == json{{"\xff", "\xfe"}});
+  CHECK(unpack("810102").value() == json{{"1", 2}});
+  for (const auto* wrong : {"", "c1", "9201", "0101", "d40100", "819001", "82a16101a16102", "c6ffffffff00"})
+    CHECK(unpack(wrong).code() == errc::bad_value);
+  CHECK(unpack("91919190").code() == errc::too_deep);
+  CHECK(unpack("ddffffffff").code() == errc::too_long);
 }
 
 TEST_CASE("a node that does not know a command or an argument is reported as older") {

@@ -57,8 +57,9 @@ void read_single(const json& from, std::string& to, const field_reading& reading
 }
 
 void read_single(const json& from, std::filesystem::path& to, const field_reading& reading) {
-  if (!reading.expect(from.is_string(), "a string", from)) return;
-  const auto& text = from.get_ref<const std::string&>();
+  if (!reading.expect(from.is_string() || from.is_binary(), "a string", from)) return;
+  const auto text =
+      from.is_binary() ? std::string{from.get_binary().begin(), from.get_binary().end()} : from.get<std::string>();
   to = text;
   if (text.find('\0') != text.npos) reading.problem("a path cannot contain a zero byte");
   if (reading.is_request && !text.empty() && !to.is_absolute()) // the node runs in another directory

@@ -1,7 +1,7 @@
-// Between the two ends, "7+NODE" opens connection 7, "7 LINE" carries one of its lines, and "7-" closes it.
+// Between the two ends, "7+NODE" opens connection 7, "7 HEX" carries some of its bytes, and "7-" closes it.
 #include "hanse/lab/platforms/socket_relay.hpp"
 
-#include "hanse/control/control_backend.hpp"
+#include "hanse/crypto/bytes.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <charconv>
@@ -11,7 +11,8 @@
 namespace hanse::app {
 namespace {
 
-constexpr std::size_t relay_prefix_max = 32; // bytes before the line of a connection
+constexpr std::size_t relay_part_max = 1 << 16; // bytes of a connection in one line
+constexpr std::size_t relay_line_max = 4 * relay_part_max;
 
 /// The time by which a line has to come. There is no limit, but waiting needs a number.
 steady_time far_future() {
@@ -61,7 +62,7 @@ void socket_relay::accept_clients(const std::vector<std::pair<std::string, uniqu
 
 /// Performs what the other end sends. Only the end with a `directory` opens connections.
 void socket_relay::receive(unique_fd input, const std::filesystem::path& directory) {
-  line_channel lines{std::move(input), control_line_max + relay_prefix_max, &stop_};
+  line_channel lines{std::move(input), relay_line_max, &stop_};
   while (const auto line = lines.read_line(far_future())) {
     std::uint64_t number = 0;
     const auto* sign = std::from_chars(line->data(), line->data() + line->size(), number).ptr;
@@ -71,14 +72,14 @@ void socket_relay::receive(unique_fd input, const std::filesystem::path& directo
       auto socket = connect_local(control_socket_of(directory, rest));
       socket ? carry(number, *std::move(socket), "") : send(number, "-");
     } else if (const auto socket = find(number)) {
-      if (*sign != ' ' || !write_all(socket->get(), as_byte_view(rest + '\n'), "a socket"))
+      if (const auto part = from_hex(rest); *sign != ' ' || !part || !write_all(socket->get(), *part, "a socket"))
         ::shutdown(socket->get(), SHUT_RDWR);
     }
   }
   stop_.set(); // ends all connections
 }
 
-/// Passes the lines of a connection to the other end until the connection ends. With `node`, has that end open it.
+/// Passes the bytes of a connection to the other end until the connection ends. With `node`, has that end open it.
 void socket_relay::carry(std::uint64_t number, unique_fd socket, const std::string& node) {
   ::fcntl(socket.get(), F_SETFL, 0); // writes wait
   const auto shared = std::make_shared<unique_fd>(std::move(socket));
@@ -89,8 +90,12 @@ void socket_relay::carry(std::uint64_t number, unique_fd socket, const std::stri
   if (!node.empty()) send(number, "+" + node);
   readers_.remove_if([](const task& reader) { return reader.has_ended(); });
   readers_.emplace_back([this, number, fd = shared->get()] {
-    line_channel lines{unique_fd{::fcntl(fd, F_DUPFD_CLOEXEC, 0)}, control_line_max, &stop_};
-    while (const auto line = lines.read_line(far_future())) send(number, " " + *line);
+    bytes part(relay_part_max);
+    while (await_socket(fd, POLLIN, &stop_, far_future())) {
+      const auto size = ::read(fd, part.data(), part.size());
+      if (size <= 0) break;
+      send(number, " " + to_hex(byte_view{part}.first(static_cast<std::size_t>(size))));
+    }
     ::shutdown(fd, SHUT_RDWR);
     send(number, "-");
     std::lock_guard lock{mutex_};

@@ -15,12 +15,18 @@
 namespace hanse::app {
 namespace {
 
-constexpr std::size_t step_line_max = control_line_max + 32; ///< with the number of its connection
+constexpr std::size_t step_line_max = 2 * control_frame_max + 32; ///< in hexadecimal, with the number of its connection
 
 test::field_names field_names_in(const nlohmann::json& tree) {
   test::field_names names{tree.value("name", ""), tree.value("is_list", false)};
   for (const auto& part : tree.value("parts", nlohmann::json::array())) names.parts.push_back(field_names_in(part));
   return names;
+}
+
+/// The messages of a connection travel in lines, as a space and their MessagePack in hexadecimal.
+expected<nlohmann::json> message_in_hex(std::string_view text) {
+  HANSE_TRY(const auto packed, from_hex(text.substr(text.empty() ? 0 : 1)));
+  return unpack_message(packed, request_depth_max);
 }
 
 } // namespace
@@ -117,11 +123,11 @@ judged<steady_time> simulated_program::step() try {
     std::uint64_t connection = 0;
     const auto* rest = std::from_chars(line.data(), line.data() + line.size(), connection).ptr;
     const std::string_view text{rest, line.data() + line.size()};
-    auto parsed = parse_json(text, request_depth_max);
+    auto parsed = connection == 0 ? parse_json(text, request_depth_max) : message_in_hex(text);
     if (!parsed)
       return error{errc::bad_value, "has written a line that the node cannot read: " + parsed.error().detail};
     if (connection != 0) {
-      take(connection, *std::move(parsed), text);
+      take(connection, *std::move(parsed));
     } else if (const auto wake = parsed->find("wake_ms"); wake != parsed->end()) {
       if (wake->is_null()) return steady_time::max();
       return steady_time{milliseconds{(clock_.time_of(1000 * wake->get<time_ms>()) + 999) / 1000}};
@@ -145,7 +151,7 @@ judged<steady_time> simulated_program::step() try {
 }
 
 /// A line without a channel closes its connection.
-void simulated_program::take(std::uint64_t connection, nlohmann::json line, std::string_view text) {
+void simulated_program::take(std::uint64_t connection, nlohmann::json line) {
   const channel_id id{connection, line.value("channel", std::uint64_t{0})};
   if (id.second == 0) {
     for (auto& [other, c] : channels_)
@@ -155,7 +161,7 @@ void simulated_program::take(std::uint64_t connection, nlohmann::json line, std:
     const bool hosts_the_engine = line["command"] == "host_engine" && line["name"] == engine;
     auto& c = channels_[id];
     c.worker.emplace(
-        [this, id, &c, hosts_the_engine, request = std::string{text}] { answer(id, c, request, hosts_the_engine); });
+        [this, id, &c, hosts_the_engine, request = std::move(line)] { answer(id, c, request, hosts_the_engine); });
   } else if (const auto found = channels_.find(id); found != channels_.end()) {
     line.erase("channel");
     if (line.contains("cancel"))
@@ -165,7 +171,7 @@ void simulated_program::take(std::uint64_t connection, nlohmann::json line, std:
   }
 }
 
-void simulated_program::answer(const channel_id& id, channel& c, const std::string& request, bool hosts_the_engine) {
+void simulated_program::answer(const channel_id& id, channel& c, const nlohmann::json& request, bool hosts_the_engine) {
   auto& world = place_.world;
   const auto progress = [&](nlohmann::json line) {
     if (const auto announced = line.find("identity"); announced != line.end()) {
@@ -178,9 +184,7 @@ void simulated_program::answer(const channel_id& id, channel& c, const std::stri
         }
       }
     }
-    line["done"] = false;
-    line["channel"] = id.second;
-    write(id.first, to_line(line));
+    write(id.first, progress_message(std::move(line), id.second));
     return c.cancelled == errc::none;
   };
   const auto input = [&](steady_time deadline) -> expected<nlohmann::json> {
@@ -192,7 +196,8 @@ void simulated_program::answer(const channel_id& id, channel& c, const std::stri
     return line;
   };
   world.work_for(place_.node);
-  write(id.first, encode_reply(place_.backend.answer(request, -1, progress, true, input), id.second));
+  write(id.first,
+        reply_message(place_.backend.answer(json_document::of(request), -1, progress, true, input), id.second));
 }
 
 void simulated_program::learn_names(const nlohmann::json& names) {
@@ -209,8 +214,8 @@ void simulated_program::learn_names(const nlohmann::json& names) {
     place_.world.faulty().add_program_key(place_.node, key_pair::from_seed(byte_view{*seed}.first<32>()));
 }
 
-void simulated_program::write(std::uint64_t connection, const std::string& line) {
-  output_ += std::to_string(connection) + ' ' + line + '\n';
+void simulated_program::write(std::uint64_t connection, const nlohmann::json& message) {
+  output_ += std::to_string(connection) + ' ' + to_hex(pack_message(message)) + '\n';
 }
 
 } // namespace hanse::app

@@ -65,10 +65,10 @@ private:
   judged<unit> run(const program_launch& launch);
   judged<steady_time> step();
   std::string step_line() const;
-  void take(std::uint64_t connection, nlohmann::json line, std::string_view text);
-  void answer(const channel_id& id, channel& c, const std::string& request, bool hosts_the_engine);
+  void take(std::uint64_t connection, nlohmann::json line);
+  void answer(const channel_id& id, channel& c, const nlohmann::json& request, bool hosts_the_engine);
   void learn_names(const nlohmann::json& names);
-  void write(std::uint64_t connection, const std::string& line);
+  void write(std::uint64_t connection, const nlohmann::json& message);
 
   const program_place place_;
   virtual_time& time_ = *virtual_time::current();

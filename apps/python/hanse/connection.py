@@ -1,5 +1,5 @@
 """A program's connection to its node. Each request and each engine has a channel of it; docs/reference/clients.md describes
-the lines."""
+the messages, which travel as frames of MessagePack."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import json
 import os
 import re
 import socket
+import struct
 import threading
 import weakref
 from collections.abc import Callable
@@ -18,31 +19,48 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .errors import BadType, BadValue, Error, NoNode, NoSocket, WrongLoop, with_outcome
-from .values import utf8
+from .values import msgpack, utf8
 
 Line = dict[str, Any]
 
-LINE_BYTES_MAX = 16 << 20  # the node refuses longer lines
+MESSAGE_BYTES_MAX = 80 << 20  # the node refuses longer frames
+FRAMES_REQUEST = b'{"command":"frames"}\n'
+LENGTH = struct.Struct(">I")  # begins a frame
 # This package sends only commands and arguments that it knows, so a node that refuses one of them is older.
 UNKNOWN_TO_NODE = re.compile(r'\Aunknown command "(\w+)"|^(\w+): unknown key', re.MULTILINE)
-READ_BYTES = 1 << 16
+READ_BYTES = 1 << 18  # more than a local socket holds
 REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node; others wait here
 RETRY_SECONDS = 0.1  # between attempts to connect
 
-_encoder = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_packers: list[Any] = []  # those that are not in use; any thread may encode, and so may a finalizer
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
-def encode(line: Line) -> bytes:
-    """Returns JSON that the node can read, or raises `Error`."""
+def encode(value: object) -> bytes:
+    """Returns MessagePack that the node can read, or raises `Error`."""
     try:
-        text = _encoder.encode(line)
-    except (TypeError, ValueError) as e:
+        packer = _packers.pop()
+    except IndexError:
+        packer = msgpack.Packer()
+    try:
+        data: bytes = packer.pack(value)
+    except (TypeError, ValueError, OverflowError) as e:
+        if isinstance(e, UnicodeEncodeError):
+            utf8(e.object)  # raises the error that names the surrogate
         raise BadType("bad_type", f"an argument cannot be sent to the node: {e}") from None
-    data = utf8(text)
-    if len(data) >= LINE_BYTES_MAX:
-        raise BadValue("too_long", f"a request may have {LINE_BYTES_MAX >> 20} MiB; store larger data with put()")
+    if len(data) >= MESSAGE_BYTES_MAX:
+        raise BadValue("too_long", f"a request may have {MESSAGE_BYTES_MAX >> 20} MiB; store larger data with put()")
+    if len(data) < 1 << 21:  # a packer keeps the memory of its largest value
+        _packers.append(packer)
     return data
+
+
+def encode_lists(fields: Line, lists: dict[str, list[bytes]]) -> bytes:
+    """Returns a message with `fields`, and with lists whose items are encoded already. It has at most 15 keys."""
+    parts = [bytes([0x80 + len(fields) + len(lists)]), encode(fields)[1:]]
+    for key, items in lists.items():
+        parts += encode(key), b"\xdd", LENGTH.pack(len(items)), *items
+    return b"".join(parts)
 
 
 def error_in(line: Line) -> Error:
@@ -77,6 +95,9 @@ class Connection:
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
         self.closed: asyncio.Future[None] = self._loop.create_future()  # done after all its channels
+        self._has_frames = False  # until then, nothing is sent: an older node would look for lines in a frame
+        with contextlib.suppress(OSError):  # `_read` gets the node's last words
+            self._socket.send(FRAMES_REQUEST, socket.MSG_NOSIGNAL)
         self._loop.add_reader(self._socket, self._read)
         _connections.add(self)
 
@@ -99,17 +120,14 @@ class Connection:
         if not channel.ended.done():
             self.write(encode({"channel": channel.number, "cancel": True}))
 
-    def write(self, line: bytes, file: int | None = None) -> None:
-        """Sends a line, and closes `file` when that is sent."""
+    def write(self, message: bytes, file: int | None = None) -> None:
+        """Sends an encoded message, and closes `file` when that is sent."""
         if self.failure:  # before the lock, which a forked child may never get
             return
         with self._writing:
-            self._output.append((memoryview(line + b"\n"), file))
-            if len(self._output) == 1:
-                self._flush()
-                if self._output:
-                    with contextlib.suppress(RuntimeError):  # the event loop has ended
-                        self._loop.call_soon_threadsafe(self._await_capacity)
+            self._output.append((memoryview(LENGTH.pack(len(message)) + message), file))
+            if len(self._output) == 1 and self._has_frames:
+                self._begin_writing()
 
     def close(self, why: Error) -> None:
         """Ends all requests with `why`."""
@@ -132,6 +150,12 @@ class Connection:
         self.failure = self.failure or wrong_loop()
         self._drop_output()
         self._socket.close()
+
+    def _begin_writing(self) -> None:
+        self._flush()
+        if self._output:
+            with contextlib.suppress(RuntimeError):  # the event loop has ended
+                self._loop.call_soon_threadsafe(self._await_capacity)
 
     def _await_capacity(self) -> None:
         if not self.failure:
@@ -181,16 +205,36 @@ class Connection:
             self.close(Error("link_closed", "the node has closed the connection"))
             return
         self._input += data
-        if b"\n" not in data:
+        if not self._has_frames:
+            self._take_first_line()
+        if self._has_frames:
+            for message in self._whole_frames():
+                self._take(message)
+
+    def _take_first_line(self) -> None:
+        line, end, rest = self._input.partition(b"\n")
+        if not end:
             return
-        *lines, self._input = self._input.split(b"\n")
-        for line in lines:
-            try:
-                parsed = json.loads(line.decode())
-            except ValueError:
-                self.close(Error("bad_value", "the program at the socket is no node; name a node's client.sock"))
-                return
-            self._take(parsed)
+        try:
+            reply = json.loads(line.decode())
+            if not reply["ok"]:
+                return self.close(error_in(reply))
+        except (ValueError, TypeError, KeyError):
+            return self.close(Error("bad_value", "the program at the socket is no node; name a node's client.sock"))
+        self._input = rest
+        with self._writing:
+            self._has_frames = True
+            self._begin_writing()
+
+    def _whole_frames(self) -> list[Line]:
+        """Removes the frames that have arrived completely from the input, and returns their messages."""
+        messages, start, size = [], 0, len(self._input)
+        with memoryview(self._input) as view:
+            while start + 4 <= size and (end := start + 4 + LENGTH.unpack_from(view, start)[0]) <= size:
+                messages.append(msgpack.unpackb(view[start + 4:end], unicode_errors="surrogateescape"))
+                start = end
+        del self._input[:start]
+        return messages
 
     def _take(self, line: Line) -> None:
         if "channel" not in line:

@@ -10,7 +10,7 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .connection import Channel, Connection, Line, encode, error_in
+from .connection import Channel, Connection, Line, encode, encode_lists, error_in
 from .errors import Error, with_outcome
 
 CALLS_MAX = 4096  # to one receiver, and to all unless the node announces more; others wait here
@@ -111,11 +111,10 @@ class Session:
     def flush(self) -> None:
         if (self._output_bytes == 0 and self._begun <= self._reported) or self._is_closed:
             return
-        parts = [b'"%b":[%b]' % (kind.encode(), b",".join(items)) for kind, items in self._output.items() if items]
+        fields = {"channel": self.channel.number}
         if self._begun > self._reported:
-            parts.append(b'"begun":%d' % self._begun)
-            self._reported = self._begun
-        self.connection.write(b'{"channel":%d,%b}' % (self.channel.number, b",".join(parts)))
+            fields["begun"] = self._reported = self._begun
+        self.connection.write(encode_lists(fields, {kind: items for kind, items in self._output.items() if items}))
         self._output = {kind: [] for kind in self._output}
         self._output_bytes = 0
 

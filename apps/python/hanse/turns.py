@@ -6,7 +6,7 @@ import math
 import queue
 import threading
 
-from .connection import Line, encode, error_in
+from .connection import Line, encode, encode_lists, error_in
 from .errors import BadType, BadValue, Error
 from .session import LINE_BYTES, Session
 
@@ -55,14 +55,14 @@ class Turn:
         self._size += len(text)
 
     def flush(self) -> None:
-        line = b'{"channel":%d,"steps":[%b]}' % (self.session.channel.number, b",".join(self._steps))
+        line = encode_lists({"channel": self.session.channel.number}, {"steps": self._steps})
         self._steps, self._size = [], 0
         self.session.connection.write(line)
 
     def open_object(self, key: str) -> bytes | None:
         """Returns the stored state of the message's object, or None if the message waits or has gone to another engine."""
         if "state" in self.message:
-            self._add_encoded(b'{"do":"take_object"}')
+            self.add({"do": "take_object"})
             if self.holds_failed_objects:  # if the program ends, the node must know whether a handler has had the object
                 self.flush()
             return bytes.fromhex(self.message["state"])

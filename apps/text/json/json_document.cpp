@@ -49,7 +49,8 @@ std::string explain_json_error(const json::exception& e) {
 /// it. A callback of nlohmann's own builder would take quadratic time for a list of objects.
 class line_scanner final : public json::json_sax_t {
 public:
-  explicit line_scanner(std::string_view text) : input_(text) {}
+  explicit line_scanner(std::string_view text, std::size_t depth_max = json_depth_max, bool records_lines = true)
+      : input_(text), depth_max_(depth_max), records_lines_(records_lines) {}
 
   /// Throws std::runtime_error for text that is not JSON, duplicate keys and deep nesting.
   json parse() {
@@ -107,16 +108,19 @@ private:
     std::size_t path_size = 0; ///< its path is the beginning of `path_`
   };
 
-  bool add(json value) {
+  void record_line_of(const json& value) {
     const bool has_own_line = open_.empty() || open_.back().line != line();
     if (!open_.empty() && (has_own_line || value.is_structured())) extend_path(open_.back());
     if (has_own_line && path_.size() <= recorded_path_size_max) lines.emplace(path_, line());
+  }
+
+  bool add(json value) {
+    if (records_lines_) record_line_of(value);
     auto& added = next_place();
     added = std::move(value);
     if (!added.is_structured()) return true;
-    if (open_.size() >= json_depth_max)
-      throw std::runtime_error{"nested deeper than " + std::to_string(json_depth_max)};
-    open_.push_back({&added, line(), path_.size()});
+    if (open_.size() >= depth_max_) throw std::runtime_error{"nested deeper than " + std::to_string(depth_max_)};
+    open_.push_back({&added, records_lines_ ? line() : 0, path_.size()});
     return true;
   }
 
@@ -136,6 +140,8 @@ private:
   }
 
   text_buffer input_;
+  std::size_t depth_max_;
+  bool records_lines_;
   json root_;
   json::object_t::value_type* member_ = nullptr; ///< the one whose key was read last
   std::string path_;
@@ -348,6 +354,16 @@ expected<json> parse_json(std::string_view text, std::size_t depth_max) {
     return parse_with_bytes(text, [](std::string_view plain) { return json::parse(plain); });
   } catch (const json::exception& e) {
     return error{errc::bad_value, explain_json_error(e)};
+  }
+}
+
+expected<json> parse_json_strictly(std::string_view text, std::size_t depth_max) {
+  try {
+    return parse_with_bytes(text, [=](std::string_view plain) {
+      return line_scanner{plain, depth_max, false}.parse();
+    });
+  } catch (const std::runtime_error& e) {
+    return error{errc::bad_value, e.what()};
   }
 }
 

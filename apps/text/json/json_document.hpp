@@ -70,6 +70,9 @@ std::string to_line(const nlohmann::json& value, int indent = -1);
 /// Parses JSON, including what to_line() writes. Errors: `too_deep`, `bad_value`.
 expected<nlohmann::json> parse_json(std::string_view text, std::size_t depth_max = json_depth_max);
 
+/// Like parse_json, but it refuses a key that occurs twice. Error: `bad_value`.
+expected<nlohmann::json> parse_json_strictly(std::string_view text, std::size_t depth_max);
+
 /// Estimates the bytes of memory that parsing `text` takes at its peak, without parsing it.
 std::size_t parsing_cost(std::string_view text);
 

@@ -210,6 +210,9 @@ class Cursors(NodeTest):
         async def serve(reader, writer):
             """Takes two events of each batch. It says so in turn as today's node does, and as one of 0.9."""
             request = json.loads(await reader.readline())
+            if request["command"] == "frames":
+                writer.write(b'{"done": true, "ok": false, "error": {"code": "bad_value"}}\n')
+                return writer.close()
             events = request.get("batch") or [request[key] for key in request.keys() & {"msgpack"}]
             published.extend(msgpack.unpackb(bytes.fromhex(event))[0] for event in events[:2])
             lines = [{"done": True, "ok": True, "result": {}}]

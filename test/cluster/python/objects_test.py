@@ -195,7 +195,7 @@ class ObjectsTest(NodeTest):
         lines, write = [], hanse.connection.Connection.write
 
         def watch(connection, line, file=None):
-            if steps := json.loads(line).get("steps"):
+            if steps := hanse.values.msgpack.unpackb(line).get("steps"):
                 lines.append([step["do"] for step in steps])
             write(connection, line, file)
 

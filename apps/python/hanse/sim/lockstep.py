@@ -5,8 +5,8 @@ A program has one socket to the simulator. Its first line has the program's orde
 number and a space:
 
   number               line
-  from 1               a line of the client socket, for the connection with this number. `{}` from the program closes
-                         it
+  from 1               a message of the client socket, for the connection with this number, as MessagePack in
+                         hexadecimal. An empty map from the program closes the connection
   0, to the program    the monotonic clock, the wall clock and the time of the run in milliseconds, and the writes
                          that are left before a crash, or 0. The program runs now
   0, from the program  `{"wake_ms": …}` when it waits, `{"writes": …}`, `{"crashes_after": "…"}`, `{"untaken": "…"}`,
@@ -29,6 +29,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
+from ..connection import FRAMES_REQUEST, LENGTH
 from .file_writes import FileWrites
 from .tracebacks import describe
 
@@ -198,7 +199,8 @@ class Simulator:
                 self.steps += 1
                 return
             if (unread := self.inputs.get(int(connection))) is not None:
-                unread += line
+                message = bytes.fromhex(line.decode())
+                unread += LENGTH.pack(len(message)) + message
 
     def _read_line(self) -> bytes:
         try:
@@ -217,15 +219,18 @@ simulator = Simulator()
 
 
 class NodeSocket:
-    """Stands for the socket of a `Connection`."""
+    """Stands for the socket of a `Connection`. The simulator gets each message as a line, in hexadecimal."""
 
     def __init__(self, number: int):
         self._number = number
         self.unread = simulator.inputs[number] = bytearray()
 
-    def send(self, line: memoryview, flags: int) -> int:
-        simulator.write(self._number, line)
-        return len(line)
+    def send(self, frame: bytes | memoryview, flags: int) -> int:
+        if frame is FRAMES_REQUEST:
+            self.unread += b'{"ok":true}\n'
+        else:
+            simulator.write(self._number, frame[LENGTH.size:].hex().encode() + b"\n")
+        return len(frame)
 
     def sendmsg(self, *_: object) -> NoReturn:
         simulator.refuse("passes a file to its node", "use the steps content_put and content_get")
@@ -239,7 +244,7 @@ class NodeSocket:
 
     def close(self) -> None:
         if simulator.inputs.pop(self._number, None) is not None:
-            simulator.write(self._number, b"{}\n")
+            simulator.write(self._number, b"80\n")  # a message without a channel
 
 
 class Queue:
