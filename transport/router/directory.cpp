@@ -44,6 +44,14 @@ const signed_engine_advert* objection_to(const advert_store& store, const engine
   return is_plain && newest && internal::is_retired(newest->value) ? newest : store.winner_against(advert);
 }
 
+/// Ends the pauses that an engine and its node have earned before this start of the engine.
+void allow_trials(member_history& history, const engine_advert& started) {
+  for (const auto& protocol : started.protocols) {
+    history.allow_trial(started.engine);
+    history.allow_trial(started.node, protocol.name);
+  }
+}
+
 } // namespace
 
 expected<any_signed_advert> decode_any_advert(byte_view wire) {
@@ -479,6 +487,7 @@ bool directory::learn_hidden(const bytes& wire, const identity& from) {
   auto whole = decode_engine_advert(wire);
   if (!whole) scope_.drop(whole.error());
   if (!whole || public_part_of(whole->value) != known->value) return false;
+  if (!shown_.contains(claim.subject)) allow_trials(history_, whole->value);
   shown_[claim.subject].advert = std::move(whole->value);
   change();
   return true;
@@ -703,10 +712,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     const bool was_running = known && !known->value.protocols.empty();
     done = store_.put(std::move(engine), origin, effects, from);
     if (const auto* started = done && !was_running ? store_.engine(subject) : nullptr)
-      for (const auto& protocol : started->value.protocols) {
-        history_.allow_trial(subject);
-        history_.allow_trial(started->value.node, protocol.name);
-      }
+      allow_trials(history_, started->value);
     const auto* stored = done && keeps_name ? store_.engine(subject) : nullptr;
     if (stored) {
       auto name = std::move(shown->second.advert.name);
