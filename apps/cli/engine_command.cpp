@@ -8,7 +8,6 @@
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/engine_file.hpp"
 #include "hanse/node/backup/backup.hpp"
-#include "hanse/text/json/json_field.hpp"
 #include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
@@ -20,83 +19,112 @@ using nlohmann::json;
 constexpr std::chrono::hours engine_data_timeout{
     1}; ///< for a request that reads, writes or erases all data of an engine
 
-void print_engine_name(command_context& c, const json& answer) {
-  c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
-  if (!answer.value("removed", true))
-    c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
-  if (answer.value("exposes_key", false)) // from a node of 0.9 that has written the file itself
-    c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
-             "key, or import it here and export it with --encrypt\n";
-  if (answer.value("may_share_keys", false))
-    c.err
-        << "hanse: if callers pick this engine with engine_for, its keys now belong to other engines. Before a caller "
-           "uses the new list, run `hanse engine spread` with that list as both --from and --to\n";
-  if (answer.contains("generation"))
-    c.err << "hanse: this copy has taken over as generation " << answer.at("generation")
+void print_engine_name(command_context& c, const named_engine& e) {
+  c.out << to_string(e.id) << "  " << printable(e.name) << '\n';
+}
+
+void print_started(command_context& c, const started_engine& e) {
+  print_engine_name(c, e);
+  if (e.generation)
+    c.err << "hanse: this copy has taken over as generation " << *e.generation
           << ". It goes on from where it parted from other copies. " << what_may_repeat << '\n';
 }
 
-void print_stored_engines(command_context& c, const json& answer) {
+void print_imported(command_context& c, const arrived_engine& e) {
+  print_started(c, e);
+  if (!e.removed.value_or(true))
+    c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
+}
+
+void print_exported(command_context& c, const left_engine& e) {
+  print_engine_name(c, e);
+  if (e.exposes_key.value_or(false)) // from a node of 0.9 that has written the file itself
+    c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
+             "key, or import it here and export it with --encrypt\n";
+}
+
+void print_rekeyed(command_context& c, const rekey_engine_request::reply& e) {
+  print_engine_name(c, e);
+  if (e.may_share_keys.value_or(false))
+    c.err
+        << "hanse: if callers pick this engine with engine_for, its keys now belong to other engines. Before a caller "
+           "uses the new list, run `hanse engine spread` with that list as both --from and --to\n";
+}
+
+void print_stored_engines(command_context& c, const stored_engines_request::reply& answer) {
   text_table table{{"name", "type", "state", "identity"}};
-  for (const auto& e : answer.at("engines"))
-    table.add({field(e, "name"), field(e, "type"), field(e, "state"), field(e, "identity")});
+  for (const auto& e : answer.engines) table.add({printable(e.name), printable(e.type), e.state, to_string(e.id)});
   table.print_or(c.out, "no engines");
 }
 
-void print_engine_keys(command_context& c, const json& answer) {
+void print_engine_keys(command_context& c, const engine_keys_request::reply& answer) {
   text_table table{{"key", ">bytes"}};
-  for (const auto& k : answer.at("keys")) table.add({field(k, "key"), field(k, "bytes")});
+  for (const auto& k : answer.keys) table.add({printable(k.key), std::to_string(k.size_bytes)});
   table.print_or(c.out, "no keys");
 }
 
-std::string moment_in(const json& item, const char* key) {
-  return time_text(item.at(key).get<std::uint64_t>(), "%F %T");
+void print_stored_value(command_context& c, const engine_get_request::reply& answer) {
+  c.out << to_line(answer.value) << '\n';
 }
 
-std::string tries_in(const json& failed) {
-  return "tries: " + field(failed, "tries") + ", the next at " + moment_in(failed, "next_try_ms");
+std::string moment_text(std::uint64_t ms) {
+  return time_text(ms, "%F %T");
 }
 
-void print_failed_messages(command_context& c, const json& answer) {
+std::string tries_in(const failed_message& m) {
+  return "tries: " + std::to_string(m.tries.value_or(0)) + ", the next at " + moment_text(m.next_try_ms.value_or(0));
+}
+
+std::string number_in(const failed_message& m) {
+  if (m.retry_number) return std::to_string(*m.retry_number) + " (set aside)";
+  return m.number ? std::to_string(*m.number) : "set aside";
+}
+
+std::string body_in(const failed_message& m) {
+  if (m.key) return "holds the object \"" + printable(*m.key) + "\"; " + tries_in(m);
+  return m.body ? printable(to_line(*m.body)) : std::to_string(m.size_bytes.value_or(0)) + " bytes";
+}
+
+void print_failed_messages(command_context& c, const engine_set_aside_request::reply& answer) {
   text_table table{{"time", "number", "source", "receiver", "reason", "body"}};
-  for (const auto& m : answer.at("messages"))
-    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"),
-               m.contains("retry_number") ? field(m, "retry_number") + " (set aside)" : field(m, "number", "set aside"),
-               field(m, "source"), field(m, "receiver"), field(m, "reason"),
-               m.contains("key") ? "holds the object \"" + field(m, "key") + "\"; " + tries_in(m)
-                                 : field(m, "body", field(m, "bytes") + " bytes")});
+  for (const auto& m : answer.messages)
+    table.add({moment_text(m.at_ms), number_in(m), m.source ? to_string(*m.source) : "",
+               m.receiver ? to_string(*m.receiver) : "", printable(m.reason), body_in(m)});
   table.print_or(c.out, "no dead letters");
 }
 
-void print_object_keys(command_context& c, const json& answer) {
+void print_object_keys(command_context& c, const engine_objects_request::reply& answer) {
   text_table table{{"key"}};
-  for (const auto& key : answer.at("objects")) table.add({printable(key.get<std::string>())});
+  for (const auto& key : answer.objects) table.add({printable(key)});
   table.print_or(c.out, "no objects");
 }
 
-void print_workflows(command_context& c, const json& answer) {
+void print_workflows(command_context& c, const engine_waiting_request::reply& answer) {
   text_table table{{"key", "since", "timeout", "continues with", "waits for"}};
-  for (const auto& w : answer.at("conversations"))
-    table.add({field(w, "key"), moment_in(w, "since_ms"), moment_in(w, "timeout_at_ms"), field(w, "handler"),
-               joined(w.at("waits_for").get<std::vector<std::string>>())});
+  for (const auto& w : answer.conversations) {
+    std::vector<std::string> awaited;
+    for (const auto& engine : w.waits_for) awaited.push_back(to_string(engine));
+    table.add({printable(w.key), moment_text(w.since_ms), moment_text(w.timeout_at_ms), printable(w.handler),
+               joined(awaited)});
+  }
   table.print_or(c.out, "no workflow waits");
 }
 
-void print_object(command_context& c, const json& answer) {
-  c.out << "state: " << answer.value("fields", answer.at("state")).dump() << '\n';
-  if (const auto failed = answer.find("failed"); failed != answer.end())
-    c.out << "is held by the message " << field(*failed, "number") << "; " << tries_in(*failed) << "; "
-          << field(*failed, "reason") << '\n';
-  for (const auto& t : answer.at("timers"))
-    c.out << "timer \"" << field(t, "name") << "\": " << field(t, "handler") << " at " << moment_in(t, "due_ms")
+void print_object(command_context& c, const engine_object_request::reply& object) {
+  c.out << "state: " << to_line(object.named_state.value_or(object.state)) << '\n';
+  if (const auto& failed = object.failed)
+    c.out << "is held by the message " << number_in(*failed) << "; " << tries_in(*failed) << "; "
+          << printable(failed->reason) << '\n';
+  for (const auto& t : object.timers)
+    c.out << "timer \"" << printable(t.name) << "\": " << printable(t.handler) << " at " << moment_text(t.due_ms)
           << '\n';
-  for (const auto& m : answer.at("promised"))
-    c.out << "owes an answer to " << field(m, "sender") << " since " << moment_in(m, "since_ms") << '\n';
-  for (const auto& m : answer.at("postponed"))
-    c.out << "has postponed a message of " << field(m, "sender") << " since " << moment_in(m, "since_ms") << '\n';
-  print_workflows(c, answer);
-  if (answer.contains("ended")) c.out << "waits that were ended: " << answer.at("ended") << '\n';
-  if (answer.contains("erased")) c.out << "the object is erased now\n";
+  for (const auto& m : object.promised)
+    c.out << "owes an answer to " << to_string(m.sender) << " since " << moment_text(m.since_ms) << '\n';
+  for (const auto& m : object.postponed)
+    c.out << "has postponed a message of " << to_string(m.sender) << " since " << moment_text(m.since_ms) << '\n';
+  print_workflows(c, {object.conversations});
+  if (object.ended) c.out << "waits that were ended: " << *object.ended << '\n';
+  if (object.erased) c.out << "the object is erased now\n";
 }
 
 node_asker asker_of(const fs::path& place) {
@@ -106,7 +134,7 @@ node_asker asker_of(const fs::path& place) {
   };
 }
 
-control_result move_from_here(command_context& c, const std::string& engine, const std::string& to) {
+expected<named_engine> move_from_here(command_context& c, const std::string& engine, const std::string& to) {
   const auto target =
       to.find('/') == to.npos ? fs::path{split_node_address(c.socket()).first.string() + '@' + to} : fs::path{to};
   return move_engine_between(asker_of(c.socket()), asker_of(target), engine);
@@ -117,13 +145,15 @@ struct engine_move_options {
   bool takes_over = false, encrypts = false;
 };
 
-void print_moved(command_context& c, const char* doing, const control_result& answer) {
+template <class Reply>
+void print_moved(command_context& c, const char* doing, const expected<Reply>& answer,
+                 void (*show)(command_context&, const Reply&)) {
   if (!answer) return c.fail_to_ask(doing, answer.error());
-  c.print(*answer, [&] { print_engine_name(c, *answer); });
+  c.print(*answer, [&] { show(c, *answer); });
 }
 
 void engine_move(command_context& c, const engine_move_options& o) {
-  print_moved(c, "move the engine", move_from_here(c, o.engine, o.to));
+  print_moved(c, "move the engine", move_from_here(c, o.engine, o.to), print_engine_name);
 }
 
 /// A file is on the machine of the node, so a node that is asked over the network opens it itself.
@@ -133,7 +163,7 @@ bool is_asked_remotely(const command_context& c) {
 
 constexpr const char* export_passphrase_prompt = "Passphrase of the exported engine: ";
 
-control_result export_from_here(const command_context& c, const engine_move_options& o) {
+expected<left_engine> export_from_here(const command_context& c, const engine_move_options& o) {
   const auto node = asker_of(c.socket());
   const auto file = fs::absolute(o.file);
   std::optional<secret_bytes> passphrase;
@@ -141,42 +171,149 @@ control_result export_from_here(const command_context& c, const engine_move_opti
     HANSE_TRY(passphrase, get_passphrase({o.passphrase_file, true, export_passphrase_prompt}));
   }
   if (!is_asked_remotely(c)) return export_engine_to(node, o.engine, file, passphrase);
-  json request{{"command", "export_engine"}, {"engine", o.engine}, {"file", file.string()}};
-  if (passphrase) request["passphrase"] = to_hex(*passphrase);
-  return node(request);
+  export_engine_request request{.engine = o.engine, .file = file};
+  if (passphrase) request.passphrase = to_bytes(*passphrase);
+  return ask(node, request);
 }
 
 void engine_export(command_context& c, const engine_move_options& o) {
-  print_moved(c, "export the engine", export_from_here(c, o));
+  print_moved(c, "export the engine", export_from_here(c, o), print_exported);
 }
 
-control_result import_to_here(const command_context& c, const engine_move_options& o) {
+expected<arrived_engine> import_to_here(const command_context& c, const engine_move_options& o) {
   const auto node = asker_of(c.socket());
   const auto file = fs::absolute(o.file);
   const auto ask_passphrase = [&o] { return get_passphrase({o.passphrase_file, false, export_passphrase_prompt}); };
   if (!is_asked_remotely(c)) return import_engine_from(node, file, o.takes_over, ask_passphrase);
-  json request{{"command", "import_engine"}, {"file", file.string()}};
-  if (o.takes_over) request["take_over"] = true;
-  if (auto answer = node(request); answer.code() != errc::wrong_passphrase) return answer;
+  import_engine_request request{.file = file, .take_over = o.takes_over};
+  if (auto answer = ask(node, request); answer.code() != errc::wrong_passphrase) return answer;
   HANSE_TRY(const auto passphrase, ask_passphrase());
-  request["passphrase"] = to_hex(passphrase);
-  return node(request);
+  request.passphrase = to_bytes(passphrase);
+  return ask(node, request);
 }
 
 void engine_import(command_context& c, const engine_move_options& o) {
-  print_moved(c, "import the engine", import_to_here(c, o));
+  print_moved(c, "import the engine", import_to_here(c, o), print_imported);
 }
 
 void engine_restore(command_context& c, const engine_move_options& o) {
   const auto answer = restore_engine_from(asker_of(c.socket()), o.engine, o.file);
-  print_moved(c, "restore the engine", answer);
-  if (answer && field(*answer, "state") == "stopped")
+  print_moved(c, "restore the engine", answer, print_started);
+  if (answer && answer->state == "stopped")
     c.err << "hanse: the engine has stopped. The program or the engine that hosts it must start it again\n";
 }
 
 /// Such an engine has its key and data at the node, whether its program runs or not.
-bool is_kept_for_program(const json& stored) {
-  return field(stored, "type").empty() && (stored.at("state") == "running" || stored.at("state") == "stopped");
+bool is_kept_for_program(const kept_engine& e) {
+  return e.type.empty() && (e.state == "running" || e.state == "stopped");
+}
+
+constexpr const char* engine_help = "The name or identity of an engine of the node";
+
+/// Adds a command whose first argument is an engine. `example` follows the command's name in the example of --help.
+template <request_type Request>
+std::pair<CLI::App&, Request&> about_engine(CLI::App& engine, command_context& context, const char* name,
+                                            const char* about, const char* example, const char* doing,
+                                            void (*show)(command_context&, const typename Request::reply&),
+                                            std::chrono::milliseconds timeout = std::chrono::seconds{15}) {
+  const auto line = "hanse engine " + std::string{name} + ' ' + example;
+  auto added = add_question<Request>(engine, context, name, about, line, doing, show, timeout);
+  added.first.add_option("ENGINE", added.second.engine, engine_help)->required();
+  return added;
+}
+
+void add_spawn_command(CLI::App& e, command_context& context) {
+  auto [spawn, r] = add_question<spawn_engine_request>(
+      e, context, "spawn", "Start an engine by the name of its type, now and whenever the node starts",
+      "hanse engine spawn sums --type calculator", "start the engine", print_started);
+  spawn.add_option("NAME", r.name, "The engine's name, unique in the node")->required();
+  spawn.add_option("--type", r.type, "The type, as registered in the node: echo, calculator, …")->required();
+  add_object_option(spawn, "--parameters", r.parameters, "a JSON object, such as '{\"size\": 3}'",
+                    "A JSON object for the engine");
+  spawn
+      .add_option("--serves", r.serves,
+                  "A domain, by identity or name: messages to it may reach this engine; repeatable")
+      ->allow_extra_args(false);
+  add_object_option(spawn, "--peers", r.peers, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
+                    "A JSON object with the identities of the engine's peers, by name");
+  add_object_option(
+      spawn, "--callers", r.callers, "a JSON object with members_of, level or identities",
+      "Access control: who may call the engine, as a JSON object; by default as before, or else known nodes");
+  add_object_option(spawn, "--handler-callers", r.handler_callers, "a JSON object with callers by handler",
+                    "The same for single handlers, by their names");
+  spawn.add_option("--store-quota", r.store_quota_bytes, "Bytes that the engine may store; by default 1 GiB");
+  spawn.add_flag("--new-key", r.new_key,
+                 "Replace the key that an engine of this name had here, so that it gets a new identity");
+}
+
+void add_commands_for_engine_life(CLI::App& e, command_context& context) {
+  auto [rekeying, rekey] =
+      about_engine<rekey_engine_request>(e, context, "rekey", "Give an engine a new key, and keep its name and data",
+                                         "sums", "give the engine a new key", print_rekeyed, engine_data_timeout);
+  rekeying.add_flag("--force", rekey.force, "Even if it has missed a resharding that names it");
+
+  about_engine<stop_engine_request>(e, context, "stop", "Stop an engine but keep its key and data", "sums",
+                                    "stop the engine", print_engine_name);
+
+  auto [resuming, resume] = about_engine<resume_engine_request>(
+      e, context, "resume", "Start an engine that was stopped", "sums", "resume the engine", print_started);
+  resuming.add_flag("--force", resume.force,
+                    "Even if its move was interrupted; it takes over from the copy that may have left");
+  resuming.add_flag("--take-over", resume.take_over, "Make this copy the engine, and fence a newer one or a twin");
+  resuming.add_flag("--end-waiting", resume.end_waiting,
+                    "Let a running engine go on without the engines and messages that it waits for");
+
+  auto [deleting, deletion] =
+      about_engine<delete_engine_request>(e, context, "delete", "Stop an engine and delete its key and data for good",
+                                          "sums", "delete the engine", print_engine_name, engine_data_timeout);
+  deleting.add_flag("--force", deletion.force, "Even if it has undelivered messages, which are then lost");
+
+  add_question<stored_engines_request>(e, context, "list", "List the engines that a node keeps, also stopped ones",
+                                       "hanse engine list", "list the engines", print_stored_engines);
+}
+
+void add_commands_for_engine_data(CLI::App& e, command_context& context) {
+  const auto* prefix_help = "Only keys that begin with this text";
+  auto [keys, k] = about_engine<engine_keys_request>(e, context, "keys", "List the keys in an engine's store",
+                                                     "bank --prefix account/", "list the keys", print_engine_keys);
+  keys.add_option("--prefix", k.prefix, prefix_help);
+
+  auto [get, g] = about_engine<engine_get_request>(e, context, "get", "Show a value in an engine's store",
+                                                   "bank account/alice", "read the value", print_stored_value);
+  get.add_option("KEY", g.key, "The value's key")->required();
+
+  auto [objects, page] =
+      about_engine<engine_objects_request>(e, context, "objects", "List the keys of an engine's durable objects",
+                                           "orders --prefix 2026-", "list the objects", print_object_keys);
+  objects.add_option("--prefix", page.prefix, prefix_help);
+
+  about_engine<engine_waiting_request>(e, context, "waiting",
+                                       "List the workflows that wait for durable calls: for whom, and since when",
+                                       "orders", "list the workflows", print_workflows);
+
+  auto [object, o] = about_engine<engine_object_request>(
+      e, context, "object", "Show a durable object, and end its waiting if it is stuck", "orders 2026-17 --end-waiting",
+      "show the object", print_object);
+  object.add_option("KEY", o.key, "The object's key")->required();
+  object.add_flag("--end-waiting", o.end_waiting, "Let its workflows go on as after their timeouts");
+  object.add_flag("--erase", o.erase, "Erase it with its timers and workflows; no handler runs")
+      ->excludes("--end-waiting");
+}
+
+void add_dead_letter_commands(CLI::App& e, command_context& context) {
+  about_engine<engine_set_aside_request>(e, context, "failed",
+                                         "List an engine's dead letters: failed and undelivered messages", "bank",
+                                         "list the messages", print_failed_messages);
+
+  const auto* const number_help = "The dead letter's number, as `hanse engine failed` shows it";
+  auto [retry, r] = about_engine<engine_retry_request>(
+      e, context, "retry", "Try a dead letter again; one in doubt may be handled twice", "bank 1800000000123456",
+      "send the message again", print_engine_name);
+  retry.add_option("NUMBER", r.number, number_help)->required();
+
+  auto [drop, d] = about_engine<engine_drop_request>(e, context, "drop", "Erase a dead letter", "bank 1800000000123456",
+                                                     "drop the message", print_engine_name);
+  drop.add_option("NUMBER", d.number, number_help)->required();
 }
 
 } // namespace
@@ -187,10 +324,10 @@ bool move_all_engines(command_context& c, const std::string& to) {
   if (!known) return false;
   for (const auto& e : known->at("engines"))
     if (e.value("local", false) && !field(e, "type").empty()) names[field(e, "identity")] = field(e, "name");
-  const auto stored = c.ask("list the engines", {{"command", "stored_engines"}});
+  const auto stored = c.ask("list the engines", stored_engines_request{});
   if (!stored) return false;
-  for (const auto& e : stored->at("engines"))
-    if (e.at("state") == "leaving" || is_kept_for_program(e)) names[field(e, "identity")] = field(e, "name");
+  for (const auto& e : stored->engines)
+    if (e.state == "leaving" || is_kept_for_program(e)) names[to_string(e.id)] = printable(e.name);
   for (const auto& [id, name] : names)
     if (const auto moved = move_from_here(c, id, to); !moved) {
       c.fail("move the engine " + name, moved.error());
@@ -202,111 +339,12 @@ bool move_all_engines(command_context& c, const std::string& to) {
 void add_engine_commands(CLI::App& program, command_context& context) {
   auto& e = add_group(program, "engine", "Start, stop, move and look into the engines of a running node",
                       "hanse engine spawn sums --type calculator");
-  const auto* engine_help = "The name or identity of an engine of the node";
-
-  request_command spawn(e, context, "spawn",
-                        "Start an engine by the name of its type, now and whenever the node starts",
-                        "hanse engine spawn sums --type calculator", "start the engine", {{"command", "spawn_engine"}},
-                        print_engine_name);
-  spawn.add("NAME", "name", "The engine's name, unique in the node")->required();
-  spawn.add("--type", "type", "The type, as registered in the node: echo, calculator, …")->required();
-  spawn.add_json("--parameters", "parameters", json::value_t::object, "a JSON object, such as '{\"size\": 3}'",
-                 "A JSON object for the engine");
-  spawn
-      .add<std::vector<std::string>>("--serves", "serves",
-                                     "A domain, by identity or name: messages to it may reach this engine; repeatable")
-      ->allow_extra_args(false);
-  spawn.add_json("--peers", "peers", json::value_t::object, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
-                 "A JSON object with the identities of the engine's peers, by name");
-  spawn.add_json(
-      "--callers", "callers", json::value_t::object, "a JSON object with members_of, level or identities",
-      "Access control: who may call the engine, as a JSON object; by default as before, or else known nodes");
-  spawn.add_json("--handler-callers", "handler_callers", json::value_t::object, "a JSON object with callers by handler",
-                 "The same for single handlers, by their names");
-  spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");
-  spawn.add_flag("--new-key", "new_key",
-                 "Replace the key that an engine of this name had here, so that it gets a new identity");
-
-  request_command rekey(e, context, "rekey", "Give an engine a new key, and keep its name and data",
-                        "hanse engine rekey sums", "give the engine a new key", {{"command", "rekey_engine"}},
-                        print_engine_name, std::chrono::hours{1});
-  rekey.add("ENGINE", "engine", engine_help)->required();
-  rekey.add_flag("--force", "force", "Even if it has missed a resharding that names it");
-
-  request_command stop(e, context, "stop", "Stop an engine but keep its key and data", "hanse engine stop sums",
-                       "stop the engine", {{"command", "stop_engine"}}, print_engine_name);
-  stop.add("ENGINE", "engine", engine_help)->required();
-
-  request_command resume(e, context, "resume", "Start an engine that was stopped", "hanse engine resume sums",
-                         "resume the engine", {{"command", "resume_engine"}}, print_engine_name);
-  resume.add("ENGINE", "engine", engine_help)->required();
-  resume.add_flag("--force", "force",
-                  "Even if its move was interrupted; it takes over from the copy that may have left");
-  resume.add_flag("--take-over", "take_over", "Make this copy the engine, and fence a newer one or a twin");
-  resume.add_flag("--end-waiting", "end_waiting",
-                  "Let a running engine go on without the engines and messages that it waits for");
-
-  request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
-                         "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},
-                         print_engine_name, engine_data_timeout);
-  remove.add("ENGINE", "engine", engine_help)->required();
-  remove.add_flag("--force", "force", "Even if it has undelivered messages, which are then lost");
-
-  const request_command list(e, context, "list", "List the engines that a node keeps, also stopped ones",
-                             "hanse engine list", "list the engines", {{"command", "stored_engines"}},
-                             print_stored_engines);
-
-  request_command keys(e, context, "keys", "List the keys in an engine's store",
-                       "hanse engine keys bank --prefix account/", "list the keys", {{"command", "engine_keys"}},
-                       print_engine_keys);
-  keys.add("ENGINE", "engine", engine_help)->required();
-  keys.add("--prefix", "prefix", "Only keys that begin with this text");
-
-  request_command get(e, context, "get", "Show a value in an engine's store", "hanse engine get bank account/alice",
-                      "read the value", {{"command", "engine_get"}},
-                      [](command_context& c, const json& answer) { c.out << answer.at("value").dump() << '\n'; });
-  get.add("ENGINE", "engine", engine_help)->required();
-  get.add("KEY", "key", "The value's key")->required();
-
-  request_command objects(e, context, "objects", "List the keys of an engine's durable objects",
-                          "hanse engine objects orders --prefix 2026-", "list the objects",
-                          {{"command", "engine_objects"}}, print_object_keys);
-  objects.add("ENGINE", "engine", engine_help)->required();
-  objects.add("--prefix", "prefix", "Only keys that begin with this text");
-
-  request_command waiting(
-      e, context, "waiting", "List the workflows that wait for durable calls: for whom, and since when",
-      "hanse engine waiting orders", "list the workflows", {{"command", "engine_waiting"}}, print_workflows);
-  waiting.add("ENGINE", "engine", engine_help)->required();
-
-  request_command object(e, context, "object", "Show a durable object, and end its waiting if it is stuck",
-                         "hanse engine object orders 2026-17 --end-waiting", "show the object",
-                         {{"command", "engine_object"}}, print_object);
-  object.add("ENGINE", "engine", engine_help)->required();
-  object.add("KEY", "key", "The object's key")->required();
-  object.add_flag("--end-waiting", "end_waiting", "Let its workflows go on as after their timeouts");
-  object.add_flag("--erase", "erase", "Erase it with its timers and workflows; no handler runs")
-      ->excludes("--end-waiting");
-
+  add_spawn_command(e, context);
+  add_commands_for_engine_life(e, context);
+  add_commands_for_engine_data(e, context);
   add_object_state_commands(e, context);
   add_spread_command(e, context);
-
-  request_command failed(e, context, "failed", "List an engine's dead letters: failed and undelivered messages",
-                         "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
-                         print_failed_messages);
-  failed.add("ENGINE", "engine", engine_help)->required();
-
-  const auto* const number_help = "The dead letter's number, as `hanse engine failed` shows it";
-  request_command retry(e, context, "retry", "Try a dead letter again; one in doubt may be handled twice",
-                        "hanse engine retry bank 1800000000123456", "send the message again",
-                        {{"command", "engine_retry"}}, print_engine_name);
-  retry.add("ENGINE", "engine", engine_help)->required();
-  retry.add<std::uint64_t>("NUMBER", "number", number_help)->required();
-
-  request_command drop(e, context, "drop", "Erase a dead letter", "hanse engine drop bank 1800000000123456",
-                       "drop the message", {{"command", "engine_drop"}}, print_engine_name);
-  drop.add("ENGINE", "engine", engine_help)->required();
-  drop.add<std::uint64_t>("NUMBER", "number", number_help)->required();
+  add_dead_letter_commands(e, context);
 
   auto [move, m] = add_command(e, context, "move", "Move an engine with its data to another running node", engine_move,
                                "If the move is interrupted, run the same command again.\n\n"

@@ -300,15 +300,15 @@ void request_command::add_body() {
       ->required();
 }
 
-CLI::Option* request_command::add_json(const std::string& option, const std::string& key, json::value_t type,
-                                       const std::string& what, const std::string& about) {
-  const auto take = [r = request_, option, key, type, what](const std::string& given) {
+void add_object_option(CLI::App& command, const std::string& option, std::optional<json>& to, const std::string& what,
+                       const std::string& about) {
+  const auto take = [&to, option, what](const std::string& given) {
     auto value = parse_json(text_of_option(option, given));
     if (!value) throw CLI::ValidationError{option + " is " + what + ": " + to_string(value.error())};
-    if (value->type() != type) throw CLI::ValidationError{option + " is " + what};
-    (*r)[key] = *std::move(value);
+    if (!value->is_object()) throw CLI::ValidationError{option + " is " + what};
+    to = *std::move(value);
   };
-  return app_->add_option_function<std::string>(option, take, about);
+  command.add_option_function<std::string>(option, take, about);
 }
 
 void add_question_commands(CLI::App& program, command_context& context) {

@@ -8,6 +8,7 @@
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
+#include "hanse/text/text_table.hpp"
 
 #include <map>
 
@@ -17,18 +18,10 @@
 namespace hanse::app {
 namespace {
 
-using nlohmann::json;
-
 constexpr std::size_t state_bytes_per_request = 256 * 1024; ///< so that it fits a message to another node
 constexpr std::size_t state_overhead_bytes = 32;
 constexpr std::chrono::seconds state_page_timeout{15};
 constexpr std::chrono::hours state_import_timeout{1};
-
-struct state_line {
-  std::string key;
-  bytes state;
-  std::string digest;
-};
 
 struct states_options {
   std::string engine, prefix, backup;
@@ -42,7 +35,7 @@ struct set_states_options {
 
 /// Reads the state with `body_from_text`, which refuses a number that would change. `parse_json` only checks the
 /// syntax, so that an error names the right column.
-expected<state_line> state_in_line(const std::string& line) {
+expected<given_state> state_in_line(const std::string& line) {
   HANSE_CHECK(parse_json(line, request_depth_max));
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));
   std::optional<std::string> key;
@@ -62,16 +55,17 @@ expected<state_line> state_in_line(const std::string& line) {
     else if (name == "digest")
       digest = in.text(codec_size_max);
   }
-  if (!in.finish() || !key || state.empty() || !from_hex(digest))
+  const auto digest_bytes = from_hex(digest);
+  if (!in.finish() || !key || state.empty() || !digest_bytes)
     return error{errc::bad_value, R"(write {"key": "…", "state": …}, as `hanse engine states` does)"};
   if (key->size() > object_key_size_max || key->find('\0') != key->npos)
     return error{errc::bad_value, "a key has at most " + std::to_string(object_key_size_max) + " bytes, and no zero"};
   HANSE_CHECK(check_values(state));
-  return state_line{*std::move(key), std::move(state), std::move(digest)};
+  return given_state{*std::move(key), std::move(state), digest.empty() ? std::nullopt : std::optional{*digest_bytes}};
 }
 
-expected<std::vector<state_line>> read_states(const std::string& file) {
-  expected<std::vector<state_line>> states = std::vector<state_line>{};
+expected<std::vector<given_state>> read_states(const std::string& file) {
+  expected<std::vector<given_state>> states = std::vector<given_state>{};
   std::map<std::string, std::size_t> line_of_key;
   const auto take = [&](const std::string& line, std::size_t number) {
     const auto place = "line " + std::to_string(number);
@@ -91,33 +85,33 @@ expected<std::vector<state_line>> read_states(const std::string& file) {
 }
 
 /// Returns at least one part.
-std::vector<json> parts_of(const std::vector<state_line>& states) {
-  std::vector<json> parts(1, json::array());
+std::vector<std::vector<given_state>> parts_of(const std::vector<given_state>& states) {
+  std::vector<std::vector<given_state>> parts(1);
   std::size_t size = 0;
-  for (const auto& [key, state, digest] : states) {
+  for (const auto& state : states) {
     if (size >= state_bytes_per_request) {
-      parts.push_back(json::array());
+      parts.emplace_back();
       size = 0;
     }
-    parts.back().push_back({{"key", key}, {"msgpack", to_hex(state)}});
-    if (!digest.empty()) parts.back().back()["digest"] = digest;
-    size += key.size() + state.size() + digest.size() + state_overhead_bytes;
+    parts.back().push_back(state);
+    size +=
+        state.key.size() + state.msgpack.size() + (state.digest ? 2 * state.digest->size() : 0) + state_overhead_bytes;
   }
   return parts;
 }
 
-void print_states(command_context& c, const json& answer) {
+void print_states(command_context& c, const engine_states_request::reply& answer) {
   c.print(answer, [&] {
-    for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
+    for (const auto& line : answer.states) c.out << to_line(message_of(line)) << '\n';
   });
 }
 
 void list_states_of_backup(command_context& c, const states_options& o) {
-  json answer{{"states", json::array()}};
+  engine_states_request::reply answer;
   const auto add = [&](std::string_view key, byte_view stored) -> expected<unit> {
     if (!key.starts_with(o.prefix)) return ok();
     HANSE_TRY(auto state, body_to_json(stored));
-    answer["states"].push_back({{"key", key}, {"state", std::move(state)}});
+    answer.states.push_back({std::string{key}, std::move(state)});
     return ok();
   };
   const auto read = read_states_in_backup(o.backup, o.engine, add);
@@ -127,8 +121,7 @@ void list_states_of_backup(command_context& c, const states_options& o) {
 /// Lines on a terminal get digests. So the node does not take a look at the states for the source of a repaired file.
 void list_states(command_context& c, const states_options& o) {
   if (!o.backup.empty()) return list_states_of_backup(c, o);
-  json request{{"command", "engine_states"}, {"engine", o.engine}, {"prefix", o.prefix}};
-  if (o.with_digests || ::isatty(STDOUT_FILENO) == 1) request["digests"] = true;
+  const engine_states_request request{{o.engine, o.prefix}, o.with_digests || ::isatty(STDOUT_FILENO) == 1};
   if (const auto answer = c.ask("list the states", request, state_page_timeout)) print_states(c, *answer);
 }
 
@@ -144,13 +137,13 @@ time_ms age_of_input(const std::string& file) {
   return now - std::min(now, written_ms);
 }
 
-void warn_after_import(command_context& c, const json& result, bool has_digests) {
-  if (result.contains("misfit")) c.err << "hanse: it was written, but " << printable(field(result, "misfit")) << '\n';
+void warn_after_import(command_context& c, const engine_set_states_request::reply& result, bool has_digests) {
+  if (result.misfit) c.err << "hanse: it was written, but " << printable(*result.misfit) << '\n';
   if (!has_digests)
     c.err << "hanse: the lines have no digests, so they may have overwritten newer states. To repair states, export "
              "them with `hanse engine states --digests`\n";
-  if (result.contains("replaced"))
-    c.err << "hanse: the node has saved the replaced states in " << field(result, "replaced") << '\n';
+  if (result.replaced)
+    c.err << "hanse: the node has saved the replaced states in " << printable(result.replaced->native()) << '\n';
 }
 
 /// The node writes nothing before it has the last part, so that a wrong line changes nothing.
@@ -158,25 +151,22 @@ void set_states(command_context& c, const set_states_options& o) {
   const auto states = read_states(o.file);
   if (!states) return c.fail("read " + o.file, states.error());
   auto parts = parts_of(*states);
-  json request{{"command", "engine_set_states"}, {"engine", o.engine}, {"states", json::array()}};
+  engine_set_states_request request{o.engine};
   if (!c.ask("set the states", request)) return; // it waits for a node that is still starting
-  const bool is_collected = parts.size() > 1;
-  if (o.is_forced) request["force"] = true;
-  auto result = json::object();
+  request.force = o.is_forced;
+  engine_set_states_request::reply result;
   for (auto& part : parts) {
-    if (is_collected) request["more"] = &part != &parts.back();
-    request["age_ms"] = age_of_input(o.file);
-    request["states"] = std::move(part);
+    request.more = &part != &parts.back();
+    request.age_ms = age_of_input(o.file);
+    request.states = std::move(part);
     const auto answer = c.ask("set the states", request, state_import_timeout);
     if (!answer) return;
-    if (answer->contains("import")) request["import"] = answer->at("import");
     result = *answer;
+    request.import_number = result.import_number.value_or(0);
   }
-  const auto written = result.value("written", std::size_t{0});
-  result["written"] = written;
-  const auto has_digest = [](const state_line& line) { return !line.digest.empty(); };
+  const auto has_digest = [](const given_state& line) { return line.digest.has_value(); };
   warn_after_import(c, result, states->empty() || std::ranges::any_of(*states, has_digest));
-  c.print(result, [&] { c.out << "states written: " << written << '\n'; });
+  c.print(result, [&] { c.out << "states written: " << result.written.value_or(0) << '\n'; });
 }
 
 } // namespace

@@ -47,6 +47,10 @@ std::pair<CLI::App&, Request&> add_question(CLI::App& parent, command_context& c
   return {*app, *request};
 }
 
+/// Adds an option that takes a JSON object. `what` describes the object in an error message.
+void add_object_option(CLI::App& command, const std::string& option, std::optional<nlohmann::json>& to,
+                       const std::string& what, const std::string& about);
+
 /// Prints an answer for people.
 using answer_printer = std::function<void(command_context& c, const nlohmann::json& answer)>;
 
@@ -81,9 +85,6 @@ public:
     return app_->add_flag_callback(
         option, [r = request_, key, value] { (*r)[key] = value; }, about);
   }
-  /// An option that takes JSON of this type. `what` names the type in an error message.
-  CLI::Option* add_json(const std::string& option, const std::string& key, nlohmann::json::value_t type,
-                        const std::string& what, const std::string& about);
   /// The options --body and --handler, which become the member "msgpack".
   void add_body();
 

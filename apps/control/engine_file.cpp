@@ -15,10 +15,6 @@ using nlohmann::json;
 constexpr std::size_t engine_file_size_max = 64 * 1024; ///< bytes without the data; parameters take most of it
 constexpr int encrypted_engine_format = 3;
 
-json request_about(const json& engine, const char* command) {
-  return {{"command", command}, {"engine", engine}};
-}
-
 bool has_data(const json& engine) {
   return engine.contains("hanse-engine") && engine.at("hanse-engine") != 1;
 }
@@ -62,31 +58,28 @@ control_result with_plain_key(json head, const passphrase_source& passphrase) {
 }
 
 /// Returns the head of the file for the node's answer `left`. A key that the node has encrypted stays encrypted.
-control_result engine_head_for(const json& left, const std::optional<secret_bytes>& passphrase) {
-  if (passphrase) return with_encrypted_key(left.at("engine"), *passphrase);
-  if (!left.value("has_passphrase", false)) return left.at("engine");
-  if (left.contains("encrypted")) return left.at("encrypted");
+control_result engine_head_for(const left_engine& left, const std::optional<secret_bytes>& passphrase) {
+  if (passphrase) return with_encrypted_key(*left.engine, *passphrase);
+  if (!left.has_passphrase.value_or(false)) return *left.engine;
+  if (left.encrypted) return *left.encrypted;
   return error{errc::unsupported_version, "the node is older than this program, and would export the key without its "
                                           "passphrase; restart it, or use --encrypt"};
 }
 
 /// Writes the file under a hidden name.
-expected<unit> write_engine_file(const node_asker& node, const json& left, const fs::path& hidden, const fs::path& file,
-                                 const std::optional<secret_bytes>& passphrase) {
-  const auto& engine = left.at("engine");
+expected<unit> write_engine_file(const node_asker& node, const left_engine& left, const fs::path& hidden,
+                                 const fs::path& file, const std::optional<secret_bytes>& passphrase) {
+  const auto& engine = *left.engine;
   HANSE_TRY(const auto stored, engine_head_for(left, passphrase));
   const auto head = stored.dump(has_data(stored) ? -1 : 2) + '\n';
   if (head.size() > engine_file_size_max)
     return error{errc::too_long, "the engine's parameters do not fit a file; use `hanse engine move`"};
   HANSE_TRY(const auto out, open_file(hidden, O_WRONLY | O_CREAT | O_EXCL));
   HANSE_CHECK(write_all(out.get(), as_byte_view(head), file));
-  auto request = request_about(engine, "export_data");
   for (std::uint64_t part = 0; has_data(engine); ++part) {
-    request["part"] = part;
-    HANSE_TRY(const auto answer, node(request));
-    HANSE_TRY(const auto data, from_hex(answer.value("data", "")));
-    if (data.empty()) break;
-    HANSE_CHECK(write_all(out.get(), data, file));
+    HANSE_TRY(const auto read, ask(node, export_data_request{engine, part}));
+    if (read.data.empty()) break;
+    HANSE_CHECK(write_all(out.get(), read.data, file));
   }
   if (::fsync(out.get()) != 0) return io_failure(file, errno);
   return ok();
@@ -94,15 +87,16 @@ expected<unit> write_engine_file(const node_asker& node, const json& left, const
 
 /// Returns the engine in the head of a file from the node that it is leaving, which alone knows the passphrase.
 control_result engine_that_leaves_as(const node_asker& node, json head) {
-  HANSE_TRY(const auto stored, node({{"command", "stored_engines"}}));
-  const auto is_leaving = [&](const json& e) {
-    return e.at("identity") == head["identity"] && e.at("state") == "leaving";
-  };
-  if (std::ranges::none_of(stored.at("engines"), is_leaving)) return errc::not_found;
-  HANSE_TRY(auto left, node({{"command", "export_engine"}, {"engine", head["identity"]}, {"to", leaving_for_file}}));
-  if (!left.value("has_passphrase", false) || left["engine"]["advert_version"] != head["advert_version"])
+  HANSE_TRY(const auto stored, ask(node, stored_engines_request{}));
+  const auto leaving = std::ranges::find_if(stored.engines, [&head](const kept_engine& e) {
+    return head["identity"] == to_string(e.id) && e.state == "leaving";
+  });
+  if (leaving == stored.engines.end()) return errc::not_found;
+  HANSE_TRY(auto left, ask(node, export_engine_request{to_string(leaving->id), std::string{leaving_for_file}}));
+  if (!left.has_passphrase.value_or(false) || !left.engine ||
+      (*left.engine)["advert_version"] != head["advert_version"])
     return errc::not_found;
-  return std::move(left["engine"]);
+  return *std::move(left.engine);
 }
 
 /// Returns the engine in a file if the node is still waiting to hear that this export has succeeded.
@@ -114,7 +108,7 @@ control_result unfinished_export(const node_asker& node, const std::string& engi
   if (has_encrypted_key(head) && !passphrase) return engine_that_leaves_as(node, std::move(head));
   if (!has_encrypted_key(head) && passphrase) return errc::not_found;
   HANSE_TRY(auto exported, with_plain_key(std::move(head), [&passphrase] { return *passphrase; }));
-  HANSE_CHECK(node(request_about(exported, "export_data")));
+  HANSE_CHECK(ask(node, export_data_request{exported}));
   return exported;
 }
 
@@ -123,21 +117,20 @@ error interrupted_export(const error& why) {
                               "); repeat it when the node runs, if that still lists the engine"};
 }
 
-control_result finish_export_to(const node_asker& node, const json& engine, const fs::path& file) {
-  if (const auto finished = node(request_about(engine, "finish_export")); !finished)
-    return interrupted_export(finished.error());
-  return json{{"name", engine.at("name")}, {"identity", engine.at("identity")}, {"file", file.string()}};
+expected<left_engine> finish_export_to(const node_asker& node, const json& engine, const fs::path& file) {
+  const auto finished = ask(node, finish_export_request{engine});
+  if (!finished) return interrupted_export(finished.error());
+  return left_engine{*finished, file};
 }
 
-expected<unit> send_engine_data(const node_asker& node, json request, std::istream& in) {
-  request["command"] = "import_data";
-  std::string data(move_part_bytes, '\0');
-  for (std::uint64_t part = 0; in.read(data.data(), move_part_bytes).gcount() > 0; ++part) {
-    request["part"] = part;
-    request["data"] = to_hex(as_byte_view(data).first(static_cast<std::size_t>(in.gcount())));
-    HANSE_CHECK(node(request));
+expected<unit> send_engine_data(const node_asker& node, const json& engine, bool takes_over, std::istream& in) {
+  for (import_data_request request{.engine = engine, .take_over = takes_over};; ++request.part) {
+    request.data.resize(move_part_bytes);
+    in.read(reinterpret_cast<char*>(request.data.data()), move_part_bytes);
+    request.data.resize(static_cast<std::size_t>(in.gcount()));
+    if (request.data.empty()) return ok();
+    HANSE_CHECK(ask(node, request));
   }
-  return ok();
 }
 
 } // namespace
@@ -162,8 +155,8 @@ control_result with_encrypted_key(json engine, byte_view passphrase) {
   return engine;
 }
 
-control_result export_engine_to(const node_asker& node, const std::string& engine, const fs::path& file,
-                                const std::optional<secret_bytes>& passphrase) {
+expected<left_engine> export_engine_to(const node_asker& node, const std::string& engine, const fs::path& file,
+                                       const std::optional<secret_bytes>& passphrase) {
   std::error_code ignored;
   if (fs::exists(fs::symlink_status(file, ignored))) {
     if (fs::is_regular_file(file, ignored))
@@ -173,14 +166,15 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
   }
   if (::access(file.parent_path().c_str(), W_OK) != 0) return io_failure(file, errno);
   const auto hidden = temporary_name_beside(file);
-  const auto left = node(
-      {{"command", "export_engine"}, {"engine", engine}, {"to", leaving_for_file}, {"temporary", hidden.string()}});
+  const auto left =
+      ask(node, export_engine_request{.engine = engine, .to = std::string{leaving_for_file}, .temporary = hidden});
   if (!left)
     return left.error() != errc::in_doubt && may_have_arrived(left.error()) ? interrupted_export(left.error()) : left;
-  const auto& exported = left->at("engine");
+  if (!left->engine) return interrupted_export({errc::schema_mismatch, "the node's answer lacks the engine"});
+  const auto& exported = *left->engine;
   auto written = write_engine_file(node, *left, hidden, file, passphrase);
   if (written) {
-    const auto named = node({{"command", "name_export"}, {"engine", exported}, {"file", file.string()}});
+    const auto named = ask(node, name_export_request{exported, file});
     if (!named && may_have_arrived(named.error())) {
       fs::resize_file(hidden, 0, ignored); // the node removes it at its start, and so knows that it was not renamed
       return interrupted_export(named.error());
@@ -192,27 +186,25 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
   }
   if (written) return finish_export_to(node, exported, file);
   if (!fs::remove(hidden, ignored) && fs::exists(file, ignored)) return interrupted_export(written.error());
-  return node(request_about(exported, "import_engine")) ? written.error() : interrupted_export(written.error());
+  return ask(node, import_engine_request{.engine = exported}) ? written.error() : interrupted_export(written.error());
 }
 
-control_result import_engine_from(const node_asker& node, const fs::path& file, bool takes_over,
-                                  const passphrase_source& passphrase) {
+expected<arrived_engine> import_engine_from(const node_asker& node, const fs::path& file, bool takes_over,
+                                            const passphrase_source& passphrase) {
   std::ifstream in{file, std::ios::binary};
   HANSE_TRY(auto head, read_engine_head(file, in));
   HANSE_TRY(const auto engine, with_plain_key(std::move(head), passphrase));
-  auto request = request_about(engine, "import_engine");
-  if (takes_over) request["take_over"] = true;
-  if (has_data(engine)) HANSE_CHECK(send_engine_data(node, request, in));
-  request["source"] = file.string();
-  auto answer = node(request);
+  if (has_data(engine)) HANSE_CHECK(send_engine_data(node, engine, takes_over, in));
+  import_engine_request request{.source = file, .engine = engine, .take_over = takes_over};
+  auto answer = ask(node, request);
   if (!answer && answer.error() == errc::stale && !has_data(engine)) {
-    request["from_file"] = true;
-    answer = node(request);
+    request.from_file = true;
+    answer = ask(node, request);
   }
   if (!answer && answer.error() != errc::in_doubt && may_have_arrived(answer.error()))
     return error{errc::in_doubt, "the import was interrupted (" + to_string(answer.error()) +
                                      "); repeat it when the node runs, if the file is still there"};
-  if (answer) (*answer)["removed"] = ::unlink(file.c_str()) == 0 || errno == ENOENT;
+  if (answer) answer->removed = ::unlink(file.c_str()) == 0 || errno == ENOENT;
   return answer;
 }
 

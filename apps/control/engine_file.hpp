@@ -25,12 +25,13 @@ control_result with_encrypted_key(nlohmann::json engine, byte_view passphrase);
 /// Stops `engine` and writes it to a new file of mode 0600. Its key is encrypted with `passphrase`, or else with the
 /// node's passphrase if that has one. Returns its `identity`, `name` and `file`. After an error, the engine runs again.
 /// If the node could not be asked, the error is `in_doubt`, and the caller should try again.
-control_result export_engine_to(const node_asker& node, const std::string& engine, const std::filesystem::path& file,
-                                const std::optional<secret_bytes>& passphrase = {});
+expected<left_engine> export_engine_to(const node_asker& node, const std::string& engine,
+                                       const std::filesystem::path& file,
+                                       const std::optional<secret_bytes>& passphrase = {});
 
 /// Starts the engine in a file, and removes the file. Returns the node's answer, and whether the file was `removed`.
 /// With `takes_over`, this copy wins against all others. `passphrase` is called if the file's key is encrypted.
-control_result import_engine_from(const node_asker& node, const std::filesystem::path& file, bool takes_over = false,
-                                  const passphrase_source& passphrase = {});
+expected<arrived_engine> import_engine_from(const node_asker& node, const std::filesystem::path& file,
+                                            bool takes_over = false, const passphrase_source& passphrase = {});
 
 } // namespace hanse::app

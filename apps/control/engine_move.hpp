@@ -2,15 +2,16 @@
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/moves.hpp"
 
 namespace hanse::app {
 
 /// Whether a request may have taken effect, though it has failed.
 bool may_have_arrived(const error& e);
 
-/// Moves `engine`, a name or an identity, or completes its interrupted move. Returns its `identity` and `name`. After
+/// Moves `engine`, a name or an identity, or completes its interrupted move. After
 /// an error, the engine runs at `from` again. If a node could not be asked, the error is `in_doubt`: the engine then
 /// runs on one node at most, and the caller should try again.
-control_result move_engine_between(const node_asker& from, const node_asker& to, const std::string& engine);
+expected<named_engine> move_engine_between(const node_asker& from, const node_asker& to, const std::string& engine);
 
 } // namespace hanse::app

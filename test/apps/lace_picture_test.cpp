@@ -13,12 +13,11 @@ namespace lace_picture_test {
 
 using namespace hanse;
 using namespace hanse::test;
-using nlohmann::json;
 
 namespace {
 
 /// Four members; the fourth says two things at once, which the first then acknowledges.
-json forked_domain() {
+app::domain_graph_request::reply forked_domain() {
   permissions open;
   open.level_max[0] = open.level_max[1] = 100;
   const forger one{1}, three{3}, four{4}, five{5};
@@ -36,10 +35,11 @@ json forked_domain() {
   hand_node node{2}; // not one of the members: it writes nothing
   for (const auto& b : {root, add3, add4, add5, put3, put4, fork, put5, again3, again5, ack})
     node.take(id(9), b.wire.view());
-  auto graph = app::json_of(node.lattice.drawing(100), [](const identity& who) {
+  auto graph = app::graph_of(node.lattice.drawing(100), [](const identity& who) {
     return who == id(1) ? std::string{"alice"} : who == id(4) ? std::string{"mallory & <co>"} : std::string{};
   });
-  graph.update({{"domain", to_string(domain_id())}, {"name", "lab"}});
+  graph.domain = domain_id();
+  graph.name = "lab";
   return graph;
 }
 
@@ -49,7 +49,7 @@ std::size_t count(const std::string& text, const std::string& part) {
   return n;
 }
 
-std::string drawn(const json& graph) {
+std::string drawn(const app::domain_graph_request::reply& graph) {
   auto picture = app::draw_lace(graph);
   if (const auto* dir = std::getenv("HANSE_PICTURES")) std::ofstream{std::string{dir} + "/fork.svg"} << picture;
   return picture;
@@ -59,7 +59,7 @@ std::string drawn(const json& graph) {
 
 TEST_CASE("if a key writes at two places, both blocks and their creator are red") {
   const auto graph = forked_domain();
-  REQUIRE(graph.at("blocks").size() >= 9);
+  REQUIRE(graph.blocks.size() >= 9);
   const auto svg = drawn(graph);
   CHECK(count(svg, "class=\"block bad") == 2);
   CHECK(count(svg, "(second life)") == 2);

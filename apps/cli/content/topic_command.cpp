@@ -2,6 +2,7 @@
 #include "hanse/cli/content/event_commands.hpp"
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/text/json/units.hpp"
@@ -55,10 +56,10 @@ void create_by_name(command_context& c, const topic_create_options& o) {
 
 void create(command_context& c, const topic_create_options& o) {
   if (o.key.empty()) return create_by_name(c, o);
-  auto known = c.ask("find the domain", {{"command", "domain_status"}, {"domain", o.domain}});
+  auto known = c.ask("find the domain", domain_status_request{o.domain});
   if (!known) return;
-  const auto& domain = known->at("domains").at(0);
-  auto advert = make_advert(o, field(domain, domain.contains("origin") ? "origin" : "domain"));
+  const auto& domain = known->domains.at(0);
+  auto advert = make_advert(o, to_string(domain.origin ? domain.origin : domain.domain));
   if (!advert) return c.fail("create the topic", advert.error());
   auto answer = c.ask("add the topic to the node", {{"command", "topic_add"}, {"advert", to_hex(advert->wire)}});
   if (answer) print_created(c, *answer);

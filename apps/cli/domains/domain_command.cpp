@@ -2,6 +2,7 @@
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
 #include "hanse/domains/config/domain_protocols.hpp"
@@ -343,17 +344,18 @@ expected<psk_list> make_keys(const psk_options& options) {
 
 /// Says where a rotation has taken effect, by the node's answer to `domain_rotated`, or else by the domain file beside
 /// the keys.
-void print_rotation(command_context& c, const control_result& answer, const std::filesystem::path& psk_file) {
+void print_rotation(command_context& c, const expected<domain_rotated_request::reply>& answer,
+                    const std::filesystem::path& psk_file) {
   constexpr std::string_view how_to_give_key =
       "Copy this file over an introducer's key file. If it has none, run `hanse domain publish` there,\n"
       "with the domain's file, and this file beside it or as --psk-file.\n";
-  const auto domains = answer ? answer->value("domains", json::array()) : json::array();
+  const auto domains = answer ? answer->domains : std::vector<rotated_domain>{};
   for (const auto& d : domains) {
-    const auto name = field(d, "name").empty() ? field(d, "domain") : field(d, "name");
-    if (d.value("has_new_key", false)) c.out << "In " << name << ", this node uses the new key now.\n";
-    if (d.at("needed_by").empty()) continue;
+    const auto name = d.name.empty() ? to_string(d.domain) : printable(d.name);
+    if (d.has_new_key) c.out << "In " << name << ", this node uses the new key now.\n";
+    if (d.needed_by.empty()) continue;
     c.out << "These introducers of " << name << " accept the old key until they get the new one:\n";
-    for (const auto& i : d.at("needed_by")) c.out << "  " << field(i, "identity") << "  " << field(i, "name") << '\n';
+    for (const auto& i : d.needed_by) c.out << "  " << to_string(i.id) << "  " << printable(i.name) << '\n';
     c.out << how_to_give_key;
   }
   if (!domains.empty()) return;
@@ -382,9 +384,10 @@ void domain_psk(command_context& c, const psk_options& options) {
       c.out << "A new pre-shared key is in " << file
             << ".\nGive the file to introducers and to nodes that may join, over a secure channel.\n";
     });
-  const json question{{"command", "domain_rotated"}, {"key_file", std::filesystem::absolute(file).string()}};
-  const auto answer = ask_node(c.socket(), question, std::chrono::seconds{10});
-  result["domains"] = answer ? answer->value("domains", json{}) : json{};
+  const auto answer =
+      ask_node(c.socket(), domain_rotated_request{std::filesystem::absolute(file)}, std::chrono::seconds{10});
+  result["domains"] = nullptr;
+  if (answer) result.update(message_of(*answer));
   c.print(result, [&] {
     c.out << "A new pre-shared key is in " << file << ". The keys before it ";
     if (options.overlap_hours == 0)

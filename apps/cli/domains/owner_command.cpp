@@ -3,6 +3,7 @@
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
 #include "hanse/domains/membership/membership_protocol.hpp"
@@ -15,8 +16,6 @@ namespace hanse::app {
 command_adder add_owner_commands;
 
 namespace {
-
-using nlohmann::json;
 
 constexpr int tries_max = 10; // a proposal is stale as soon as another member writes
 constexpr std::chrono::milliseconds answer_timeout{30'000};
@@ -64,20 +63,20 @@ expected<message_signature> sign(const signers& s, const identity& domain, const
 }
 
 /// Makes one attempt: gets a proposal from the node, signs it and sends it back. The answer also describes the archive.
-expected<json> try_once(const std::filesystem::path& socket, const owner_options& o, const signers& s) {
-  json request{{"command", "domain_checkpoint"}, {"domain", o.domain}};
-  if (s.keys.empty()) request["sign"] = true;
+expected<domain_checkpoint_request::reply> try_once(const std::filesystem::path& socket, const owner_options& o,
+                                                    const signers& s) {
+  domain_checkpoint_request request{.domain = o.domain, .sign = s.keys.empty(), .replicas = o.replicas};
   HANSE_TRY(const auto proposed, ask_node(socket, request, answer_timeout));
-  HANSE_TRY(const auto domain, identity::parse(field(proposed, "domain")));
-  request.update({{"domain", to_string(domain)}, {"request", field(proposed, "request")}, {"replicas", o.replicas}});
+  request.domain = to_string(proposed.domain);
+  request.request = proposed.request.value_or(bytes{});
+  HANSE_TRY(const auto wanted, decode_checkpoint_request(request.request));
   if (!s.keys.empty()) {
-    HANSE_TRY(const auto wire, from_hex(field(proposed, "request")));
-    HANSE_TRY(const auto wanted, decode_checkpoint_request(wire));
-    HANSE_TRY(const auto signature, sign(s, domain, checkpoint_statement(domain, wanted)));
-    request["signature"] = to_hex(encode(signature));
+    HANSE_TRY(const auto signature, sign(s, proposed.domain, checkpoint_statement(proposed.domain, wanted)));
+    request.signature = encode(signature);
   }
   HANSE_TRY(auto done, ask_node(socket, request, answer_timeout));
-  for (const auto* key : {"archive_bytes", "no_archive"}) done[key] = proposed.value(key, json{});
+  done.archive_bytes = proposed.archive_bytes;
+  done.no_archive = proposed.no_archive;
   return done;
 }
 
@@ -88,33 +87,33 @@ void checkpoint(command_context& c, const owner_options& o) {
   for (int i = 1; i < tries_max && !done && done.error() == errc::stale; ++i) done = try_once(c.socket(), o, *signers);
   if (!done) return c.fail_to_ask("make a checkpoint", done.error());
   c.print(*done, [&] {
-    const auto& now = done->at("checkpoint");
-    c.out << "checkpoint     " << field(now, "version") << ", of " << field(now, "covered") << " blocks; "
-          << field(now, "dropped") << " without payload\n";
-    if (done->at("no_archive").is_null())
-      c.out << "archive        " << field(*done, "archive_bytes") << " bytes; every member keeps a copy\n";
+    const auto now = done->checkpoint.value_or(checkpoint_summary{});
+    c.out << "checkpoint     " << now.version << ", of " << now.covered << " blocks; " << now.dropped
+          << " without payload\n";
+    if (!done->no_archive)
+      c.out << "archive        " << done->archive_bytes.value_or(0) << " bytes; every member keeps a copy\n";
     else
-      c.out << "archive        none: " << field(*done, "no_archive") << ". So no payload is dropped.\n";
+      c.out << "archive        none: " << printable(*done->no_archive) << ". So no payload is dropped.\n";
   });
 }
 
 /// Returns the new ticket.
 expected<std::string> try_upgrade(const std::filesystem::path& socket, const owner_options& o, const signers& s) {
-  json request{{"command", "domain_upgrade"}, {"domain", o.domain}};
+  domain_upgrade_request request{o.domain};
   HANSE_TRY(const auto known, ask_node(socket, request, answer_timeout));
-  HANSE_TRY(const auto before, parse_domain_ticket(field(known, "ticket")));
+  HANSE_TRY(const auto before, parse_domain_ticket(known.ticket));
   HANSE_TRY(const auto next, in_new_form(before.value, wall_clock_ms()));
   if (s.keys.empty()) {
-    request["sign"] = true;
+    request.sign = true;
     HANSE_TRY(const auto done, ask_node(socket, request, answer_timeout));
-    return field(done, "ticket");
+    return done.ticket;
   }
   HANSE_TRY(const auto signature, sign(s, next.domain, hash_to_sign(next)));
   HANSE_TRY(const auto advert, attach(next, signature));
   domain_file file{next, s.groups, {}};
   for (const auto& key : s.keys) HANSE_CHECK(add_signature(file, sign_member(key, next.domain, hash_to_sign(next))));
   if (!o.out.empty()) HANSE_CHECK(write_new_file(o.out, encode_domain_file(file), 0644));
-  HANSE_CHECK(ask_node(socket, {{"command", "domain_publish"}, {"advert", to_ticket(advert)}}, answer_timeout));
+  HANSE_CHECK(ask_node(socket, domain_publish_request{{to_ticket(advert)}}, answer_timeout));
   return to_ticket(advert);
 }
 

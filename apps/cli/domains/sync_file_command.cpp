@@ -1,6 +1,7 @@
 // hanse domain export, import: a domain's changes in a sync file, for a site without a connection.
 #include "hanse/cli/content/content_tree.hpp"
 #include "hanse/cli/request_command.hpp"
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/text/text_table.hpp"
 
 namespace hanse::app {
@@ -8,8 +9,6 @@ namespace hanse::app {
 command_adder add_sync_file_commands;
 
 namespace {
-
-using nlohmann::json;
 
 constexpr std::chrono::hours sync_file_timeout{24}; // the time grows with the file
 
@@ -25,30 +24,28 @@ std::string whole_path(const std::string& path) {
 
 void export_sync_file(command_context& c, const sync_file_options& o) {
   if (o.out == "-") return c.usage_error("--out: expected a file, because the node writes it");
-  json request{{"command", "domain_export"}, {"domain", o.domain}, {"file", whole_path(o.out)}};
-  if (!o.answers.empty()) request["answers"] = whole_path(o.answers);
+  domain_export_request request{o.domain, whole_path(o.out)};
+  if (!o.answers.empty()) request.answers = whole_path(o.answers);
   for (const auto& content : o.contents) {
     const auto parts = parts_of({.socket = c.socket(), .domain = o.domain}, content);
     if (!parts) return c.fail_to_ask("get the content", parts.error());
-    request["contents"].push_back({{"parts", *parts}});
+    request.contents.push_back({*parts});
   }
   const auto answer = c.ask("write " + o.out, request, sync_file_timeout);
   if (!answer) return;
   c.print(*answer, [&] {
-    c.out << "wrote " << size_text(answer->at("size_bytes").get<std::uint64_t>()) << " that "
-          << field(*answer, "readers") << " members can read\n";
-    for (const auto& name : answer->at("topics_left_out"))
-      c.out << "left out the events of " << printable(name.get<std::string>()) << ", which this node does not keep\n";
+    c.out << "wrote " << size_text(answer->size_bytes) << " that " << answer->readers << " members can read\n";
+    for (const auto& name : answer->topics_left_out)
+      c.out << "left out the events of " << printable(name) << ", which this node does not keep\n";
   });
 }
 
 void import_sync_file(command_context& c, const std::string& file) {
-  const auto answer =
-      c.ask("read " + file, {{"command", "domain_import"}, {"file", whole_path(file)}}, sync_file_timeout);
+  const auto answer = c.ask("read " + file, domain_import_request{whole_path(file)}, sync_file_timeout);
   if (!answer) return;
   c.print(*answer, [&] {
-    c.out << "took " << field(*answer, "changes") << " changes of members and values, " << field(*answer, "events")
-          << " events and " << field(*answer, "blocks") << " blocks of content\n";
+    c.out << "took " << answer->changes << " changes of members and values, " << answer->events << " events and "
+          << answer->blocks << " blocks of content\n";
   });
 }
 

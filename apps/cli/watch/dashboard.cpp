@@ -160,9 +160,13 @@ private:
   }
 
   void lace(const httplib::Request& req, httplib::Response& res) const {
-    const json question{
-        {"command", "domain_graph"}, {"domain", req.get_param_value("domain")}, {"blocks", lace_blocks_max}};
-    if (const auto graph = ask(req, res, question)) res.set_content(draw_lace(*graph), "image/svg+xml");
+    const auto said =
+        ask(req, res, request_message(domain_graph_request{req.get_param_value("domain"), lace_blocks_max}));
+    if (!said) return;
+    if (const auto graph = read_reply<domain_graph_request::reply>(*said))
+      res.set_content(draw_lace(*graph), "image/svg+xml");
+    else
+      fail(res, 502, graph.error());
   }
 
   void trace(const httplib::Request& req, httplib::Response& res) const {

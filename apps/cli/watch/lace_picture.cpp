@@ -2,19 +2,16 @@
 // text comes from peers: it is escaped, and identities are shortened.
 #include "hanse/cli/watch/lace_picture.hpp"
 
-#include "hanse/text/json/json_field.hpp"
-#include "hanse/text/json/json_members.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <sstream>
 
 namespace hanse::app {
 namespace {
 
-using nlohmann::json;
+using lace_reply = domain_graph_request::reply;
 
 constexpr int lane_width = 132, row_height = 44, radius = 9, margin_top = 74, left = 24;
 
@@ -22,8 +19,8 @@ std::string short_id(const std::string& id) {
   return id.size() <= 14 ? id : id.substr(0, 9) + "…" + id.substr(id.size() - 4);
 }
 
-std::string label_of(const json& creator) {
-  return field(creator, "name", short_id(field(creator, "identity")));
+std::string label_of(const lace_creator& creator) {
+  return creator.name.empty() ? short_id(to_string(creator.id)) : printable(creator.name);
 }
 
 struct point {
@@ -35,29 +32,29 @@ struct layout {
   std::vector<point> at;
   int width = 0, height = 0;
 
-  explicit layout(const json& graph) {
-    const auto& blocks = graph.at("blocks");
+  explicit layout(const lace_reply& graph) {
+    const auto& blocks = graph.blocks;
     std::map<std::uint64_t, int> rows;
-    for (const auto& b : blocks) rows[b.at("height").get<std::uint64_t>()] = 0;
+    for (const auto& b : blocks) rows[b.height] = 0;
     int row = 0;
     for (auto& [h, r] : rows) r = row++;
     std::map<std::pair<int, int>, int> used; // lane, row
     for (const auto& b : blocks) {
-      const auto lane = b.at("creator").get<int>();
-      const auto r = rows.at(b.at("height").get<std::uint64_t>());
+      const auto lane = static_cast<int>(b.creator);
+      const auto r = rows.at(b.height);
       const auto beside = std::min(used[{lane, r}]++, 4);
       at.push_back(
           {left + lane * lane_width + lane_width / 2 + beside * (2 * radius + 8), margin_top + r * row_height});
     }
-    width = std::max(320, 2 * left + static_cast<int>(graph.at("creators").size()) * lane_width);
+    width = std::max(320, 2 * left + static_cast<int>(graph.creators.size()) * lane_width);
     height = margin_top + std::max(1, row) * row_height + 10;
   }
 };
 
-std::string_view class_of(const json& graph, const json& block) {
-  if (block.value("is_fork", false)) return "bad";
-  if (graph.at("creators").at(block.at("creator").get<std::size_t>()).value("forked", false)) return "liar";
-  const auto kind = field(block, "kind");
+std::string_view class_of(const lace_reply& graph, const lace_entry& block) {
+  if (block.is_fork) return "bad";
+  if (graph.creators.at(block.creator).forked) return "liar";
+  const auto& kind = block.kind;
   if (kind == "configure" || kind == "checkpoint") return "owner";
   if (kind == "add") return "add";
   if (kind == "remove" || kind == "revoke") return "out";
@@ -65,44 +62,43 @@ std::string_view class_of(const json& graph, const json& block) {
   return "put";
 }
 
-void draw_edges(std::ostream& out, const json& graph, const layout& l) {
-  const auto& blocks = graph.at("blocks");
+void draw_edges(std::ostream& out, const lace_reply& graph, const layout& l) {
+  const auto& blocks = graph.blocks;
   for (std::size_t i = 0; i < blocks.size(); ++i)
-    for (const auto& pred : blocks[i].at("preds")) {
-      const auto p = pred.get<std::size_t>();
+    for (const auto p : blocks[i].preds) {
       const auto a = l.at[i], b = l.at.at(p);
-      const bool own = blocks[i].at("creator") == blocks[p].at("creator");
+      const bool own = blocks[i].creator == blocks[p].creator;
       out << "<path class=\"" << (own ? "own" : "merge") << "\" d=\"M" << a.x << ' ' << a.y - radius << "C" << a.x
           << ' ' << (a.y + b.y) / 2 << ' ' << b.x << ' ' << (a.y + b.y) / 2 << ' ' << b.x << ' ' << b.y + radius
           << "\"/>\n";
     }
 }
 
-std::string svg_body(const json& graph, const layout& l) {
+std::string svg_body(const lace_reply& graph, const layout& l) {
   std::ostringstream out;
-  const auto& creators = graph.at("creators");
+  const auto& creators = graph.creators;
   for (std::size_t i = 0; i < creators.size(); ++i) {
     const auto x = left + static_cast<int>(i) * lane_width;
-    const auto liar = creators[i].value("forked", false);
+    const auto liar = creators[i].forked;
     out << "<rect class=\"lane" << (i % 2 ? " odd" : "") << "\" x=\"" << x << "\" y=\"8\" width=\"" << lane_width
         << "\" height=\"" << l.height - 16 << "\"/>\n<text class=\"head" << (liar ? " liar" : "") << "\" x=\""
         << x + lane_width / 2 << "\" y=\"30\">" << markup_text(printable(label_of(creators[i]), 16)) << "</text>\n"
         << "<text class=\"sub" << (liar ? " liar" : "") << "\" x=\"" << x + lane_width / 2 << "\" y=\"47\">"
-        << (liar                             ? "writes at two places"
-            : creators[i]["level"].is_null() ? "no member"
-                                             : "level " + field(creators[i], "level"))
+        << (liar                 ? "writes at two places"
+            : !creators[i].level ? "no member"
+                                 : "level " + std::to_string(*creators[i].level))
         << "</text>\n";
   }
   draw_edges(out, graph, l);
-  const auto& blocks = graph.at("blocks");
+  const auto& blocks = graph.blocks;
   for (std::size_t i = 0; i < blocks.size(); ++i) {
     const auto& b = blocks[i];
     out << "<g class=\"block " << class_of(graph, b) << "\"><circle cx=\"" << l.at[i].x << "\" cy=\"" << l.at[i].y
-        << "\" r=\"" << radius << "\"/><text x=\"" << l.at[i].x << "\" y=\"" << l.at[i].y + 4 << "\">"
-        << field(b, "seq") << "</text><title>" << markup_text(label_of(creators.at(b.at("creator").get<std::size_t>())))
-        << ", block " << field(b, "seq") << (b.value("is_fork", false) ? " (second life)" : "") << "\n"
-        << markup_text(field(b, "text", field(b, "kind"))) << "\n"
-        << field(b, "id") << "</title></g>\n";
+        << "\" r=\"" << radius << "\"/><text x=\"" << l.at[i].x << "\" y=\"" << l.at[i].y + 4 << "\">" << b.seq
+        << "</text><title>" << markup_text(label_of(creators.at(b.creator))) << ", block " << b.seq
+        << (b.is_fork ? " (second life)" : "") << "\n"
+        << markup_text(printable(b.text.empty() ? b.kind : b.text)) << "\n"
+        << b.id << "</title></g>\n";
   }
   return std::move(out).str();
 }
@@ -125,12 +121,12 @@ path{fill:none;stroke-width:1.5}.own{stroke:var(--own)}.merge{stroke:var(--merge
 
 } // namespace
 
-std::string draw_lace(const json& graph) {
+std::string draw_lace(const lace_reply& graph) {
   const layout l{graph};
   std::ostringstream out;
   out << "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"" << l.width << "\" height=\"" << l.height
       << "\" viewBox=\"0 0 " << l.width << ' ' << l.height << "\" role=\"img\">\n<style>" << style
-      << "</style>\n<title>Blocklace of " << markup_text(field(graph, "name")) << ' ' << field(graph, "domain")
+      << "</style>\n<title>Blocklace of " << markup_text(printable(graph.name)) << ' ' << to_string(graph.domain)
       << "</title>\n"
       << svg_body(graph, l) << "</svg>\n";
   return std::move(out).str();

@@ -2,12 +2,11 @@
 // has a column. Keys that write at two places are red.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
-#include <string>
+#include "hanse/control/requests/domains.hpp"
 
 namespace hanse::app {
 
 /// Returns an SVG document with a light and a dark theme.
-std::string draw_lace(const nlohmann::json& graph);
+std::string draw_lace(const domain_graph_request::reply& graph);
 
 } // namespace hanse::app

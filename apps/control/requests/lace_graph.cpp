@@ -1,25 +1,25 @@
 #include "hanse/control/requests/lace_graph.hpp"
 
-#include "hanse/text/json/json_members.hpp"
-
 namespace hanse::app {
 
-using nlohmann::json;
-
-json json_of(const lace_drawing& drawing, const std::function<std::string(const identity&)>& name_of) {
-  auto creators = json::array();
-  for (const auto& c : drawing.creators)
-    creators.push_back({{"identity", c.id},
-                        {"name", name_of(c.id)},
-                        {"level", c.level == level_none ? json(nullptr) : json(c.level)},
-                        {"forked", c.has_forked}});
-  auto blocks = json::array();
-  for (const auto& b : drawing.blocks) {
-    blocks.push_back(HANSE_MEMBERS(b, creator, seq, height, preds, text));
-    blocks.back().update(
-        {{"id", to_hex(b.id.view()).substr(0, 16)}, {"is_fork", b.is_fork_block}, {"kind", to_string(b.kind)}});
+domain_graph_request::reply graph_of(const lace_drawing& drawing,
+                                     const std::function<std::string(const identity&)>& name_of) {
+  domain_graph_request::reply graph{.left_out = drawing.left_out};
+  for (const auto& c : drawing.creators) {
+    auto& creator =
+        graph.creators.emplace_back(lace_creator{.id = c.id, .name = name_of(c.id), .forked = c.has_forked});
+    if (c.level != level_none) creator.level = c.level;
   }
-  return {{"creators", creators}, {"blocks", blocks}, {"left_out", drawing.left_out}};
+  for (const auto& b : drawing.blocks)
+    graph.blocks.push_back({.id = to_hex(b.id.view()).substr(0, 16),
+                            .kind = std::string{to_string(b.kind)},
+                            .text = b.text,
+                            .creator = b.creator,
+                            .height = b.height,
+                            .seq = b.seq,
+                            .preds = b.preds,
+                            .is_fork = b.is_fork_block});
+  return graph;
 }
 
 } // namespace hanse::app

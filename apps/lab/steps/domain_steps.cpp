@@ -1,6 +1,7 @@
 // The steps that create, join and change domains, and wait until nodes agree on them. This process owns the domains.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/domains/config/domain_advert.hpp"
 #include "hanse/domains/config/psk.hpp"
@@ -108,15 +109,14 @@ step_action domain_create(step_reader& r) {
       HANSE_TRY(d.wrong_key_file, write_keys(file_of(name, ".wrong.psk", w), new_keys(random), random));
     }
     HANSE_CHECK(keep_domain(d, advert, w));
-    if (!publisher.empty())
-      HANSE_CHECK(w.nodes.ask(publisher, {{"command", "domain_publish"}, {"advert", d.ticket}}, w.scope));
+    if (!publisher.empty()) HANSE_CHECK(w.nodes.ask(publisher, domain_publish_request{{d.ticket}}, w.scope));
     return step_outcome{1, name + ": " + std::to_string(count) + " introducers" + (psk ? ", pre-shared key" : "")};
   };
 }
 
-expected<json> status_of(step_work& w, const std::string& node, const cluster_domain& domain) {
-  HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", "domain_status"}, {"domain", domain.identity}}, w.scope));
-  return answer.at("domains").at(0);
+expected<domain_overview> status_of(step_work& w, const std::string& node, const cluster_domain& domain) {
+  HANSE_TRY(const auto answer, w.nodes.ask(node, domain_status_request{domain.identity}, w.scope));
+  return answer.domains.at(0);
 }
 
 /// Makes nodes join, and waits until they are members, or refused as expected.
@@ -126,26 +126,22 @@ step_action domain_join(step_reader& r) {
   const auto instance = r.in.text("instance"), expect_error = r.in.text("expect_error");
   const auto wrong_key = r.in.flag("wrong_key");
   const auto join = [=](step_work& w, const std::string& node, const cluster_domain& domain) -> expected<unit> {
-    json request{{"command", "domain_enter"}, {"advert", domain.ticket}};
-    if (!instance.empty()) request["instance"] = instance;
+    domain_enter_request request{{domain.ticket}, instance};
     if (!domain.key_file.empty()) {
-      HANSE_TRY(request["key_file"],
+      HANSE_TRY(request.key_file,
                 w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
     }
     if (domain.is_judged && expect_error.empty()) w.nodes.simulation()->foresee(sim::action_kind::enter, node, "");
     HANSE_CHECK(w.nodes.ask(node, request, w.scope));
     return wait_until(w, [&]() -> expected<std::string> {
       HANSE_TRY(const auto status, status_of(w, node, domain));
-      const auto role = status.at("role").get<std::string>();
-      if (role == "member" && status.value("members", 0) > 0) return std::string{};
-      const auto& why = status.at("why");
-      if (role == "outside" && why.is_object())
-        return error{errc_of(why.at("code").get<std::string>()), why.at("detail").get<std::string>()};
+      const auto& role = status.role;
+      if (role == "member" && status.members > 0) return std::string{};
+      if (role == "outside" && status.why) return error{errc_of(status.why->code), status.why->detail};
       // After a refusal, the node tries again if another introducer did not answer.
-      if (status.at("join").is_object() && !expect_error.empty())
-        for (const auto& t : status.at("join").at("tries"))
-          if (const auto text = t.at("why").get<std::string>(); text.starts_with(expect_error))
-            return error{errc_of(expect_error), text};
+      if (status.join && !expect_error.empty())
+        for (const auto& t : status.join->tries)
+          if (t.why && t.why->starts_with(expect_error)) return error{errc_of(expect_error), *t.why};
       if (role == "member") return node + " was admitted to " + name + ", but has not got the list of members";
       return node + " is " + role + " of " + name;
     });
@@ -158,7 +154,7 @@ step_action domain_join(step_reader& r) {
       if (expect_error.empty()) return ok();
       if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};
       // The node may still be asking other introducers.
-      (void)w.nodes.ask(node, {{"command", "domain_leave"}, {"domain", domain.identity}}, w.scope);
+      (void)w.nodes.ask(node, domain_leave_request{domain.identity}, w.scope);
       return ok();
     };
     std::vector<std::string> others;
@@ -178,29 +174,39 @@ step_action domain_join(step_reader& r) {
 step_action domain_do(step_reader& r) {
   const auto name = r.domain(), node = r.node();
   const auto action = r.in.required_choice("action", {"put", "expel", "leave", "promote"});
-  json request{{"command", "domain_" + action}};
   const auto member = action == "promote" || action == "expel" ? r.node("member") : "";
-  if (action == "leave") request["force"] = true; // a scenario may well want to strand events
-  if (action == "promote") request["level"] = r.in.number("level", 1, 254, 10);
-  if (action == "put") request.update({{"key", r.in.required_text("key")}, {"value", r.in.required_text("value")}});
+  const auto level = action == "promote" ? r.in.count("level", 1, 254, 10) : 0;
+  const auto key = action == "put" ? r.in.required_text("key") : "";
+  const auto value = action == "put" ? r.in.required_text("value") : "";
+  const auto request_in = [=](step_work& w, const std::string& domain) -> control_result {
+    // A scenario may well want to strand events.
+    if (action == "leave") return request_message(domain_leave_request{.domain = domain, .force = true});
+    if (action == "put") {
+      HANSE_TRY(const auto filled_key, w.nodes.fill_text(key, w.scope));
+      HANSE_TRY(const auto filled_value, w.nodes.fill_text(value, w.scope));
+      return json{{"command", "domain_put"}, {"domain", domain}, {"key", filled_key}, {"value", filled_value}};
+    }
+    HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));
+    // Only the domain changes, so that the load of a scenario goes on.
+    if (action == "expel")
+      return request_message(domain_expel_request{{.domain = domain, .member = id, .keep_added = true}});
+    return request_message(domain_promote_request{domain, id, level});
+  };
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
-    HANSE_TRY(auto filled, w.nodes.fill(request, w.scope));
-    if (filled.value("value", json{}).is_number()) filled["value"] = filled["value"].dump(); // ${number}
-    filled["domain"] = domain.identity;
-    if (!member.empty()) {
-      HANSE_TRY(filled["member"], w.nodes.identity_of({member, ""}, w.scope));
-    }
+    HANSE_TRY(auto request, request_in(w, domain.identity));
     using kind = sim::action_kind;
     const auto change = action == "leave" ? kind::leave : action == "expel" ? kind::expel : kind::promote;
     if (domain.is_judged && action != "put") w.nodes.simulation()->foresee(change, node, member);
     // A node that has just started writes once others have confirmed its newest block.
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-      const auto done = w.nodes.ask(node, filled, w.scope);
+      auto done = w.nodes.ask(node, request, w.scope);
+      if (done.code() == errc::unsupported_version && request.erase("keep_added") != 0) // a node of 0.9 forgets nobody
+        done = w.nodes.ask(node, request, w.scope);
       if (!done && done.code() != errc::timed_out && done.code() != errc::in_doubt) return done.error();
       return done ? "" : to_string(done.error());
     }));
-    return step_outcome{1, node + ": " + action + " " + request.value("key", "") + member};
+    return step_outcome{1, node + ": " + action + " " + key + member};
   };
 }
 
@@ -218,9 +224,9 @@ step_action domain_check(step_reader& r) {
       states.clear();
       for (const auto& node : nodes) {
         HANSE_TRY(const auto d, status_of(w, node, domain));
-        all = all && (members == 0 || d.at("members") == members) && d.at("role") == "member";
-        states.insert(d.at("state").is_string() ? d.at("state").get<std::string>() : "none");
-        seen += (seen.empty() ? "" : ", ") + node + " " + d.at("members").dump();
+        all = all && (members == 0 || d.members == members) && d.role == "member";
+        states.insert(d.state.value_or("none"));
+        seen += (seen.empty() ? "" : ", ") + node + " " + std::to_string(d.members);
       }
       if (all && states.size() == 1) return std::string{};
       return "members: " + seen + "; " + std::to_string(states.size()) + " states";

@@ -134,8 +134,8 @@ step_action move_engine(step_reader& r) {
       return [&w, node](const json& request) { return w.nodes.ask(node, request, w.scope); };
     };
     HANSE_TRY(const auto answer, move_engine_between(asker(from), asker(to), engine));
-    if (answer.at("identity") != identity)
-      return error{errc::wrong_signer, "the engine came up with another identity: " + compact(answer.at("identity"))};
+    if (to_string(answer.id) != identity)
+      return error{errc::wrong_signer, "the engine came up with another identity: " + to_string(answer.id)};
     w.nodes.moved(engine, from, to);
     return step_outcome{1, engine + ": " + from + " -> " + to};
   };
@@ -149,13 +149,13 @@ step_action spawn_engine(step_reader& r) {
   r.names.engines.push_back(name);
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto filled, w.nodes.fill(parameters, w.scope));
-    json request{{"command", "spawn_engine"}, {"name", name}, {"type", type}, {"parameters", filled}};
-    name_folder_of_sender(request, w.nodes.directory());
-    if (!serves.empty()) request["serves"] = serves;
-    if (!callers.empty()) request["callers"] = callers;
+    json settings{{"type", type}, {"parameters", filled}};
+    name_folder_of_sender(settings, w.nodes.directory());
+    spawn_engine_request request{.name = name, .type = type, .parameters = settings["parameters"], .serves = serves};
+    if (!callers.empty()) request.callers = callers;
     for (const auto& node : nodes) {
       HANSE_TRY(const auto spawned, w.nodes.ask(node, request, w.scope));
-      w.nodes.note_engine({node, name}, spawned.at("identity"));
+      w.nodes.note_engine({node, name}, to_string(spawned.id));
     }
     return step_outcome{nodes.size(), name + " at " + joined(nodes)};
   };
@@ -164,7 +164,7 @@ step_action spawn_engine(step_reader& r) {
 step_action stop_engine(step_reader& r) {
   const auto node = r.node(), name = r.named("name", "engine", r.names.engines);
   return [=](step_work& w) -> step_result {
-    HANSE_CHECK(w.nodes.ask(node, {{"command", "stop_engine"}, {"engine", name}}, w.scope));
+    HANSE_CHECK(w.nodes.ask(node, stop_engine_request{name}, w.scope));
     return step_outcome{1, node + "/" + name};
   };
 }

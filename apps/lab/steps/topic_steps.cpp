@@ -1,6 +1,7 @@
 // The steps that create topics, subscribe to them, publish, and check what was delivered.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/lab/checks/event_invariants.hpp"
 #include "hanse/lab/checks/kept_history.hpp"
@@ -248,8 +249,8 @@ step_action topic_check(step_reader& r) {
 /// Returns what keeps a running member of the topic's domain from storing its events, or an empty text.
 std::string unaware_of_keepers(const checked_topic& t, const std::string& node, const json& domain, step_work& w) {
   if (const auto now = w.nodes.state_of(node); !now.running || now.paused) return {};
-  const auto status = w.nodes.ask(node, {{"command", "domain_status"}, {"domain", domain}}, w.scope);
-  if (!status || status->at("domains").at(0).at("role") != "member") return {};
+  const auto status = w.nodes.ask(node, domain_status_request{domain.get<std::string>()}, w.scope);
+  if (!status || status->domains.at(0).role != "member") return {};
   const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t.identity}}, w.scope);
   return shown && !shown->at("keepers").empty() ? std::string{} : node + " does not know that the topic is kept";
 }

@@ -191,11 +191,11 @@ expected<unit> check_backup(const fs::path& backup) {
 
 expected<identity> stored_engine_named(const node_asker& node, const std::string& engine) {
   if (const auto id = identity::parse(engine)) return id;
-  HANSE_TRY(const auto stored, node({{"command", "stored_engines"}}));
-  std::vector<std::string> found;
-  for (const auto& e : stored.at("engines"))
-    if (e.at("name") == engine) found.push_back(text_member(e, "identity"));
-  if (found.size() == 1) return identity::parse(found.front());
+  HANSE_TRY(const auto stored, ask(node, stored_engines_request{}));
+  std::vector<identity> found;
+  for (const auto& e : stored.engines)
+    if (e.name == engine) found.push_back(e.id);
+  if (found.size() == 1) return found.front();
   return error{errc::not_found, (found.empty() ? "no engine is called " : "several engines are called ") + engine +
                                     "; take an identity from `hanse engine list`"};
 }
@@ -395,7 +395,8 @@ expected<unit> read_states_in_backup(const fs::path& backup, const std::string& 
   return has_data ? ok() : error{errc::not_found, backup.string() + " has no data of " + engine};
 }
 
-control_result restore_engine_from(const node_asker& node, const std::string& engine, const fs::path& backup) {
+expected<started_engine> restore_engine_from(const node_asker& node, const std::string& engine,
+                                             const fs::path& backup) {
   HANSE_TRY(const auto id, stored_engine_named(node, engine));
   HANSE_CHECK(check_backup(backup));
   const error missing{errc::not_found, backup.string() + " has no data of " + engine +
@@ -403,23 +404,18 @@ control_result restore_engine_from(const node_asker& node, const std::string& en
   const auto place = text_member(read_stored_object(backup / "engines" / (to_string(id) + ".json")), "place");
   if (place == "arriving" || place == "gone") return missing;
   std::uint64_t part = 0;
-  const auto send = [&](json rows, bool is_last) {
-    return node({{"command", "restore_engine"},
-                 {"engine", to_string(id)},
-                 {"part", part++},
-                 {"rows", std::move(rows)},
-                 {"last", is_last}});
+  const auto send = [&](std::vector<restored_row> rows, bool is_last) {
+    return ask(node, restore_engine_request{to_string(id), part++, std::move(rows), is_last});
   };
   HANSE_CHECK(database::inspect(backup / "node.db", [&](const std::vector<record>& batch) -> expected<unit> {
-    auto rows = json::array();
+    std::vector<restored_row> rows;
     for (const auto& r : batch)
-      if (const auto row = row_of(id, r))
-        rows.push_back({{"key", to_hex(as_byte_view(*row))}, {"value", to_hex(r.value)}});
+      if (const auto row = row_of(id, r)) rows.push_back({to_bytes(as_byte_view(*row)), r.value});
     if (!rows.empty()) HANSE_CHECK(send(std::move(rows), false));
     return ok();
   }));
   if (part == 0) return missing;
-  return send(json::array(), true);
+  return send({}, true);
 }
 
 } // namespace hanse::app

@@ -55,7 +55,7 @@ expected<unit> read_states_in_backup(const std::filesystem::path& backup, const 
 
 /// Lets one engine of a running node go on from its data in a backup, after checking that. `engine` is a name or an
 /// identity. Returns the node's answer. Errors: `not_found`, `bad_value` (the backup is damaged), those of the node.
-control_result restore_engine_from(const node_asker& node, const std::string& engine,
-                                   const std::filesystem::path& backup);
+expected<started_engine> restore_engine_from(const node_asker& node, const std::string& engine,
+                                             const std::filesystem::path& backup);
 
 } // namespace hanse::app

@@ -80,20 +80,19 @@ expected<std::set<identity>> online_members(const node_parts& n, const identity&
   return online;
 }
 
-expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const identity& domain, const identity& member) {
+expected<std::vector<last_copy>> topics_with_last_copy_at(const node_parts& n, const identity& domain,
+                                                          const identity& member) {
   HANSE_TRY(const auto of_domain, n.domains->report(domain));
   HANSE_TRY(const auto topics, n.topics->reports());
   HANSE_TRY(const auto online, online_members(n, domain));
-  auto list = nlohmann::json::array();
+  std::vector<last_copy> list;
   for (const auto& topic : topics) {
     const auto& advert = topic.info.advert.value;
     if (!is_carried_by(of_domain, advert.domain)) continue;
     const auto replica = std::ranges::find(topic.keepers, member, &topic_keeping::by);
     if (replica == topic.keepers.end()) continue;
     if (const auto risk = risk_of_losing(topic, *replica, n.node->id(), online))
-      list.push_back({{"topic", to_string(advert.topic)},
-                      {"name", shown_name_of(topic)},
-                      {"says", describe(n, *risk, "the topic " + shown_name_of(topic))}});
+      list.push_back({advert.topic, shown_name_of(topic), describe(n, *risk, "the topic " + shown_name_of(topic))});
   }
   return list;
 }

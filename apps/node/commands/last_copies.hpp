@@ -2,9 +2,9 @@
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/control/requests/domains.hpp"
 
 #include <chrono>
-#include <nlohmann/json.hpp>
 
 namespace hanse::app {
 
@@ -30,8 +30,9 @@ std::string describe(const node_parts& n, const log_risk& risk, const std::strin
 /// Returns the members of a domain, or of its heir, that this node can reach. This node is among them.
 expected<std::set<identity>> online_members(const node_parts& n, const identity& domain);
 
-/// Returns the topics of a domain of which `member` may have the last copy, each with "topic", "name" and "says".
-expected<nlohmann::json> topics_with_last_copy_at(const node_parts& n, const identity& domain, const identity& member);
+/// Returns the topics of a domain of which `member` may have the last copy.
+expected<std::vector<last_copy>> topics_with_last_copy_at(const node_parts& n, const identity& domain,
+                                                          const identity& member);
 
 /// Says in sentences which events the other members of a domain can get only from this node. It first waits while log
 /// replicas that are online confirm events, at most until `end`.

@@ -17,8 +17,6 @@
 
 namespace hanse::app {
 
-using nlohmann::json;
-
 namespace {
 
 constexpr std::size_t engine_keys_per_page = 128; ///< their list fits a message to an operator's node
@@ -93,14 +91,15 @@ expected<engine_record> record_for_name(engine_host& h, const std::string& name,
   return e;
 }
 
-control_result spawn_engine(const node_parts& n, guarded_engines& engines, control_request& r) {
+/// The settings are read as those of a configured engine are, so that both follow the same rules.
+expected<started_engine> spawn_engine(const node_parts& n, guarded_engines& engines, const spawn_engine_request& r,
+                                      control_request& context) {
   engine_config wanted;
-  read_engine_settings(r.in, wanted);
-  wanted.access = read_access_rules(r.in, [&n](const std::string& domain) { return resolve_domain(n, domain); });
-  const auto domains = r.in.texts("serves");
-  const auto has_new_key = r.in.flag("new_key");
-  HANSE_CHECK(r.check());
-  for (const auto& d : domains) {
+  read_engine_settings(context.in, wanted);
+  wanted.access = read_access_rules(context.in, [&n](const std::string& domain) { return resolve_domain(n, domain); });
+  if (const auto& problems = context.in.problems(); !problems.empty())
+    return error{errc::bad_value, problems.to_error().detail};
+  for (const auto& d : r.serves) {
     HANSE_TRY(wanted.serves.emplace_back(), resolve_domain(n, d));
   }
   const auto h = engines.lock();
@@ -112,7 +111,7 @@ control_result spawn_engine(const node_parts& n, guarded_engines& engines, contr
   const auto key_file = h->keys().of_name(wanted.name);
   std::error_code unknown;
   const bool had_key = std::filesystem::exists(key_file, unknown) || unknown;
-  HANSE_TRY(const auto before, record_for_name(*h, wanted.name, has_new_key));
+  HANSE_TRY(const auto before, record_for_name(*h, wanted.name, r.new_key));
   wanted.key_file = before.key_file;
   const auto rules_given = wanted.access.handler_callers.size();
   wanted.access = h->keep_rules(before.id, wanted);
@@ -136,33 +135,28 @@ control_result spawn_engine(const node_parts& n, guarded_engines& engines, contr
 }
 
 /// Stops an engine, and keeps its key and data. Unless it is configured, it stays stopped when the node starts again.
-control_result stop_engine(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  HANSE_CHECK(r.check());
+expected<named_engine> stop_engine(guarded_engines& engines, const stop_engine_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto entry, local_engine(h->node(), name));
+  HANSE_TRY(const auto entry, local_engine(h->node(), r.engine));
   if (auto e = h->records().find(entry.id)) {
     e->starts = false;
     HANSE_CHECK(h->records().save(*e));
   }
   // Senders keep their messages for a durable engine, as during a move.
   HANSE_TRY(const auto released, h->node().release(entry.id, entry.is_durable));
-  return json{{"name", released.name}, {"identity", released.id}};
+  return named_engine{released.id, released.name};
 }
 
-control_result rekey(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto is_forced = r.in.flag("force");
-  HANSE_CHECK(r.check());
+expected<rekey_engine_request::reply> rekey(guarded_engines& engines, const rekey_engine_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto before, h->records().find(name));
+  HANSE_TRY(const auto before, h->records().find(r.engine));
   const bool was_running = h->is_running(before.id);
   // Callers may place objects with `engine_for` without any resharding, and only they know that.
   HANSE_TRY(const auto objects, object_keys(h->node(), before.id, {}, {}, 1));
-  HANSE_TRY(const auto e, rekey_engine(*h, before, is_forced));
+  HANSE_TRY(const auto e, rekey_engine(*h, before, r.force));
   if (was_running) HANSE_CHECK(h->run(e));
-  json answer{{"name", e.name}, {"identity", e.id}};
-  if (!is_forced && !objects.empty()) answer["may_share_keys"] = true;
+  rekey_engine_request::reply answer{{e.id, e.name}};
+  if (!r.force && !objects.empty()) answer.may_share_keys = true;
   return answer;
 }
 
@@ -213,23 +207,20 @@ expected<unit> check_holds_no_messages(engine_host& h, const engine_record& e) {
   return delivered;
 }
 
-control_result delete_engine(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto is_forced = r.in.flag("force");
-  HANSE_CHECK(r.check());
+expected<named_engine> delete_engine(guarded_engines& engines, const delete_engine_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
   internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
-  if (!is_forced) HANSE_CHECK(check_holds_no_messages(*h, e));
+  if (!r.force) HANSE_CHECK(check_holds_no_messages(*h, e));
   HANSE_CHECK(delete_for_good(*h, e));
-  return json{{"name", e.name}, {"identity", e.id}};
+  return named_engine{e.id, e.name};
 }
 
-control_result list_stored_engines(guarded_engines& engines) {
+expected<stored_engines_request::reply> list_stored_engines(guarded_engines& engines, const stored_engines_request&) {
   const auto h = engines.lock();
-  auto list = json::array();
+  std::vector<kept_engine> list;
   for (const auto& [id, e] : h->records().all()) {
     if (e.place == engine_place::gone && !e.is_configured) continue;
     const auto copy = copy_of(h->node(), id);
@@ -240,149 +231,122 @@ control_result list_stored_engines(guarded_engines& engines) {
                         : h->is_running(id)                 ? "running"
                         : trouble == errc::stale            ? "stale"
                                                             : "stopped";
-    list.push_back({{"identity", id}, {"name", e.name}, {"type", e.type}, {"state", state}, {"to", e.to}});
-    if (copy) list.back()["generation"] = copy->generation;
-    if (trouble != errc::none) list.back()["reason"] = trouble.detail;
+    list.push_back({{id, e.name}, e.type, state, e.to});
+    if (copy) list.back().generation = copy->generation;
+    if (trouble != errc::none) list.back().reason = trouble.detail;
   }
-  return json{{"engines", list}};
+  return stored_engines_request::reply{std::move(list)};
 }
 
-control_result engine_keys(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine"), prefix = r.in.text("prefix"), after = r.in.text("after");
-  HANSE_CHECK(r.check());
+expected<engine_keys_request::reply> engine_keys(guarded_engines& engines, const engine_keys_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
   HANSE_TRY(const auto values,
-            stored_values(h->node(), e.id, prefix, after.empty() ? after : after + '\0', engine_keys_per_page));
-  json answer{{"keys", json::array()}};
-  for (const auto& [key, value] : values) answer["keys"].push_back({{"key", key}, {"bytes", value.size()}});
-  if (values.size() == engine_keys_per_page) answer["continue_after"] = values.back().key;
+            stored_values(h->node(), e.id, r.prefix, r.after.empty() ? r.after : r.after + '\0', engine_keys_per_page));
+  engine_keys_request::reply answer;
+  for (const auto& [key, value] : values) answer.keys.push_back({key, value.size()});
+  if (values.size() == engine_keys_per_page) answer.continue_after = values.back().key;
   return answer;
 }
 
-control_result engine_get(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine"), key = r.in.text("key");
-  HANSE_CHECK(r.check());
+expected<engine_get_request::reply> engine_get(guarded_engines& engines, const engine_get_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
-  HANSE_TRY(const auto values, stored_values(h->node(), e.id, key, "", 1));
-  if (values.empty() || values.front().key != key)
-    return error{errc::not_found, name + " has no value at " + key + "; see `hanse engine keys " + name + '`'};
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
+  HANSE_TRY(const auto values, stored_values(h->node(), e.id, r.key, "", 1));
+  if (values.empty() || values.front().key != r.key)
+    return error{errc::not_found,
+                 r.engine + " has no value at " + r.key + "; see `hanse engine keys " + r.engine + '`'};
   HANSE_TRY(auto value, body_to_json(values.front().value));
-  return json{{"key", key}, {"value", std::move(value)}};
+  return engine_get_request::reply{r.key, std::move(value)};
 }
 
-control_result engine_set_aside(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto after = r.in.number("after", 0, wire_number_max, 0);
-  HANSE_CHECK(r.check());
+expected<engine_set_aside_request::reply> engine_set_aside(guarded_engines& engines,
+                                                           const engine_set_aside_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
-  return list_failed_messages(h->node(), e.id, after);
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
+  return list_failed_messages(h->node(), e.id, r.after);
 }
 
-/// `list` is list_objects or list_object_states.
-control_result list_page_of_objects(guarded_engines& engines, control_request& r, const auto& list) {
-  const auto name = r.in.required_text("engine"), prefix = r.in.text("prefix");
-  const auto after = r.in.has("after") ? std::optional{r.in.text("after")} : std::nullopt;
-  HANSE_CHECK(r.check());
+expected<engine_objects_request::reply> engine_objects(guarded_engines& engines, const engine_objects_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
-  return list(h->node(), e.id, prefix, after);
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
+  return list_objects(h->node(), e.id, r);
 }
 
-control_result engine_objects(guarded_engines& engines, control_request& r) {
-  return list_page_of_objects(engines, r, list_objects);
+expected<engine_states_request::reply> engine_states(guarded_engines& engines, const engine_states_request& r) {
+  const auto h = engines.lock();
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
+  return list_object_states(h->node(), e.id, r);
 }
 
-control_result engine_states(guarded_engines& engines, control_request& r) {
-  const auto with_digests = r.in.flag("digests");
-  return list_page_of_objects(engines, r, [&](auto&... page) { return list_object_states(page..., with_digests); });
-}
-
-control_result engine_set_states(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto has_more = r.in.flag("more"), is_forced = r.in.flag("force");
-  const auto number = r.in.number("import", 0, wire_number_max, 0);
-  const auto age_ms = r.in.number("age_ms", 0, wire_number_max, 0);
+expected<engine_set_states_request::reply> engine_set_states(guarded_engines& engines, engine_set_states_request r) {
   std::vector<imported_state> part;
-  r.in.each("states", [&](object_reader& item) {
-    auto key = item.text("key");
-    auto state = from_hex(item.required_text("msgpack"));
-    if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
-    const auto digest = from_hex(item.text("digest"));
-    if (!digest) return item.problem("digest", "expected hexadecimal digits");
-    part.push_back({{std::move(key), *std::move(state)}, std::string{as_text(*digest)}});
-  });
-  HANSE_CHECK(r.check());
+  for (auto& given : r.states) {
+    if (!check_values(given.msgpack))
+      return error{errc::bad_value,
+                   "states[" + std::to_string(part.size()) + "].msgpack: expected a value in MessagePack"};
+    part.push_back(
+        {{std::move(given.key), std::move(given.msgpack)}, given.digest ? std::string{as_text(*given.digest)} : ""});
+  }
   auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
   auto& host = h->node();
   const auto now = host.services().now_ms();
-  HANSE_TRY(auto states, h->state_imports().take(e.id, number, now));
+  HANSE_TRY(auto states, h->state_imports().take(e.id, r.import_number, now));
   std::ranges::move(part, std::back_inserter(states));
-  if (has_more) return json{{"import", h->state_imports().keep(e.id, std::move(states), now)}};
+  if (r.more) return engine_set_states_request::reply{h->state_imports().keep(e.id, std::move(states), now)};
   h.reset(); // a change waits for the end of the engine's open turn
   const auto count = states.size();
-  HANSE_TRY(const auto done, import_states(host, e.id, std::move(states), age_ms, is_forced));
-  json answer{{"written", count}};
-  if (!done.replaced.empty()) answer["replaced"] = done.replaced.string();
-  if (!done.misfit.empty()) answer["misfit"] = done.misfit;
+  HANSE_TRY(const auto done, import_states(host, e.id, std::move(states), r.age_ms, r.force));
+  engine_set_states_request::reply answer{.written = count};
+  if (!done.replaced.empty()) answer.replaced = done.replaced;
+  if (!done.misfit.empty()) answer.misfit = done.misfit;
   return answer;
 }
 
-control_result engine_waiting(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto after = r.in.number("after", 0, wire_number_max, 0);
-  HANSE_CHECK(r.check());
+expected<engine_waiting_request::reply> engine_waiting(guarded_engines& engines, const engine_waiting_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
-  return list_conversations(h->node(), e.id, after);
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
+  return list_conversations(h->node(), e.id, r.after);
 }
 
-control_result engine_object(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine"), key = r.in.text("key");
-  const auto ends_waiting = r.in.flag("end_waiting"), erases = r.in.flag("erase");
-  HANSE_CHECK(r.check());
+expected<engine_object_request::reply> engine_object(guarded_engines& engines, const engine_object_request& r) {
   auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
   auto& host = h->node();
   h.reset(); // a change waits for the end of the engine's open turn
-  return show_object(host, e.id, key, ends_waiting, erases);
+  return show_object(host, e.id, r);
 }
 
 /// `Decide` is send_again or drop_given_up.
 template <auto Decide>
-control_result decide_on_given_up(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto number = r.in.number("number", 0, wire_number_max, 0);
-  HANSE_CHECK(r.check());
+expected<named_engine> decide_on_given_up(guarded_engines& engines, const numbered_dead_letter& r) {
   auto h = engines.lock();
-  HANSE_TRY(const auto e, record_of(*h, name));
+  HANSE_TRY(const auto e, record_of(*h, r.engine));
   auto& host = h->node();
   h.reset(); // it may wait for the end of the engine's open turn
-  HANSE_CHECK(Decide(host, e.id, number));
-  return json{{"name", e.name}, {"identity", e.id}};
+  HANSE_CHECK(Decide(host, e.id, r.number));
+  return named_engine{e.id, e.name};
 }
 
 } // namespace
 
 command_table engine_commands(const node_parts& n, guarded_engines& engines) {
-  return {{"spawn_engine", command_of(spawn_engine, n, engines)},
-          {"stop_engine", command_of(stop_engine, engines)},
-          {"rekey_engine", command_of(rekey, engines)},
-          {"delete_engine", command_of(delete_engine, engines)},
-          {"stored_engines", command_of(list_stored_engines, engines)},
-          {"engine_keys", command_of(engine_keys, engines)},
-          {"engine_get", command_of(engine_get, engines)},
-          {"engine_objects", command_of(engine_objects, engines)},
-          {"engine_states", command_of(engine_states, engines)},
-          {"engine_set_states", command_of(engine_set_states, engines)},
-          {"engine_waiting", command_of(engine_waiting, engines)},
-          {"engine_object", command_of(engine_object, engines)},
-          {"engine_set_aside", command_of(engine_set_aside, engines)},
-          {"engine_retry", command_of(decide_on_given_up<send_again>, engines)},
-          {"engine_drop", command_of(decide_on_given_up<drop_given_up>, engines)}};
+  return {serve<spawn_engine_request>(spawn_engine, n, engines),
+          serve<stop_engine_request>(stop_engine, engines),
+          serve<rekey_engine_request>(rekey, engines),
+          serve<delete_engine_request>(delete_engine, engines),
+          serve<stored_engines_request>(list_stored_engines, engines),
+          serve<engine_keys_request>(engine_keys, engines),
+          serve<engine_get_request>(engine_get, engines),
+          serve<engine_objects_request>(engine_objects, engines),
+          serve<engine_states_request>(engine_states, engines),
+          serve<engine_set_states_request>(engine_set_states, engines),
+          serve<engine_waiting_request>(engine_waiting, engines),
+          serve<engine_object_request>(engine_object, engines),
+          serve<engine_set_aside_request>(engine_set_aside, engines),
+          serve<engine_retry_request>(decide_on_given_up<send_again>, engines),
+          serve<engine_drop_request>(decide_on_given_up<drop_given_up>, engines)};
 }
 
 } // namespace hanse::app

@@ -1,8 +1,8 @@
 // The control commands behind `hanse domain export` and `hanse domain import`.
 #include "hanse/actors/domain_news.hpp"
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
-#include "hanse/text/json/json_members.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <cstdio>
@@ -12,8 +12,6 @@
 namespace hanse::app {
 
 namespace {
-
-using nlohmann::json;
 
 expected<content_source> open_sync_file(const std::string& path, const node_life& life) {
   const auto file = std::make_shared<unique_fd>(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
@@ -26,20 +24,20 @@ expected<content_source> open_sync_file(const std::string& path, const node_life
   }};
 }
 
-control_result domain_export(const node_parts& n, const node_life& life, control_request& r) {
-  const auto path = absolute_path(r.in, "file", true), answers = absolute_path(r.in, "answers");
+expected<domain_export_request::reply> domain_export(const node_parts& n, const node_life& life,
+                                                     const domain_export_request& r) {
+  const auto& path = r.file.native();
   news_request request;
-  r.in.each("contents", [&request](object_reader& content) {
+  for (const auto& content : r.contents) {
     auto& pieces = request.contents.emplace_back();
-    for (const auto& urn : content.texts("parts")) {
-      if (const auto piece = parse_eris_urn(urn))
-        pieces.push_back(*piece);
-      else
-        content.problem("parts", "expected capabilities, urn:eris:…");
+    for (const auto& urn : content.parts) {
+      const auto piece = parse_eris_urn(urn);
+      if (!piece) return error{errc::bad_value, "parts: expected capabilities, urn:eris:…"};
+      pieces.push_back(*piece);
     }
-  });
-  HANSE_TRY(request.domain, read_domain(n, r));
-  HANSE_TRY(request.answers, answers.empty() ? content_source{} : open_sync_file(answers, life));
+  }
+  HANSE_TRY(request.domain, resolve_domain(n, r.domain));
+  HANSE_TRY(request.answers, r.answers.empty() ? content_source{} : open_sync_file(r.answers, life));
   if (::access(path.c_str(), F_OK) == 0) return io_failure(path, EEXIST);
   const auto unfinished = path + ".unfinished";
   const unique_fd file{::open(unfinished.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644)};
@@ -49,17 +47,17 @@ control_result domain_export(const node_parts& n, const node_life& life, control
   });
   if (written && (::fsync(file.get()) != 0 || ::rename(unfinished.c_str(), path.c_str()) != 0))
     written = io_failure(path, errno);
-  if (written) return HANSE_MEMBERS((*written), size_bytes, readers, topics_left_out);
+  if (written) return domain_export_request::reply{written->size_bytes, written->readers, written->topics_left_out};
   ::unlink(unfinished.c_str());
   return written.error();
 }
 
-control_result domain_import(const node_parts& n, const node_life& life, control_request& r) {
-  const auto path = absolute_path(r.in, "file", true);
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto source, open_sync_file(path, life));
+expected<domain_import_request::reply> domain_import(const node_parts& n, const node_life& life,
+                                                     const domain_import_request& r) {
+  HANSE_TRY(const auto source, open_sync_file(r.file, life));
   HANSE_TRY(const auto read, read_news(n, source));
-  if (read.problems.empty()) return HANSE_MEMBERS(read, domain, writer, changes, events, blocks, problems);
+  if (read.problems.empty())
+    return domain_import_request::reply{read.domain, read.writer, read.changes, read.events, read.blocks};
   auto what = "this node has taken only a part of the file, with " + std::to_string(read.changes) + " changes, " +
               std::to_string(read.events) + " events and " + std::to_string(read.blocks) + " blocks";
   for (const auto& problem : read.problems) what += "; " + problem;
@@ -69,7 +67,7 @@ control_result domain_import(const node_parts& n, const node_life& life, control
 } // namespace
 
 command_table sync_file_commands(const node_parts& n, const node_life& life) {
-  return {{"domain_export", command_of(domain_export, n, life)}, {"domain_import", command_of(domain_import, n, life)}};
+  return {serve<domain_export_request>(domain_export, n, life), serve<domain_import_request>(domain_import, n, life)};
 }
 
 } // namespace hanse::app

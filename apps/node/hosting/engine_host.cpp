@@ -5,7 +5,6 @@
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/node/engines/interfaces.hpp"
-#include "hanse/text/json/json_members.hpp"
 
 namespace hanse::app {
 
@@ -80,10 +79,8 @@ bool engine_host::is_running(const identity& engine) const {
   return internal::ask<engine_entry>(core, core.router, get_engine_atom_v, engine).has_value();
 }
 
-nlohmann::json engine_host::describe_running(const engine_record& e) const {
-  auto j = HANSE_MEMBERS(e, name, type);
-  j.update({{"identity", e.id}, {"node", node_->id()}, {"local", true}, {"state", "running"}});
-  return j;
+started_engine engine_host::describe_running(const engine_record& e) const {
+  return {{e.id, e.name}, e.type, "running", node_->id(), true};
 }
 
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/engine/engine_registry.hpp"
+#include "hanse/control/requests/engines.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/hosting/engine_key_files.hpp"
 #include "hanse/node/moves/engine_transfers.hpp"
@@ -45,7 +46,7 @@ public:
   error failed_start_of(const identity& engine) const; ///< none if its last start has not failed
 
   /// The answer of a command that has started an engine.
-  nlohmann::json describe_running(const engine_record& engine) const;
+  started_engine describe_running(const engine_record& engine) const;
 
   hanse::node& node() const noexcept { return *node_; }
   const engine_key_files& keys() const noexcept { return keys_; }

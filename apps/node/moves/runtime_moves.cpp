@@ -47,8 +47,7 @@ json describe_export(const exported_engine& x) {
   return j;
 }
 
-expected<exported_engine> parse_export(const std::string& text) try {
-  const auto j = json::parse(text, nullptr, false);
+expected<exported_engine> parse_export(const json& j) try {
   const auto format = j.is_object() ? j.value("hanse-engine", 0) : 0;
   if (format < 1) return error{errc::bad_value, "this is not an exported engine"};
   if (format > 2) return error{errc::bad_version, "a later release has exported this engine; upgrade this node"};
@@ -79,12 +78,11 @@ node_asker own_asker(control_backend& own, const node_life& life) {
 }
 
 /// Reads the passphrase of a `file` that the node opens itself.
-std::optional<secret_bytes> passphrase_of_file(object_reader& in, const std::string& file) {
-  if (!in.has("passphrase")) return std::nullopt;
-  const auto given = from_hex(in.required_text("passphrase"));
-  if (!given) in.problem("passphrase", "expected hexadecimal digits");
-  if (file.empty()) in.problem("passphrase", "only a file has one");
-  return given ? to_secret(as_text(*given)) : secret_bytes{};
+expected<std::optional<secret_bytes>> passphrase_of_file(const std::optional<bytes>& given, const fs::path& file) {
+  if (!given) return std::optional<secret_bytes>{};
+  if (given->empty()) return error{errc::bad_value, "passphrase: it must not be empty"};
+  if (file.empty()) return error{errc::bad_value, "passphrase: only a file has one"};
+  return std::optional{to_secret(as_text(*given))};
 }
 
 // --- from this node ---
@@ -130,8 +128,8 @@ caf::actor plain_actor_of(node& host, const identity& engine) {
 }
 
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
-control_result stop_for_export(engine_host& h, const std::string& name,
-                               const std::function<control_result(exported_engine&)>& hand_over) {
+expected<left_engine> stop_for_export(engine_host& h, const std::string& name,
+                                      const std::function<expected<left_engine>(exported_engine&)>& hand_over) {
   HANSE_TRY(auto e, record_for_export(h, name));
   auto& host = h.node();
   await_fencing(host);
@@ -162,45 +160,40 @@ control_result stop_for_export(engine_host& h, const std::string& name,
   return answer;
 }
 
-control_result answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
+expected<left_engine> answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
   const auto& passphrase = h.keys().passphrase();
-  json answer{{"name", x.engine.name},
-              {"identity", x.engine.id},
-              {"file", ""},
-              {"engine", describe_export(x)},
-              {"kept", x.engine.place == engine_place::leaving},
-              {"has_passphrase", passphrase.has_value()},
-              {"repeated", is_repeated}};
+  left_engine answer{{x.engine.id, x.engine.name}};
+  answer.engine = describe_export(x);
+  answer.kept = x.engine.place == engine_place::leaving;
+  answer.has_passphrase = passphrase.has_value();
+  answer.repeated = is_repeated;
   if (passphrase && x.engine.to == leaving_for_file) {
-    HANSE_TRY(answer["encrypted"], with_encrypted_key(answer.at("engine"), *passphrase));
+    HANSE_TRY(answer.encrypted, with_encrypted_key(*answer.engine, *passphrase));
   }
   return answer;
 }
 
 /// Stops an engine, and writes it to a file of mode 0600 or into the answer. In the second case, the node keeps it
 /// until `finish_export`.
-control_result export_engine(guarded_engines& engines, control_backend& own, const node_life& life,
-                             control_request& r) {
-  const auto name = r.in.required_text("engine"), to = r.in.text("to");
-  const auto file = absolute_path(r.in, "file"), temporary = absolute_path(r.in, "temporary");
-  if (!temporary.empty() && !fs::path{temporary}.filename().string().starts_with(".hanse-"))
-    r.in.problem("temporary", "the node may remove this file, so its name must begin with .hanse-");
-  if (file.empty() && to.empty()) r.in.problem("to", R"(expected either "to" or "file")");
-  const auto passphrase = passphrase_of_file(r.in, file);
-  HANSE_CHECK(r.check());
-  if (!file.empty()) return export_engine_to(own_asker(own, life), name, file, passphrase);
+expected<left_engine> export_engine(guarded_engines& engines, control_backend& own, const node_life& life,
+                                    const export_engine_request& r) {
+  if (!r.temporary.empty() && !r.temporary.filename().string().starts_with(".hanse-"))
+    return error{errc::bad_value, "temporary: the node may remove this file, so its name must begin with .hanse-"};
+  if (r.file.empty() && r.to.empty()) return error{errc::bad_value, R"(expected either "to" or "file")"};
+  HANSE_TRY(const auto passphrase, passphrase_of_file(r.passphrase, r.file));
+  if (!r.file.empty()) return export_engine_to(own_asker(own, life), r.engine, r.file, passphrase);
   const auto h = engines.lock();
-  if (auto e = h->records().find(name); e && e->place == engine_place::leaving) {
-    if (e->to != to) return cannot_run(*e);
+  if (auto e = h->records().find(r.engine); e && e->place == engine_place::leaving) {
+    if (e->to != r.to) return cannot_run(*e);
     e->file = e->temporary = fs::path{}; // the earlier attempt may have left a file, so a restart must undo neither
     HANSE_CHECK(h->records().save(*e));
     HANSE_TRY(const auto x, prepare_export(*h, *e));
     return answer_with_engine(*h, x, true);
   }
-  return stop_for_export(*h, name, [&](exported_engine& x) -> control_result {
+  return stop_for_export(*h, r.engine, [&](exported_engine& x) -> expected<left_engine> {
     x.engine.place = engine_place::leaving;
-    x.engine.to = to;
-    if (to == leaving_for_file) x.engine.temporary = temporary;
+    x.engine.to = r.to;
+    if (r.to == leaving_for_file) x.engine.temporary = r.temporary;
     HANSE_CHECK(h->records().save(x.engine));
     return answer_with_engine(*h, x, false);
   });
@@ -217,37 +210,29 @@ error not_leaving(const exported_engine& x) {
   return {errc::stale, x.engine.name + " is not leaving this node; see `hanse engine list`"};
 }
 
-control_result export_data(guarded_engines& engines, control_request& r) {
-  const auto given = r.in.object_text("engine");
-  const auto part = r.in.number("part", 0, INT64_MAX, 0);
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto x, parse_export(given));
+expected<export_data_request::reply> export_data(guarded_engines& engines, const export_data_request& r) {
+  HANSE_TRY(const auto x, parse_export(r.engine));
   const auto h = engines.lock();
   if (!leaving_by(*h, x)) return not_leaving(x);
-  HANSE_TRY(auto* stream, h->exports().stream_for_part(h->node(), x.engine, x.rows(), part));
-  HANSE_TRY(const auto data, stream->next(move_part_bytes));
-  return json{{"data", to_hex(data)}};
+  HANSE_TRY(auto* stream, h->exports().stream_for_part(h->node(), x.engine, x.rows(), r.part));
+  HANSE_TRY(auto data, stream->next(move_part_bytes));
+  return export_data_request::reply{std::move(data)};
 }
 
 /// Notes that the client is about to rename the temporary file of an export.
-control_result name_export(guarded_engines& engines, control_request& r) {
-  const auto given = r.in.object_text("engine");
-  const auto file = absolute_path(r.in, "file", true);
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto x, parse_export(given));
+expected<empty_reply> name_export(guarded_engines& engines, const name_export_request& r) {
+  HANSE_TRY(const auto x, parse_export(r.engine));
   const auto h = engines.lock();
   auto e = leaving_by(*h, x);
   if (!e) return not_leaving(x);
-  if (!e->temporary.empty()) e->file = file;
+  if (!e->temporary.empty()) e->file = r.file;
   HANSE_CHECK(h->records().save(*e));
-  return json::object();
+  return empty_reply{};
 }
 
 /// Forgets an engine that another node has imported.
-control_result finish_export(guarded_engines& engines, control_request& r) {
-  const auto given = r.in.object_text("engine");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto x, parse_export(given));
+expected<named_engine> finish_export(guarded_engines& engines, const finish_export_request& r) {
+  HANSE_TRY(const auto x, parse_export(r.engine));
   const auto h = engines.lock();
   if (auto e = leaving_by(*h, x)) {
     e->place = engine_place::gone;
@@ -255,19 +240,19 @@ control_result finish_export(guarded_engines& engines, control_request& r) {
     HANSE_CHECK(h->records().save(*e));
     HANSE_CHECK(complete_move(*h, e->id));
   }
-  return json{{"name", x.engine.name}, {"identity", x.engine.id}};
+  return named_engine{x.engine.id, x.engine.name};
 }
 
 /// Starts an engine whose record says `here`, unless a program of its own runs it.
-control_result run_here(engine_host& h, const engine_record& e) {
+expected<started_engine> run_here(engine_host& h, const engine_record& e) {
   if (!e.type.empty() && !h.is_running(e.id)) HANSE_CHECK(h.run(e));
   auto answer = h.describe_running(e);
-  if (e.type.empty()) answer["state"] = "stopped";
+  if (e.type.empty()) answer.state = "stopped";
   return answer;
 }
 
 /// Runs an engine whose data is here, from now on.
-control_result take_back(engine_host& h, engine_record e) {
+expected<started_engine> take_back(engine_host& h, engine_record e) {
   e.place = engine_place::here;
   e.starts = !e.is_configured && !e.type.empty();
   e.to.clear();
@@ -278,7 +263,7 @@ control_result take_back(engine_host& h, engine_record e) {
 }
 
 /// A plain engine of a program or of the configuration has no record.
-control_result end_waiting_of(engine_host& h, const std::string& name) {
+expected<started_engine> end_waiting_of(engine_host& h, const std::string& name) {
   const auto& core = *h.node().core();
   const auto recorded = h.records().find(name);
   HANSE_TRY(const auto running, h.node().local_engines());
@@ -295,62 +280,50 @@ control_result end_waiting_of(engine_host& h, const std::string& name) {
         core, e->id, [retired, held](auto& machine) { return machine.end_waiting(retired, held); }));
   }
   HANSE_CHECK(internal::ask<unit>(core, core.router, end_waiting_atom_v, e->id)); // last, or the engine would wait anew
-  return json{{"identity", to_string(e->id)}, {"name", e->name}};
+  return started_engine{{e->id, e->name}};
 }
 
 /// Starts an engine that was stopped. With `force` or `take_over`, this copy wins against all others.
-control_result resume_engine(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto is_forced = r.in.flag("force"), is_asked_to_take_over = r.in.flag("take_over");
-  const auto ends_waiting = r.in.flag("end_waiting");
-  HANSE_CHECK(r.check());
+expected<started_engine> resume_engine(guarded_engines& engines, const resume_engine_request& r) {
   const auto h = engines.lock();
-  if (ends_waiting && (is_forced || is_asked_to_take_over))
+  if (r.end_waiting && (r.force || r.take_over))
     return error{errc::bad_value, "--end-waiting is for an engine that runs, so resume it first"};
-  if (ends_waiting) return end_waiting_of(*h, name);
-  HANSE_TRY(const auto e, h->records().find(name));
+  if (r.end_waiting) return end_waiting_of(*h, r.engine);
+  HANSE_TRY(const auto e, h->records().find(r.engine));
   const bool is_leaving = e.place == engine_place::leaving;
-  const bool takes_over = is_asked_to_take_over || (is_leaving && is_forced);
+  const bool takes_over = r.take_over || (is_leaving && r.force);
   if (e.place != engine_place::here && !(is_leaving && takes_over)) return cannot_run(e);
   if (!takes_over && e.type.empty())
     return error{errc::bad_value, e.name + " runs in a program of its own; start that"};
   if (!takes_over) return take_back(*h, e);
   HANSE_TRY(const auto generation, take_over(h->node(), e.id));
   HANSE_TRY(auto answer, take_back(*h, e));
-  answer["generation"] = generation;
+  answer.generation = generation;
   return answer;
 }
 
 /// Replaces the data of an engine with rows from a backup. The engine runs until the last part has come.
-control_result restore_engine(guarded_engines& engines, control_request& r) {
-  const auto name = r.in.required_text("engine");
-  const auto part = r.in.number("part", 0, INT64_MAX, 0);
-  const auto is_last = r.in.flag("last");
-  std::vector<key_value_write> rows;
-  r.in.each("rows", [&rows](object_reader& row) {
-    auto key = from_hex(row.required_text("key")), value = from_hex(row.required_text("value"));
-    if (!key || !value) return row.problem(key ? "value" : "key", "expected hexadecimal digits");
-    rows.push_back({*std::move(key), *std::move(value)});
-  });
-  HANSE_CHECK(r.check());
+expected<started_engine> restore_engine(guarded_engines& engines, restore_engine_request r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto id, identity::parse(name));
+  HANSE_TRY(const auto id, identity::parse(r.engine));
   auto& host = h->node();
   const auto e = h->records().find(id); // an engine that another one has spawned has no record
   if (e && e->place != engine_place::here) return cannot_run(*e);
   if (!e) {
     HANSE_TRY(const auto has_data, h->is_running(id) ? expected<bool>{true} : has_engine_data(host, id));
-    if (!has_data) return h->records().find(name).error();
+    if (!has_data) return h->records().find(r.engine).error();
   }
-  HANSE_CHECK(stage_rows(host, id, part, std::move(rows)));
-  if (!is_last) return json::object();
+  std::vector<key_value_write> rows;
+  for (auto& row : r.rows) rows.push_back({std::move(row.key), std::move(row.value)});
+  HANSE_CHECK(stage_rows(host, id, r.part, std::move(rows)));
+  if (!r.last) return started_engine{{id}};
   if (h->is_running(id)) HANSE_CHECK(host.release(id, true));
   HANSE_TRY(const auto generation, restore_staged_rows(host, id));
-  json answer{{"identity", id}, {"state", "stopped"}};
+  started_engine answer{{id}, {}, "stopped"};
   if (e) {
     HANSE_TRY(answer, take_back(*h, *e));
   }
-  answer["generation"] = generation;
+  answer.generation = generation;
   return answer;
 }
 
@@ -402,7 +375,7 @@ expected<unit> begin_arrival(engine_host& h, const engine_record& e, const key_p
 }
 
 /// Records that an engine is here, and starts it. If it does not start, it is `arriving` again.
-control_result end_arrival(engine_host& h, const engine_record& arriving, bool takes_over) {
+expected<started_engine> end_arrival(engine_host& h, const engine_record& arriving, bool takes_over) {
   HANSE_TRY(const auto generation, takes_over ? take_over(h.node(), arriving.id) : std::uint32_t{0});
   auto e = arriving;
   e.place = engine_place::here;
@@ -421,82 +394,75 @@ control_result end_arrival(engine_host& h, const engine_record& arriving, bool t
                             {{"engine", e.name},
                              {"reason", "it takes calls from the members of " + to_string(callers->domain) +
                                             ", and refuses them all until this node joins that domain"}});
-  if (started && takes_over) (*started)["generation"] = generation;
+  if (started && takes_over) started->generation = generation;
   if (started) HANSE_CHECK(remove_export_note(h, e));
   return started;
 }
 
-control_result import_data(guarded_engines& engines, control_request& r) {
-  const auto given = r.in.object_text("engine");
-  const auto part = r.in.number("part", 0, INT64_MAX, 0);
-  const auto takes_over = r.in.flag("take_over");
-  const auto data = from_hex(r.in.required_text("data"));
-  if (!data) r.in.problem("data", "expected hexadecimal digits");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto x, parse_export(given));
+expected<empty_reply> import_data(guarded_engines& engines, const import_data_request& r) {
+  HANSE_TRY(const auto x, parse_export(r.engine));
   const auto h = engines.lock();
-  if (leaving_by(*h, x)) return json::object(); // its data is still here, and `import_engine` takes it back
-  if (x.has_only_keys) {                        // they do no harm if the engine never arrives, so they need no record
-    HANSE_TRY(auto* keys, h->imports().stream_for_part(h->node(), x.engine, x.rows(), part));
-    HANSE_CHECK(keys->add(*data));
-    return json::object();
+  if (leaving_by(*h, x)) return empty_reply{}; // its data is still here, and `import_engine` takes it back
+  if (x.has_only_keys) {                       // they do no harm if the engine never arrives, so they need no record
+    HANSE_TRY(auto* keys, h->imports().stream_for_part(h->node(), x.engine, x.rows(), r.part));
+    HANSE_CHECK(keys->add(r.data));
+    return empty_reply{};
   }
-  HANSE_TRY(const auto e, record_for_arrival(*h, x, false, takes_over));
-  if (part == 0) HANSE_CHECK(begin_arrival(*h, e, x.key));
-  HANSE_TRY(auto* stream, h->imports().stream_for_part(h->node(), e, x.rows(), part));
-  const auto added = stream->add(*data);
+  HANSE_TRY(const auto e, record_for_arrival(*h, x, false, r.take_over));
+  if (r.part == 0) HANSE_CHECK(begin_arrival(*h, e, x.key));
+  HANSE_TRY(auto* stream, h->imports().stream_for_part(h->node(), e, x.rows(), r.part));
+  const auto added = stream->add(r.data);
   if (!added) HANSE_CHECK(complete_move(*h, e.id));
   HANSE_CHECK(added);
-  return json::object();
+  return empty_reply{};
 }
 
-/// Starts an exported engine, from a file or from the answer to `export_engine`. The file is removed.
-control_result import_engine(guarded_engines& engines, control_backend& own, const node_life& life,
-                             control_request& r) {
-  const auto file = r.in.file_name("file"), source = absolute_path(r.in, "source");
-  const auto given = r.in.object_text("engine");
-  const auto is_from_file = r.in.flag("from_file"), takes_over = r.in.flag("take_over");
-  const auto passphrase = passphrase_of_file(r.in, file);
-  HANSE_CHECK(r.check());
-  const auto source_of_passphrase = [&passphrase]() -> expected<secret_bytes> {
-    if (passphrase) return *passphrase;
-    return error{errc::wrong_passphrase, "the engine was exported with a passphrase"};
-  };
-  if (!file.empty())
-    return import_engine_from(own_asker(own, life), fs::absolute(file), takes_over, source_of_passphrase);
+/// Starts the engine in the answer to `export_engine`, whose data has come before.
+expected<started_engine> start_imported(guarded_engines& engines, const import_engine_request& r) {
   const auto h = engines.lock();
-  HANSE_TRY(const auto x, parse_export(given));
+  HANSE_TRY(const auto x, parse_export(r.engine.value_or(json{})));
   if (const auto e = leaving_by(*h, x)) return take_back(*h, *e);
   if (const auto e = h->records().find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
     return take_back(*h, *e);
   const bool is_file =
-      is_from_file || (x.has_only_keys && !source.empty()); // clients take such a file for one with data
-  HANSE_TRY(auto e, record_for_arrival(*h, x, is_file, takes_over));
-  e.file = source;
+      r.from_file || (x.has_only_keys && !r.source.empty()); // clients take such a file for one with data
+  HANSE_TRY(auto e, record_for_arrival(*h, x, is_file, r.take_over));
+  e.file = r.source;
   const auto* stream = h->imports().find(e);
   if (x.has_data && stream == nullptr)
     return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
   if (x.has_only_keys && stream != nullptr) HANSE_CHECK(stream->finish());
   const auto stored = x.has_data ? stream->finish() : begin_arrival(*h, e, x.key);
-  auto answer = stored ? end_arrival(*h, e, takes_over) : stored.error();
+  auto answer = stored ? end_arrival(*h, e, r.take_over) : stored.error();
   HANSE_CHECK(complete_move(*h, e.id));
   return answer;
 }
 
+/// Starts an exported engine, from a file or from the answer to `export_engine`. The file is removed.
+expected<arrived_engine> import_engine(guarded_engines& engines, control_backend& own, const node_life& life,
+                                       const import_engine_request& r) {
+  HANSE_TRY(const auto passphrase, passphrase_of_file(r.passphrase, r.file));
+  const auto source_of_passphrase = [&passphrase]() -> expected<secret_bytes> {
+    if (passphrase) return *passphrase;
+    return error{errc::wrong_passphrase, "the engine was exported with a passphrase"};
+  };
+  if (!r.file.empty()) return import_engine_from(own_asker(own, life), r.file, r.take_over, source_of_passphrase);
+  HANSE_TRY(auto started, start_imported(engines, r));
+  return arrived_engine{std::move(started)};
+}
+
 /// Says whether a move has ended here. If not, it never will, so its source may take the engine back.
-control_result cancel_import(guarded_engines& engines, control_request& r) {
-  const auto given = r.in.object_text("engine");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto x, parse_export(given));
+expected<cancel_import_request::reply> cancel_import(guarded_engines& engines, const cancel_import_request& r) {
+  HANSE_TRY(const auto x, parse_export(r.engine));
   const auto h = engines.lock();
   auto unknown = x.engine;
   unknown.place = engine_place::gone;
   auto e = h->records().find(x.engine.id).value_or(unknown);
-  if (e.imported >= x.engine.version) return json{{"imported", true}};
+  if (e.imported >= x.engine.version) return cancel_import_request::reply{true};
   e.refused = std::max(e.refused, x.engine.version);
   HANSE_CHECK(h->records().save(e));
   if (e.version == x.engine.version) HANSE_CHECK(complete_move(*h, e.id));
-  return json{{"imported", false}};
+  return cancel_import_request::reply{false};
 }
 
 /// Removes the key of an engine that has left. A note takes its place if the name must not start a new engine.
@@ -521,15 +487,15 @@ engine_place place_after_export(const engine_record& e) {
 } // namespace
 
 command_table move_commands(guarded_engines& engines, control_backend& own, const node_life& life) {
-  return {{"export_engine", command_of(export_engine, engines, own, life)},
-          {"import_engine", command_of(import_engine, engines, own, life)},
-          {"export_data", command_of(export_data, engines)},
-          {"name_export", command_of(name_export, engines)},
-          {"finish_export", command_of(finish_export, engines)},
-          {"import_data", command_of(import_data, engines)},
-          {"cancel_import", command_of(cancel_import, engines)},
-          {"resume_engine", command_of(resume_engine, engines)},
-          {"restore_engine", command_of(restore_engine, engines)}};
+  return {serve<export_engine_request>(export_engine, engines, own, life),
+          serve<import_engine_request>(import_engine, engines, own, life),
+          serve<export_data_request>(export_data, engines),
+          serve<name_export_request>(name_export, engines),
+          serve<finish_export_request>(finish_export, engines),
+          serve<import_data_request>(import_data, engines),
+          serve<cancel_import_request>(cancel_import, engines),
+          serve<resume_engine_request>(resume_engine, engines),
+          serve<restore_engine_request>(restore_engine, engines)};
 }
 
 void await_fencing(node& host) {
@@ -565,7 +531,7 @@ expected<unit> complete_move(engine_host& h, const identity& engine) {
 }
 
 expected<unit> store_exported_engine(engine_host& h, const std::string& text) {
-  HANSE_TRY(const auto x, parse_export(text));
+  HANSE_TRY(const auto x, parse_export(json::parse(text, nullptr, false)));
   auto e = record_for_arrival(h, x, true);
   if (!e) return ok(); // the engine is here already
   HANSE_CHECK(begin_arrival(h, *e, x.key));

@@ -11,7 +11,6 @@
 #include "hanse/protocols/turn/internal/sibling_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 #include "hanse/text/json/body_text.hpp"
-#include "hanse/text/json/json_members.hpp"
 
 #include <thread>
 
@@ -87,55 +86,63 @@ bool holds_for_siblings(node& n, const identity& engine, const std::set<identity
   });
 }
 
-json with_failed_body(json item, byte_view body) {
-  item["bytes"] = body.size();
-  if (body.size() <= failed_body_shown_max) item["msgpack"] = to_hex(arguments_of(body));
-  spell_out_body(item, "body");
+failed_message with_failed_body(failed_message item, byte_view body) {
+  item.size_bytes = body.size();
+  if (body.size() > failed_body_shown_max) return item;
+  json shown{{"msgpack", to_hex(arguments_of(body))}};
+  spell_out_body(shown, "body");
+  item.body = std::move(shown["body"]);
   return item;
+}
+
+failed_message dead_letter_of(const given_up_message& m) {
+  return {.at_ms = m.at_ms,
+          .reason = to_string(m.why),
+          .receiver = m.receiver,
+          .number = m.number,
+          .protocol = to_string(m.protocol),
+          .in_doubt = m.why.code == errc::in_doubt};
 }
 
 } // namespace
 
 json describe_dead_letter(const given_up_message& m) {
-  auto item = HANSE_MEMBERS(m, number, at_ms, receiver, protocol);
-  item["reason"] = to_string(m.why);
-  item["in_doubt"] = m.why.code == errc::in_doubt;
-  return item;
+  return message_of(dead_letter_of(m));
 }
 
-json describe_failed(const failed_object& turn) {
-  auto item = HANSE_MEMBERS(turn, number, key, tries, next_try_ms);
-  item["at_ms"] = turn.number / 1000;
-  item["source"] = turn.sender;
-  item["reason"] = to_string(turn.why);
-  return item;
+failed_message describe_failed(const failed_object& turn) {
+  return {.at_ms = turn.number / 1000,
+          .reason = to_string(turn.why),
+          .source = turn.sender,
+          .number = turn.number,
+          .key = turn.key,
+          .tries = turn.tries,
+          .next_try_ms = turn.next_try_ms};
 }
 
-control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after) {
-  json answer{{"messages", json::array()}};
+expected<engine_set_aside_request::reply> list_failed_messages(node& n, const identity& engine, std::uint64_t after) {
+  engine_set_aside_request::reply answer;
   if (after == 0) {
     HANSE_TRY(const auto set_aside, set_aside_messages(n, engine));
     for (const auto& m : set_aside) {
-      auto item = HANSE_MEMBERS(m, at_ms, source, reason);
-      item["receiver"] = engine;
-      if (m.retry_number != 0) item["retry_number"] = m.retry_number;
-      answer["messages"].push_back(with_failed_body(std::move(item), m.body));
+      answer.messages.push_back(with_failed_body({m.at_ms, m.reason, m.source, engine}, m.body));
+      if (m.retry_number != 0) answer.messages.back().retry_number = m.retry_number;
     }
   }
   HANSE_TRY(const auto dead_letters, given_up_messages(n, engine, after, dead_letters_per_page));
   HANSE_TRY(const auto holding, failed_objects(n, engine, after, dead_letters_per_page));
-  std::map<std::uint64_t, json> by_number;
+  std::map<std::uint64_t, failed_message> by_number;
   for (const auto& m : dead_letters) {
-    by_number[m.number] = with_failed_body(describe_dead_letter(m), m.body);
-    by_number[m.number]["source"] = engine;
+    by_number[m.number] = with_failed_body(dead_letter_of(m), m.body);
+    by_number[m.number].source = engine;
   }
   for (const auto& turn : holding) {
     by_number[turn.number] = describe_failed(turn);
-    by_number[turn.number]["receiver"] = engine;
+    by_number[turn.number].receiver = engine;
   }
   while (by_number.size() > dead_letters_per_page) by_number.erase(std::prev(by_number.end()));
-  for (auto& [number, item] : by_number) answer["messages"].push_back(std::move(item));
-  if (by_number.size() == dead_letters_per_page) answer["continue_after"] = by_number.rbegin()->first;
+  for (auto& [number, item] : by_number) answer.messages.push_back(std::move(item));
+  if (by_number.size() == dead_letters_per_page) answer.continue_after = by_number.rbegin()->first;
   return answer;
 }
 

@@ -3,8 +3,9 @@
 
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/engines.hpp"
 #include "hanse/protocols/turn/internal/resharding_state.hpp"
+#include "hanse/protocols/unicast/reliable_unicast.hpp"
 
 #include <set>
 
@@ -12,11 +13,11 @@ namespace hanse::app {
 
 /// Describes a dead letter without its body.
 nlohmann::json describe_dead_letter(const given_up_message& m);
-nlohmann::json describe_failed(const failed_object& turn);
+failed_message describe_failed(const failed_object& turn);
 
 /// Returns a page of an engine's failed messages: those that were set aside, then those that are dead letters or hold
 /// an object. `after` is 0 at first, and then the "continue_after" of the last page.
-control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after);
+expected<engine_set_aside_request::reply> list_failed_messages(node& n, const identity& engine, std::uint64_t after);
 
 /// Whether the engine has undelivered messages or dead letters of objects that live on at other engines than the
 /// `deleted` ones.

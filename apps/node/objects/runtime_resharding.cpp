@@ -4,13 +4,10 @@
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/objects/failed_messages.hpp"
-#include "hanse/text/json/json_members.hpp"
 
 #include <thread>
 
 namespace hanse::app {
-
-using nlohmann::json;
 
 namespace {
 
@@ -30,15 +27,14 @@ expected<std::vector<identity>> sharing_engines(const node_parts& n, const std::
   return engines;
 }
 
-control_result describe_resharding(node& host, const engine_entry& e) {
+expected<resharding_report> describe_resharding(node& host, const engine_entry& e) {
   HANSE_TRY(const auto p, progress_of_spread(host, e.id));
   if (!p.has_begun) HANSE_CHECK(internal::check_siblings(host, e.id));
-  auto answer = HANSE_MEMBERS(p, from, to, waits_for, open_questions);
   const auto* stage = p.to.empty() ? "none" : p.is_finished ? "finished" : p.has_begun ? "moving" : "waiting";
-  answer.update({{"name", e.name}, {"identity", e.id}, {"stage", stage}, {"keys", json::array()}});
+  resharding_report answer{{e.id, e.name}, stage, p.from, p.to, p.waits_for, {}, p.open_questions};
   const bool has_retired = p.is_finished && std::ranges::count(p.to, e.id) == 0;
-  answer["holds_messages"] = has_retired && holds_messages(host, e.id);
-  for (const auto& k : p.keys) answer["keys"].push_back(HANSE_MEMBERS(k, key, at, to, has_two_objects));
+  answer.holds_messages = has_retired && holds_messages(host, e.id);
+  for (const auto& k : p.keys) answer.keys.push_back({k.key, k.at, k.to, k.has_two_objects});
   return answer;
 }
 
@@ -59,31 +55,28 @@ void await_greetings(node& host, const std::vector<engine_entry>& engines) {
     std::this_thread::sleep_for(20ms);
 }
 
-control_result engine_spread(const node_parts& n, control_request& r) {
-  const auto shown = r.in.text("engine");
-  const auto from_names = r.in.texts("from"), to_names = r.in.texts("to"), lost_names = r.in.texts("lost");
-  if (shown.empty() == (from_names.empty() && to_names.empty()))
-    r.in.problem("engine", "give either this, or from and to");
-  HANSE_CHECK(r.check());
+expected<engine_spread_request::reply> engine_spread(const node_parts& n, const engine_spread_request& r) {
+  if (r.engine.empty() == (r.from.empty() && r.to.empty()))
+    return error{errc::bad_value, "engine: give either this, or from and to"};
   auto& host = *n.node;
-  HANSE_TRY(const auto from, sharing_engines(n, from_names));
-  HANSE_TRY(const auto to, sharing_engines(n, to_names));
-  HANSE_TRY(const auto lost, sharing_engines(n, lost_names));
+  HANSE_TRY(const auto from, sharing_engines(n, r.from));
+  HANSE_TRY(const auto to, sharing_engines(n, r.to));
+  HANSE_TRY(const auto lost, sharing_engines(n, r.lost));
   std::set<identity> all{from.begin(), from.end()};
   all.insert(to.begin(), to.end());
-  json answer{{"engines", json::array()}, {"elsewhere", json::array()}};
+  engine_spread_request::reply answer;
   std::vector<engine_entry> here;
-  if (!shown.empty()) {
-    HANSE_TRY(here.emplace_back(), local_durable_engine(host, shown));
+  if (!r.engine.empty()) {
+    HANSE_TRY(here.emplace_back(), local_durable_engine(host, r.engine));
   }
   for (const auto& id : all) {
     auto e = local_durable_engine(host, to_string(id));
     if (!e && e.code() != errc::not_found) return e.error();
-    if (!e && std::ranges::count(lost, id) == 0) answer["elsewhere"].push_back(id);
+    if (!e && std::ranges::count(lost, id) == 0) answer.elsewhere.push_back(id);
     if (e) here.push_back(*std::move(e));
   }
   if (here.empty()) return error{errc::not_found, "none of these engines runs on this node; see `hanse engines`"};
-  if (shown.empty()) {
+  if (r.engine.empty()) {
     for (const auto step : {check_spread, spread_keys})
       for (const auto& e : here)
         if (const auto taken = step(host, e.id, {from, to, lost}); !taken)
@@ -92,7 +85,7 @@ control_result engine_spread(const node_parts& n, control_request& r) {
   }
   for (const auto& e : here) {
     HANSE_TRY(auto progress, describe_resharding(host, e));
-    answer["engines"].push_back(std::move(progress));
+    answer.engines.push_back(std::move(progress));
   }
   return answer;
 }
@@ -100,7 +93,7 @@ control_result engine_spread(const node_parts& n, control_request& r) {
 } // namespace
 
 command_table spread_commands(const node_parts& n) {
-  return {{"engine_spread", command_of(engine_spread, n)}};
+  return {serve<engine_spread_request>(engine_spread, n)};
 }
 
 } // namespace hanse::app
