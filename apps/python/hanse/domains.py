@@ -28,12 +28,40 @@ class Domain:
         made = await self._node._link.look("topic_create", domain=self.identity, name=name)
         return Topic(self._node, made["topic"], name, self.identity)
 
-    async def members(self) -> list[dict[str, Any]]:
-        """Returns identity, name, level and presence of each member, in the successor if one has inherited."""
+    async def _present(self) -> str:
+        """Returns the identity of this domain, or of its successor if one has inherited."""
         known = (await self._node._link.look("domain_status"))["domains"]
         heirs = [d for d in known if d["role"] == "member" and self.identity in d.get("predecessors", ())]
-        present = max(heirs, key=lambda d: len(d["predecessors"]))["domain"] if heirs else self.identity
-        return list((await self._node._link.look("domain_members", domain=present))["members"])
+        return str(max(heirs, key=lambda d: len(d["predecessors"]))["domain"]) if heirs else self.identity
+
+    async def status(self) -> dict[str, Any]:
+        """Returns this node's role and the domain's state, like `hanse domain status`."""
+        return dict((await self._node._link.look("domain_status", domain=await self._present()))["domains"][0])
+
+    async def members(self) -> list[dict[str, Any]]:
+        """Returns identity, name, level and presence of each member, in the successor if one has inherited."""
+        return list((await self._node._link.look("domain_members", domain=await self._present()))["members"])
+
+    async def promote(self, member: str, level: int) -> None:
+        """Gives a member, by name or identity, a level from 1 to 254. A smaller number may do more. It also admits a node."""
+        await self._node._link.look("domain_promote", domain=await self._present(), member=member, level=level)
+
+    async def expel(self, member: str, *, erase_content: bool = False) -> dict[str, Any]:
+        """Expels a member, which then cannot join again by itself, and forgets it if this node has added it. With
+        `erase_content`, all members erase the replicas of its files, although these may be the last copies.
+        The result's `last_copies` lists the topics whose only log may have left with the member."""
+        return await self._node._link.ask("domain_expel", domain=await self._present(), member=member,
+                                          erase_content=erase_content, force=erase_content)
+
+    async def replace(self, member: str, successor: str) -> dict[str, Any]:
+        """Like `expel`, and gives the member's place to the node with the identity `successor`."""
+        return await self._node._link.ask("domain_replace", domain=await self._present(), member=member, successor=successor)
+
+    async def leave(self, *, force: bool = False) -> list[str]:
+        """Leaves the domain. If other members can get some events only from this node, that needs `force`.
+        Returns sentences about the events and files that only this node has."""
+        left = await self._node._link.ask("domain_leave", domain=await self._present(), force=force)
+        return list(left.get("left_behind", ()))
 
     async def set(self, key: str, value: str | bytes) -> None:
         """Sets a value that all members see. Values are bytes, as in C++; text is stored as UTF-8."""

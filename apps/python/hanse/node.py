@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from . import content as transfers
+from .administration import Administration
 from .connection import RETRY_SECONDS, Line, Link
 from .domains import Domain
 from .durable import Context, DurableEngine
@@ -47,7 +48,7 @@ class _Client:
         return engine
 
 
-class Node:
+class Node(Administration):
     """A node on this machine. Use it in `async with`. Its engines end with the block.
 
     Each event loop that uses the node gets a connection of its own, also in another thread or process."""
