@@ -7,6 +7,7 @@
 #include "hanse/cli/spread_command.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/engine_file.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/backup/backup.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -129,7 +130,7 @@ void print_object(command_context& c, const engine_object_request::reply& object
 
 node_asker asker_of(const fs::path& place) {
   return [place](const json& request) {
-    const bool is_quick = request.at("command") == "status";
+    const bool is_quick = request.at("command") == status_request::info.command;
     return ask_node(place, request, is_quick ? std::chrono::seconds{10} : engine_data_timeout);
   };
 }
@@ -320,10 +321,10 @@ void add_dead_letter_commands(CLI::App& e, command_context& context) {
 
 bool move_all_engines(command_context& c, const std::string& to) {
   std::map<std::string, std::string> names; // by identity
-  const auto known = c.ask("list the engines", {{"command", "engines"}});
+  const auto known = c.ask("list the engines", engines_request{});
   if (!known) return false;
-  for (const auto& e : known->at("engines"))
-    if (e.value("local", false) && !field(e, "type").empty()) names[field(e, "identity")] = field(e, "name");
+  for (const auto& e : known->engines)
+    if (e.local && e.type && !e.type->empty()) names[to_string(e.id)] = printable(e.name);
   const auto stored = c.ask("list the engines", stored_engines_request{});
   if (!stored) return false;
   for (const auto& e : stored->engines)

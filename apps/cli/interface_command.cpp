@@ -4,6 +4,8 @@
 #include "hanse/cli/interface_fit.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/routes.hpp"
 #include "hanse/text/file_names.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
@@ -42,20 +44,20 @@ control_result engines_of_plugin(const std::string& file) {
 }
 
 control_result engines_of_running(command_context& c, const std::string& engine) {
-  const auto ask = [&c](const json& request) { return ask_node(c.socket(), request, std::chrono::seconds{15}); };
-  HANSE_TRY(const auto route, ask({{"command", "why"}, {"destination", engine}}));
-  if (field(route, "kind") == "unknown") (void)ask({{"command", "ping"}, {"destination", engine}}); // which looks it up
-  HANSE_TRY(const auto known, ask({{"command", "engines"}}));
-  for (const auto& e : known.at("engines")) {
-    if (e.at("identity") != route.at("destination") || e.at("protocols").empty()) continue;
+  const auto ask = [&c](const auto& request) { return ask_node(c.socket(), request, std::chrono::seconds{15}); };
+  HANSE_TRY(const auto route, ask(why_request{.destination = engine}));
+  if (route.kind == "unknown") (void)ask(ping_request{.destination = engine}); // which looks it up
+  HANSE_TRY(const auto known, ask(engines_request{}));
+  for (const auto& e : known.engines) {
+    if (e.id != route.destination || e.protocols.empty()) continue;
 
     // The engine's own protocol would not do, because a program might run a handler for the request.
     const auto ask_in = [&](const char* protocol) {
-      return ask({{"command", "send"},
-                  {"destination", e.at("identity")},
-                  {"protocol", protocol},
-                  {"msgpack", to_hex(*body_from_text("[]", "?"))},
-                  {"expect_reply", true}});
+      return ask(json{{"command", "send"},
+                      {"destination", to_string(e.id)},
+                      {"protocol", protocol},
+                      {"msgpack", to_hex(*body_from_text("[]", "?"))},
+                      {"expect_reply", true}});
     };
     auto answer = ask_in("hanse.actors/1.0");
     if (answer.code() == errc::unsupported_protocol) answer = ask_in("hanse.description/1.0");
@@ -68,7 +70,8 @@ control_result engines_of_running(command_context& c, const std::string& engine)
     if (!reply.is_array() || reply.size() != 1 || !reply.front().is_string()) return silent;
     auto described = parse_json(reply.front().get<std::string>(), description_depth_max);
     if (!described || !described->is_object()) return silent;
-    described->update({{"type", field(e, "type", field(e, "name"))}, {"protocol", e.at("protocols").front()}});
+    const auto type = e.type && !e.type->empty() ? *e.type : e.name;
+    described->update({{"type", printable(type)}, {"protocol", to_string(e.protocols.front())}});
     return json{{"engines", json::array({*described})}};
   }
   return error{errc::not_found, engine + " is no file and no running engine; see `hanse engines`"};

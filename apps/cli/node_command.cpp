@@ -9,6 +9,8 @@
 #include "hanse/control/control_server.hpp"
 #include "hanse/control/descriptor_limit.hpp"
 #include "hanse/control/engine_move.hpp"
+#include "hanse/control/requests/health.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/stop_signals.hpp"
 #include "hanse/node/backup/backup.hpp"
 #include "hanse/node/life/node_runtime.hpp"
@@ -125,25 +127,28 @@ void node_init(command_context& c, const init_options& options) {
   });
 }
 
-void announce(command_context& c, json status, const node_config& config) {
-  status["control_socket"] = config.control.socket.string();
+void announce(command_context& c, const status_request::reply& status) {
   if (c.json) {
-    status["ready"] = true;
-    c.out << to_line(status) << std::endl; // the cluster runner reads this line
+    auto line = message_of(status);
+    line["ready"] = true;
+    c.out << to_line(line) << std::endl; // the cluster runner reads this line
     return;
   }
-  c.out << "node       " << field(status, "name") << "\nidentity   " << field(status, "identity") << '\n';
-  for (const auto& address : status.value("addresses", json::array()))
-    c.out << "address    " << (address.is_string() ? address.get<std::string>() : address.dump()) << '\n';
-  c.out << "control    " << config.control.socket.string() << "\nticket     " << field(status, "ticket") << '\n';
+  c.out << "node       " << printable(status.name) << "\nidentity   " << to_string(status.id) << '\n';
+  for (const auto& address : status.addresses) c.out << "address    " << address << '\n';
+  c.out << "control    " << status.control_socket.string() << "\nticket     " << status.ticket << '\n';
   c.out << "ready; stop with Ctrl-C" << std::endl;
 }
 
-void show_reload(command_context& c, const json& changes) {
-  if (changes.at("applied").empty())
+void show_node_status(command_context& c, const status_request::reply& status) {
+  print_members(c, message_of(status));
+}
+
+void show_reload(command_context& c, const reload_request::reply& changes) {
+  if (changes.applied.empty())
     c.out << "nothing has changed in the configuration; the log file was opened anew\n";
   else
-    c.out << "in effect now: " << changes.at("applied").dump() << '\n';
+    c.out << "in effect now: " << json(changes.applied).dump() << '\n';
   c.out << std::flush;
 }
 
@@ -159,7 +164,7 @@ void run_until_stopped(command_context& c, control_backend& backend, stop_signal
   termios ignored{};
   const auto has_terminal = ::tcgetattr(STDIN_FILENO, &ignored) == 0 || errno == EIO; // EIO: it is closed already
   while (signals.wait(end) == SIGHUP && !has_terminal) {
-    const auto changes = backend.answer(R"({"command": "reload"})");
+    const auto changes = ask(backend, reload_request{});
     if (!changes && takes_output(STDERR_FILENO))
       c.err << "hanse: cannot reload the configuration: " << to_string(changes.error()) << std::endl;
     if (changes && !c.json && takes_output(STDOUT_FILENO)) show_reload(c, *changes);
@@ -183,9 +188,9 @@ expected<bool> run_node(command_context& c, const node_config& config) {
               end.set();
             }));
   auto server = control_server::start(config.control.socket, *backend);
-  auto status = server ? backend->answer(R"({"command": "status"})") : control_result{server.error()};
+  const auto status = server ? ask(*backend, status_request{}) : server.error();
   if (status) {
-    announce(c, *status, config);
+    announce(c, *status);
     run_until_stopped(c, *backend, signals, end);
     signals.unblock();
     if (!c.json && takes_output(STDOUT_FILENO)) c.out << "stopping; Ctrl-C again stops at once" << std::endl;
@@ -247,39 +252,43 @@ void node_run(command_context& c, const node_run_options& o) {
 }
 
 /// Waits until the process of a node that stops has ended. Then another node can use its files and addresses.
-void await_end(command_context& c, const json& answer) {
-  if (const auto left = answer.value("unfinished", 0); left > 0)
-    c.err << "hanse: " << left << " messages were not handled in time; their senders get the error in_doubt\n";
+void await_end(command_context& c, std::uint32_t pid) {
   if (!c.nodes.empty()) return;
   // A process that is not visible from here counts as ended.
-  const auto process = open_process(answer.value("process", 0));
+  const auto process = open_process(static_cast<pid_t>(pid));
   for (bool has_said = false; process && !await_readable(process.get(), steady_now() + slow_stop);)
     if (!std::exchange(has_said, true))
       c.err << "hanse: the node is still stopping; it waits while its last messages reach a slow or paused peer. To "
                "give them up, run `kill -KILL "
-            << answer.at("process").dump() << '`' << std::endl;
+            << pid << '`' << std::endl;
 }
 
-void report_end(command_context& c, const json& answer) {
-  await_end(c, answer);
+void report_end(command_context& c, const auto& answer) {
+  await_end(c, answer.process);
   if (!c.nodes.empty()) return c.print(answer, [&] { c.out << "the node is stopping\n"; });
   c.print({{"stopped", true}}, [&] { c.out << "the node has stopped\n"; });
 }
 
 struct drain_options {
   std::string to;
-  std::uint32_t patience_ms = 30'000;
+  drain_request request;
 };
 
 void node_drain(command_context& c, const drain_options& o) {
   constexpr std::chrono::seconds answer_grace{10};
   if (!o.to.empty() && !move_all_engines(c, o.to)) return;
-  json stopping;
-  const auto answer = ask_node(c.socket(), {{"command", "drain"}, {"timeout_ms", o.patience_ms}},
-                               std::chrono::milliseconds{o.patience_ms} + answer_grace, nullptr, -1,
-                               [&stopping](const json& line) { stopping = line; });
+  std::optional<drain_request::progress> stopping;
+  const auto note_stop = [&stopping](const json& line) {
+    if (const auto read = read_reply<drain_request::progress>(line)) stopping = *read;
+  };
+  const auto answer = ask_node(c.socket(), o.request, std::chrono::milliseconds{o.request.timeout_ms} + answer_grace,
+                               nullptr, -1, note_stop);
+  if (answer) stopping = *answer;
+  if (stopping && stopping->unfinished > 0)
+    c.err << "hanse: " << stopping->unfinished
+          << " messages were not handled in time; their senders get the error in_doubt\n";
   if (answer) return report_end(c, *answer);
-  if (stopping.contains("process")) await_end(c, stopping);
+  if (stopping) await_end(c, stopping->process);
   c.fail_to_ask("drain the node", answer.error());
 }
 
@@ -357,18 +366,19 @@ void node_check(command_context& c, const backup_options& o) {
   if (!found.problems.empty()) c.exit_code = exit_failed;
 }
 
-void show_holders(command_context& c, const json& answer) {
+void show_holders(command_context& c, const holders_request::reply& answer) {
   text_table table{{"holder", "name", "holds", ">amount", ">limit", "at engine"}};
-  for (const auto& h : answer.at("holdings"))
-    table.add({field(h, "holder"), field(h, "name"), field(h, "what"), field(h, "amount"), field(h, "limit"),
-               field(h, "engine_name").empty() ? field(h, "engine") : field(h, "engine_name")});
-  if (answer.contains("dropped")) {
+  for (const auto& h : answer.holdings)
+    table.add({to_string(h.holder), printable(h.name), printable(h.what), std::to_string(h.amount),
+               h.limit ? std::to_string(*h.limit) : "",
+               h.engine && h.engine_name.empty() ? to_string(*h.engine) : printable(h.engine_name)});
+  if (answer.dropped) {
     c.out << "dropped what running engines kept for this holder\n";
     return table.print_or(c.out, "it holds nothing any more");
   }
   table.print_or(c.out, "nobody holds anything");
-  if (answer.at("left_out") != 0) c.out << "and " << answer.at("left_out") << " smaller ones\n";
-  for (const auto& [limit, times] : answer.at("reached").items())
+  if (answer.left_out != 0) c.out << "and " << answer.left_out << " smaller ones\n";
+  for (const auto& [limit, times] : answer.reached)
     c.out << "the limit " << printable(limit) << " was reached " << times << " times since the start\n";
 }
 
@@ -377,13 +387,13 @@ struct doctor_options {
 };
 
 void node_doctor(command_context& c, const doctor_options& o) {
-  const auto answer = c.ask("examine the node", {{"command", "doctor"}}, std::chrono::seconds{15});
+  const auto answer = c.ask("examine the node", doctor_request{}, std::chrono::seconds{15});
   if (!answer) return;
   text_table table{{"", "about", "", "what to do"}};
-  for (const auto& f : answer->at("findings")) {
-    const auto* sign = f.at("ok") != true ? "!!" : field(f, "level") == "hint" ? "--" : "ok";
-    table.add({sign, field(f, "about"), field(f, "says"), field(f, "advice")});
-    if (o.is_strict && f.at("ok") != true) c.exit_code = exit_failed;
+  for (const auto& f : answer->findings) {
+    const auto* sign = !f.ok ? "!!" : f.level == "hint" ? "--" : "ok";
+    table.add({sign, printable(f.about), printable(f.says), printable(f.advice)});
+    if (o.is_strict && !f.ok) c.exit_code = exit_failed;
   }
   c.print(*answer, [&] { table.print(c.out); });
 }
@@ -425,16 +435,16 @@ void add_node_commands(CLI::App& program, command_context& context) {
       [](command_context& c) { c.out << node_config_schema().dump(2) << '\n'; },
       "Example:\n  hanse node schema >config.schema.json");
 
-  request_command(node, context, "status", "Show identity, addresses, ticket and counts of a running node",
-                  "hanse node status --json", "ask the node", {{"command", "status"}}, print_members);
-  request_command(node, context, "reload", "Read the configuration again and open the log file anew",
-                  "hanse node reload", "reload the configuration", {{"command", "reload"}}, show_reload)
-      ->footer("It says which changes are in effect and which need a restart. SIGHUP does the same.\n\n"
-               "Example:\n  hanse node reload");
+  add_question<status_request>(node, context, "status", "Show identity, addresses, ticket and counts of a running node",
+                               "hanse node status --json", "ask the node", show_node_status);
+  add_question<reload_request>(node, context, "reload", "Read the configuration again and open the log file anew",
+                               "hanse node reload", "reload the configuration", show_reload)
+      .first.footer("It says which changes are in effect and which need a restart. SIGHUP does the same.\n\n"
+                    "Example:\n  hanse node reload");
   add_command(
       node, context, "stop", "Stop a running node and wait until it has ended",
       [](command_context& c) {
-        if (const auto answer = c.ask("stop the node", {{"command", "shutdown"}})) report_end(c, *answer);
+        if (const auto answer = c.ask("stop the node", shutdown_request{})) report_end(c, *answer);
       },
       "Example:\n  hanse node stop --socket ~/.config/hanse/data/control.sock");
   auto [doctor, examined] =
@@ -442,18 +452,13 @@ void add_node_commands(CLI::App& program, command_context& context) {
                   node_doctor, "Example:\n  hanse node doctor --strict");
   doctor.add_flag("--strict", examined.is_strict, "Exit with status 1 if something is wrong");
 
-  request_command{node,
-                  context,
-                  "holders",
-                  "Show who holds how much of the node's tables, queues and disk",
-                  "hanse node holders --drop mallory",
-                  "list or drop what is held",
-                  {{"command", "holders"}},
-                  show_holders,
-                  std::chrono::minutes{5}}
-      .add("--drop", "drop",
-           "Refuse the messages that engines keep for this holder, make dead letters of those that wait for it, and "
-           "forget its idempotency keys");
+  auto [holders, h] = add_question<holders_request>(
+      node, context, "holders", "Show who holds how much of the node's tables, queues and disk",
+      "hanse node holders --drop mallory", "list or drop what is held", show_holders, std::chrono::minutes{5});
+  holders.add_option_function<std::string>(
+      "--drop", [&drop = h.drop](const std::string& holder) { drop = holder; },
+      "Refuse the messages that engines keep for this holder, make dead letters of those that wait for it, and "
+      "forget its idempotency keys");
 
   auto [drain, d] = add_command(
       node, context, "drain", "Let the engines of a node finish or move to another node, then stop it", node_drain,
@@ -463,7 +468,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
   drain.add_option(
       "--to", d.to,
       "The node to move the engines to: its control socket, or its name if it lists this node in \"operators\"");
-  drain.add_option("--timeout", d.patience_ms, "Milliseconds that the engines may take to finish")
+  drain.add_option("--timeout", d.request.timeout_ms, "Milliseconds that the engines may take to finish")
       ->capture_default_str();
 
   auto [backup, b] =

@@ -1,8 +1,13 @@
 // The commands that ask a running node a question and print its answer: hanse add, send, ping, inject, peers, engines,
 // counters, why, trust and trace.
 #include "hanse/cli/request_command.hpp"
+#include "hanse/cli/routing_options.hpp"
 #include "hanse/cli/watch/observer.hpp"
 #include "hanse/cli/watch/otlp.hpp"
+#include "hanse/control/requests/health.hpp"
+#include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/routes.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_file.hpp"
@@ -21,78 +26,78 @@ using nlohmann::json;
 
 constexpr const char* who_help = "An identity, or the name of an engine or node known there";
 
-std::string short_id(const json& object, const char* key) {
-  auto text = field(object, key);
+std::string short_id(const identity& id) {
+  const auto text = to_string(id);
   return text.size() > 12 ? text.substr(0, 10) + "…" : text;
 }
 
-/// A duration in microseconds.
-std::string micros(const json& object, const char* key) {
-  const auto value = object.value(key, json{});
-  if (!value.is_number_unsigned()) return "";
-  return value == 0 ? "<1 ms" : duration_text(value.get<std::uint64_t>()); // links measure whole milliseconds
+std::string name_or_short_id(const std::string& name, const identity& id) {
+  return name.empty() ? short_id(id) : printable(name);
+}
+
+std::string micros(std::optional<std::uint64_t> duration_us) {
+  if (!duration_us) return "";
+  return *duration_us == 0 ? "<1 ms" : duration_text(*duration_us); // links measure whole milliseconds
 }
 
 /// How far the clock of a peer is ahead of the node's.
-std::string clock_of(const json& peer) {
-  const auto ahead = peer.value("clock_ahead_ms", json{});
-  if (!ahead.is_number()) return {};
-  const auto ms = ahead.get<std::int64_t>();
+std::string clock_of(const listed_peer& peer) {
+  if (!peer.clock_ahead_ms) return {};
+  const auto ms = *peer.clock_ahead_ms;
   if (ms == 0) return "0";
   return (ms < 0 ? "-" : "+") + duration_text(static_cast<std::uint64_t>(std::abs(ms)) * 1000);
 }
 
-const char* link_of(const json& peer) {
-  if (!peer.value("connected", false)) return "-";
-  return peer.value("relayed", false) ? "relayed" : "up";
+const char* link_of(const listed_peer& peer) {
+  if (!peer.connected) return "-";
+  return peer.relayed ? "relayed" : "up";
 }
 
-const char* known_of(const json& peer) {
-  if (peer.value("added", false)) return "added";
-  return peer.value("known", false) ? "yes" : "-";
+const char* known_of(const listed_peer& peer) {
+  if (peer.added == true) return "added";
+  return peer.known == true ? "yes" : "-";
 }
 
-void print_peers(command_context& c, const json& answer) {
+void print_peers(command_context& c, const peers_request::reply& answer) {
   text_table table{{"node", "name", "link", "known", "address", ">RTT", ">clock", ">trust", ">sent", ">received",
                     ">queued", "trouble"}};
-  for (const auto& p : answer.at("peers"))
-    table.add({short_id(p, "identity"), field(p, "name"), link_of(p), known_of(p), field(p, "address"),
-               micros(p, "rtt_us"), clock_of(p), field(p, "trust"), field(p, "sent"), field(p, "received"),
-               field(p, "queued"), field(p, "trouble")});
+  for (const auto& p : answer.peers)
+    table.add({short_id(p.id), printable(p.name), link_of(p), known_of(p), printable(p.address.value_or("")),
+               micros(p.rtt_us), clock_of(p), std::to_string(p.trust), std::to_string(p.sent),
+               std::to_string(p.received), std::to_string(p.queued), printable(p.trouble.value_or(""))});
   table.print_or(c.out, "no peers; add one with: hanse add TICKET");
 }
 
-void print_engines(command_context& c, const json& answer) {
+void print_engines(command_context& c, const engines_request::reply& answer) {
   text_table table{{"name", "type", "node", "state", "speaks", "identity"}};
-  for (const auto& e : answer.at("engines")) {
+  for (const auto& e : answer.engines) {
     std::string protocols;
-    for (const auto& p : e.at("protocols"))
-      protocols += (protocols.empty() ? "" : " ") + printable(p.get<std::string>());
-    table.add({field(e, "name"), field(e, "type"),
-               e.value("local", false) ? "(here)" : field(e, "node_name", short_id(e, "node")), field(e, "state"),
-               protocols, field(e, "identity")});
+    for (const auto& p : e.protocols) protocols += (protocols.empty() ? "" : " ") + printable(to_string(p));
+    table.add({printable(e.name), printable(e.type.value_or("")),
+               e.local ? "(here)" : name_or_short_id(e.node_name, e.node), printable(e.state), protocols,
+               to_string(e.id)});
   }
   table.print_or(c.out, "no engines known");
 }
 
 /// Whether an engine speaks `protocol`, "name/1" or "name/1.0"; an empty one is spoken by all.
-bool speaks(const json& engine, const std::string& protocol) {
-  return protocol.empty() || std::ranges::any_of(engine.at("protocols"), [&](const json& p) {
-           const auto text = p.get<std::string>();
+bool speaks(const listed_engine& engine, const std::string& protocol) {
+  return protocol.empty() || std::ranges::any_of(engine.protocols, [&](const protocol_id& p) {
+           const auto text = to_string(p);
            return text == protocol || text.starts_with(protocol + '.');
          });
 }
 
 /// Prints engines as they come and go, until the program is interrupted.
 void follow_engines(command_context& c, const std::string& protocol) {
-  std::map<std::string, std::string> known; // the engines that were printed, by identity
+  std::map<identity, std::string> known; // the engines that were printed
   while (c.out) {
-    const auto answer = c.ask("list the engines", {{"command", "engines"}});
+    const auto answer = c.ask("list the engines", engines_request{});
     if (!answer) return;
-    std::map<std::string, std::string> now;
-    for (const auto& e : answer->at("engines"))
-      if (e.value("present", false) && speaks(e, protocol))
-        now[field(e, "identity")] = field(e, "identity") + ' ' + field(e, "name") + " at " + field(e, "node_name");
+    std::map<identity, std::string> now;
+    for (const auto& e : answer->engines)
+      if (e.present && speaks(e, protocol))
+        now[e.id] = to_string(e.id) + ' ' + printable(e.name) + " at " + printable(e.node_name);
     for (const auto& [id, text] : now)
       if (!known.contains(id)) c.out << "+ " << text << '\n';
     for (const auto& [id, text] : known)
@@ -110,39 +115,39 @@ struct engines_options {
 
 void list_engines(command_context& c, const engines_options& o) {
   if (o.follows) return follow_engines(c, o.protocol);
-  auto answer = c.ask("list the engines", {{"command", "engines"}});
+  auto answer = c.ask("list the engines", engines_request{});
   if (!answer) return;
-  std::erase_if(answer->at("engines").get_ref<json::array_t&>(), [&](const json& e) {
-    const bool takes_no_calls = e.at("protocols").empty(); // it has ended, or only calls others
-    return (takes_no_calls && !e.value("local", false)) || !speaks(e, o.protocol);
+  std::erase_if(answer->engines, [&](const listed_engine& e) {
+    const bool takes_no_calls = e.protocols.empty(); // it has ended, or only calls others
+    return (takes_no_calls && !e.local) || !speaks(e, o.protocol);
   });
   c.print(*answer, [&] { print_engines(c, *answer); });
 }
 
-void print_counters(command_context& c, const json& answer) {
+void print_counters(command_context& c, const counters_request::reply& answer) {
   text_table table{{"counter", ">value"}};
-  const auto flat = answer.flatten();
+  const auto flat = message_of(answer).flatten();
   for (const auto& [key, value] : flat.items())
     if (!value.is_null()) // an empty object is flattened to null
       table.add({printable(key.substr(std::min<std::size_t>(1, key.size()))), printable(value.dump())});
   table.print(c.out);
 }
 
-void print_why(command_context& c, const json& answer) {
-  c.out << "destination  " << field(answer, "destination") << " (" << field(answer, "kind") << ")\n"
-        << "chosen       " << field(answer, "chosen", "none") << "\nreason       " << field(answer, "reason") << '\n';
-  if (const auto asked = answer.value("constraints", json{}); !asked.empty())
-    c.out << "asked for    " << printable(asked.dump()) << '\n';
+void print_why(command_context& c, const why_request::reply& answer) {
+  c.out << "destination  " << to_string(answer.destination) << " (" << printable(answer.kind) << ")\n"
+        << "chosen       " << to_string(answer.chosen.value_or(identity{})) << "\nreason       "
+        << printable(answer.reason) << '\n';
+  if (!answer.constraints.empty()) c.out << "asked for    " << printable(json(answer.constraints).dump()) << '\n';
   text_table table{{"node", "name", "link", ">trust", ">reputation", ">RTT", ">answer", ">open", ">weight", ">rank",
                     "verdict", "way", "reason"}};
-  const auto unless_0 = [](const json& n, const char* key) { // a column without values is left out
-    const auto value = n.value(key, json{});
-    return value.is_number() && value != 0 ? value.dump() : std::string{};
+  const auto unless_0 = [](std::uint64_t value) { // a column without values is left out
+    return value != 0 ? std::to_string(value) : std::string{};
   };
-  for (const auto& n : answer.at("candidates"))
-    table.add({short_id(n, "node"), field(n, "name"), n.value("connected", false) ? "up" : "-", field(n, "trust"),
-               field(n, "reputation"), micros(n, "rtt_us"), micros(n, "answer_us"), unless_0(n, "open_calls"),
-               field(n, "weight"), unless_0(n, "rank"), field(n, "verdict"), field(n, "way"), field(n, "reason")});
+  for (const auto& n : answer.candidates)
+    table.add({n.node ? short_id(*n.node) : "", printable(n.name), n.connected ? "up" : "-", std::to_string(n.trust),
+               std::to_string(n.reputation), micros(n.rtt_us), micros(n.answer_us), unless_0(n.open_calls),
+               std::to_string(n.weight), unless_0(n.rank.value_or(0)), printable(n.verdict), printable(n.way),
+               printable(n.reason)});
   if (!table.empty()) table.print(c.out);
 }
 
@@ -150,32 +155,29 @@ std::string time_of_day(std::uint64_t microseconds) {
   return time_text(microseconds / 1000, "%H:%M:%S.") + std::to_string(1'000'000 + microseconds % 1'000'000).substr(1);
 }
 
-void print_trace(command_context& c, const json& events) {
+void print_trace(command_context& c, const std::vector<trace_step>& events) {
   text_table table{{"time", ">after", "node", "event", "message", "source", "destination", "detail"}};
-  const auto time_of = [](const json& e) { return e.value("time_us", std::uint64_t{0}); };
   for (const auto& e : events) {
-    auto detail = field(e, "detail");
-    if (const auto peer = field(e, "peer_name"); !peer.empty()) detail.replace(0, detail.find(' '), peer);
-    table.add({time_of_day(time_of(e)), duration_text(time_of(e) - time_of(events.front())),
-               field(e, "node_name", short_id(e, "node")), field(e, "event"), field(e, "kind"),
-               field(e, "source_name", short_id(e, "source")), field(e, "destination_name", short_id(e, "destination")),
-               detail});
+    auto detail = printable(e.detail);
+    if (e.peer_name && !e.peer_name->empty()) detail.replace(0, detail.find(' '), printable(*e.peer_name));
+    table.add({time_of_day(e.time_us), duration_text(e.time_us - events.front().time_us),
+               name_or_short_id(e.node_name, e.node), printable(e.event), printable(e.kind),
+               name_or_short_id(e.source_name, e.source), name_or_short_id(e.destination_name, e.destination), detail});
   }
   table.print_or(c.out, "no events of this trace");
 }
 
-void export_trace(command_context& c, const json& path) {
-  const auto& events = path.at("events");
-  if (events.empty())
+void export_trace(command_context& c, const trace_path& path) {
+  if (path.events.empty())
     return c.fail("export the trace",
                   {errc::not_found, "these nodes remember no step of it; name the nodes that it has "
                                     "passed, with --socket or --cluster"});
   std::set<std::string> older;
-  for (const auto& e : events)
-    if (!e.contains("sender_span")) older.insert(field(e, "node_name", short_id(e, "node")));
+  for (const auto& e : path.events)
+    if (!e.sender_span) older.insert(name_or_short_id(e.node_name, e.node));
   for (const auto& node : older)
     c.err << "hanse: the export lacks the steps of " << node << ", because that node is too old; upgrade it\n";
-  c.raw << to_line(otlp_of(path)) << '\n';
+  c.raw << to_line(otlp_of(path.trace, path.events)) << '\n';
 }
 
 struct trace_options {
@@ -188,17 +190,35 @@ void trace(command_context& c, const trace_options& o) {
   const auto sockets = sockets_to_watch(c.places(), o.cluster, SIZE_MAX);
   if (!sockets) return c.fail("follow the trace", sockets.error());
   const auto path = path_of_trace(*sockets, o.id, std::chrono::seconds{10});
-  for (const auto& n : path.at("nodes")) {
-    if (!n.at("ok"))
-      c.fail("follow the trace at " + field(n, "socket"),
-             {errc_of(field(n.at("error"), "code")), field(n.at("error"), "detail")});
-    if (n.at("is_cut_off"))
-      c.err << "hanse: the node at " << field(n, "socket") << " has followed this trace for only its first "
+  for (const auto& n : path.nodes) {
+    const auto socket = printable(n.socket.string());
+    if (n.failure.code != errc::none)
+      c.fail("follow the trace at " + socket, {n.failure.code, printable(n.failure.detail)});
+    if (n.is_cut_off)
+      c.err << "hanse: the node at " << socket << " has followed this trace for only its first "
             << internal::followed_messages_max << " messages\n";
   }
   if (c.json && c.exit_code != exit_ok) return; // fail() has printed a JSON document already
   if (o.as_otlp) return export_trace(c, path);
-  c.print(path, [&] { print_trace(c, path.at("events")); });
+  c.print(json_of(path), [&] { print_trace(c, path.events); });
+}
+
+void print_trust(command_context& c, const trust_request::reply& answer) {
+  c.out << to_string(answer.id) << "  " << std::to_string(answer.trust) << '\n';
+}
+
+void print_added(command_context& c, const add_request::reply& answer) {
+  c.out << (answer.fresh ? "added " : "known already: ") << to_string(answer.id) << "  " << printable(answer.name)
+        << '\n';
+}
+
+void print_forgotten(command_context& c, const forget_request::reply& answer) {
+  c.out << "forgot " << to_string(answer.id) << "  " << printable(answer.name) << '\n';
+  if (answer.known) c.out << "It can still call engines here, because it is a member of a private domain.\n";
+}
+
+void print_ping(command_context& c, const ping_request::reply& answer) {
+  c.out << to_string(answer.node) << "  " << printable(answer.node_name) << "  " << micros(answer.rtt_us) << '\n';
 }
 
 void print_sent(command_context& c, const json& answer) {
@@ -253,14 +273,17 @@ void add_send(CLI::App& program, command_context& context) {
 }
 
 void add_inject(CLI::App& program, command_context& context) {
-  request_command i(program, context, "inject", "For tests: make a node send forgeries, which others have to refuse",
-                    "hanse inject replay echo --count 3    # with \"testing\": true in the node's configuration",
-                    "inject", {{"command", "inject"}},
-                    [](command_context& c, const json& answer) { c.out << "sent " << answer.at("sent") << '\n'; });
-  i.add("KIND", "kind", "broken_signature, replay, impostor, or unauthorised_event")->required();
-  i.add("TARGET", "target", "An engine, or for unauthorised_event a topic; by identity or name")->required();
-  i.add("--claim", "claim", "For impostor: the engine that the node pretends to be");
-  i.add<std::uint32_t>("--count", "count", "How many to send; by default one")->check(CLI::Range(1, 100'000));
+  auto [inject, r] = add_question<inject_request>(
+      program, context, "inject", "For tests: make a node send forgeries, which others have to refuse",
+      "hanse inject replay echo --count 3    # with \"testing\": true in the node's configuration", "inject",
+      [](command_context& c, const inject_request::reply& answer) {
+        c.out << "sent " << answer.sent.value_or(0) << '\n';
+      });
+  inject.add_option("KIND", r.kind, "broken_signature, replay, impostor, or unauthorised_event")->required();
+  inject.add_option("TARGET", r.target, "An engine, or for unauthorised_event a topic; by identity or name")
+      ->required();
+  inject.add_option("--claim", r.claim, "For impostor: the engine that the node pretends to be");
+  inject.add_option("--count", r.count, "How many to send; by default one")->check(CLI::Range(1, 100'000));
 }
 
 /// Returns the value of an option, or for "@FILE" and "-" the text of that file.
@@ -312,32 +335,31 @@ void add_object_option(CLI::App& command, const std::string& option, std::option
 }
 
 void add_question_commands(CLI::App& program, command_context& context) {
-  request_command(program, context, "peers", "List the nodes that a node knows, and its links", "hanse peers",
-                  "list the peers", {{"command", "peers"}}, print_peers);
+  add_question<peers_request>(program, context, "peers", "List the nodes that a node knows, and its links",
+                              "hanse peers", "list the peers", print_peers);
   auto [engines, e] = add_command(program, context, "engines", "List the engines that a node runs or knows",
                                   list_engines, "Example:\n  hanse engines --protocol calculator/1 --follow");
   engines.add_option("--protocol", e.protocol, "Only engines that speak this protocol: NAME/VERSION");
   engines.add_flag("--follow", e.follows, "Print the running engines, and each one that starts or stops");
-  request_command(program, context, "counters", "Show how many messages a node handled and dropped, by reason",
-                  "hanse counters", "read the counters", {{"command", "counters"}}, print_counters);
+  add_question<counters_request>(program, context, "counters",
+                                 "Show how many messages a node handled and dropped, by reason", "hanse counters",
+                                 "read the counters", print_counters);
 
-  request_command why(program, context, "why", "Explain where a message would go: candidates, trust, measurements",
-                      "hanse why echo --within lab --trust-min 128", "explain the route", {{"command", "why"}},
-                      print_why);
-  why.add("DEST", "destination", "An identity, or the name of an engine, node, domain or topic known there")
+  auto [why, asked] = add_question<why_request>(
+      program, context, "why", "Explain where a message would go: candidates, trust, measurements",
+      "hanse why echo --within lab --trust-min 128", "explain the route", print_why);
+  why.add_option("DEST", asked.destination, "An identity, or the name of an engine, node, domain or topic known there")
       ->required();
-  why.add("--protocol", "protocol",
-          "The message's protocol, such as calculator/1.0; it decides among a domain's members");
-  why.add("--key", "key", "The message's routing key");
-  add_way_options(why);
+  why.add_option("--protocol", asked.protocol,
+                 "The message's protocol, such as calculator/1.0; it decides among a domain's members");
+  why.add_option("--key", asked.preferences.key, "The message's routing key");
+  add_routing_options(why, asked.preferences, asked.timeout_ms);
 
-  request_command trust(program, context, "trust", "Set how much this node trusts another node or an engine",
-                        "hanse trust node3 0", "set the trust", {{"command", "trust"}},
-                        [](command_context& c, const json& answer) {
-                          c.out << field(answer, "identity") << "  " << field(answer, "trust") << '\n';
-                        });
-  trust.add("WHO", "who", who_help)->required();
-  trust.add<std::uint32_t>("LEVEL", "trust", "0 (banned) to 255; the default is 128")
+  auto [trust, trusted] =
+      add_question<trust_request>(program, context, "trust", "Set how much this node trusts another node or an engine",
+                                  "hanse trust node3 0", "set the trust", print_trust);
+  trust.add_option("WHO", trusted.who, who_help)->required();
+  trust.add_option<std::uint8_t, std::uint32_t>("LEVEL", trusted.trust, "0 (banned) to 255; the default is 128")
       ->required()
       ->check(CLI::Range(0, 255));
 
@@ -349,33 +371,24 @@ void add_question_commands(CLI::App& program, command_context& context) {
       ->type_name("DIR");
   t.add_flag("--otlp", traced.as_otlp, "Print the trace as OpenTelemetry's JSON, for viewers such as Jaeger");
 
-  request_command add(
+  auto [add, added] = add_question<add_request>(
       program, context, "add", "Connect to another node by its ticket, and let it call this node's engines",
-      "hanse add hticket1…", "add the node", {{"command", "add"}}, [](command_context& c, const json& answer) {
-        c.out << (answer.value("fresh", true) ? "added " : "known already: ");
-        c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
-      });
-  add.add("TICKET", "ticket", "As `hanse node status` prints it: hticket1…")->required();
+      "hanse add hticket1…", "add the node", print_added);
+  add.add_option("TICKET", added.ticket, "As `hanse node status` prints it: hticket1…")->required();
 
-  request_command forget(program, context, "forget", "Undo `hanse add`, so that a node is a stranger again",
-                         "hanse forget bob", "forget the node", {{"command", "forget"}},
-                         [](command_context& c, const json& answer) {
-                           c.out << "forgot " << field(answer, "identity") << "  " << field(answer, "name") << '\n';
-                           if (answer.value("known", false))
-                             c.out << "It can still call engines here, because it is a member of a private domain.\n";
-                         });
-  forget.add("NODE", "who", "Its name or identity")->required();
+  auto [forget, forgotten] =
+      add_question<forget_request>(program, context, "forget", "Undo `hanse add`, so that a node is a stranger again",
+                                   "hanse forget bob", "forget the node", print_forgotten);
+  forget.add_option("NODE", forgotten.who, "Its name or identity")->required();
 
   add_send(program, context);
 
-  request_command ping(program, context, "ping", "Measure the round trip to a node, or to the node of an engine",
-                       "hanse ping echo", "ping", {{"command", "ping"}}, [](command_context& c, const json& answer) {
-                         c.out << field(answer, "node") << "  " << field(answer, "node_name") << "  "
-                               << micros(answer, "rtt_us") << '\n';
-                       });
-  ping.add("DEST", "destination", std::string{who_help} + ", or NODE/ENGINE")->required();
-  ping.add<std::uint32_t>("--timeout", "timeout_ms", "Milliseconds to wait")
-      ->default_str("5000")
+  auto [ping, pinged] = add_question<ping_request>(program, context, "ping",
+                                                   "Measure the round trip to a node, or to the node of an engine",
+                                                   "hanse ping echo", "ping", print_ping);
+  ping.add_option("DEST", pinged.destination, std::string{who_help} + ", or NODE/ENGINE")->required();
+  ping.add_option("--timeout", pinged.timeout_ms, "Milliseconds to wait")
+      ->capture_default_str()
       ->check(CLI::Range(1, 3'600'000));
 
   add_inject(program, context);

@@ -28,7 +28,6 @@ using request_input = std::function<expected<nlohmann::json>(std::chrono::steady
 inline constexpr std::size_t control_clients_max = 1024;  ///< connections to one socket, all by this user
 inline constexpr std::size_t control_reserve_max = 64;    ///< further connections of the operator, for one request each
 inline constexpr std::size_t control_channels_max = 1024; ///< requests under way on one connection
-inline constexpr std::size_t traces_listed_max = 100;
 
 /// A request, with the file that it came with.
 struct control_request {
@@ -79,6 +78,12 @@ public:
   /// Hears why the system lets a socket take no client, and `errc::none` when it does again.
   virtual void clients_refused(const char* /*socket*/, const error& /*why*/) {}
 };
+
+/// Asks the node of this process.
+template <request_type Request>
+expected<typename Request::reply> ask(control_backend& node, const Request& request) {
+  return reply_of<Request>(node.answer(std::string_view{request_message(request).dump()}));
+}
 
 /// The exit status of a node that has stopped as it was told to, but has lost messages or answers.
 inline constexpr int exit_lost_messages = 3;

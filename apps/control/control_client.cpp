@@ -1,6 +1,8 @@
 // See control_client.hpp. The deadline covers connecting, writing and waiting together.
 #include "hanse/control/control_client.hpp"
 
+#include "hanse/control/requests/nodes.hpp"
+
 #include <cstdlib>
 #include <map>
 
@@ -32,7 +34,7 @@ control_result with_age_explained(const nlohmann::json& request, control_result 
 control_result with_rest_as_error(const nlohmann::json& request, control_result answer,
                                   const progress_watch& on_progress) {
   static const std::map<std::string, const char*> fields{
-      {"topic_publish", "refused"}, {"domain_import", "problems"}, {"reload", "needs_restart"}};
+      {"topic_publish", "refused"}, {"domain_import", "problems"}, {reload_request::info.command, "needs_restart"}};
   const auto command = request.value("command", nlohmann::json{});
   const auto field = command.is_string() ? fields.find(command.get<std::string>()) : fields.end();
   if (!answer || !answer->is_object() || field == fields.end() ||
@@ -105,11 +107,8 @@ control_result control_session::exchange(const nlohmann::json& request, std::chr
     return error{errc::bad_value, "content needs the node's own control socket; log in to its machine"};
   if (!has_chosen_encoding_) HANSE_CHECK(ask_for_frames(deadline, timeout));
   if (node_.empty()) return round_trip(request, deadline, timeout, file, on_progress);
-  return round_trip({{"command", "remote"},
-                     {"node", node_},
-                     {"request", request},
-                     {"timeout_ms", std::max<std::int64_t>(1, timeout.count() * 9 / 10)}},
-                    deadline, timeout, file, on_progress);
+  const auto timeout_ms = static_cast<std::uint32_t>(std::clamp<std::int64_t>(timeout.count() * 9 / 10, 1, ttl_max_ms));
+  return round_trip(request_message(remote_request{node_, request, timeout_ms}), deadline, timeout, file, on_progress);
 }
 
 expected<unit> control_session::ask_for_frames(steady_time deadline, std::chrono::milliseconds timeout) {

@@ -1,5 +1,7 @@
 #include "hanse/control/engine_move.hpp"
 
+#include "hanse/control/requests/nodes.hpp"
+
 namespace hanse::app {
 
 using nlohmann::json;
@@ -25,11 +27,10 @@ bool may_have_arrived(const error& e) {
 }
 
 expected<named_engine> move_engine_between(const node_asker& from, const node_asker& to, const std::string& engine) {
-  HANSE_TRY(const auto source, from({{"command", "status"}}));
-  HANSE_TRY(const auto target, to({{"command", "status"}}));
-  if (source.at("identity") == target.at("identity"))
-    return error{errc::bad_value, "the engine is on that node already; name another one"};
-  const auto left = ask(from, export_engine_request{.engine = engine, .to = target.at("identity")});
+  HANSE_TRY(const auto source, ask(from, status_request{}));
+  HANSE_TRY(const auto target, ask(to, status_request{}));
+  if (source.id == target.id) return error{errc::bad_value, "the engine is on that node already; name another one"};
+  const auto left = ask(from, export_engine_request{.engine = engine, .to = to_string(target.id)});
   if (!left)
     return left.error() != errc::in_doubt && may_have_arrived(left.error()) ? interrupted_move(left.error())
                                                                             : left.error();

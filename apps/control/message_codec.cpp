@@ -31,13 +31,18 @@ error too_many_values() {
 
 void pack_value(msgpack_writer& out, const json& value) {
   switch (value.type()) {
-  case json::value_t::boolean: return out.boolean(value.get<bool>());
-  case json::value_t::number_unsigned: return out.unsigned_integer(value.get<std::uint64_t>());
-  case json::value_t::number_integer: return out.integer(value.get<std::int64_t>());
+  case json::value_t::boolean:
+    return out.boolean(value.get<bool>());
+  case json::value_t::number_unsigned:
+    return out.unsigned_integer(value.get<std::uint64_t>());
+  case json::value_t::number_integer:
+    return out.integer(value.get<std::int64_t>());
   case json::value_t::number_float: // a line has null for what JSON lacks
     return std::isfinite(value.get<double>()) ? out.real(value.get<double>()) : out.nil();
-  case json::value_t::string: return out.text(value.get_ref<const std::string&>());
-  case json::value_t::binary: return out.blob(std::as_bytes(std::span{value.get_binary()}));
+  case json::value_t::string:
+    return out.text(value.get_ref<const std::string&>());
+  case json::value_t::binary:
+    return out.blob(std::as_bytes(std::span{value.get_binary()}));
   case json::value_t::array:
     out.array(value.size());
     for (const auto& item : value.get_ref<const json::array_t&>()) pack_value(out, item);
@@ -49,7 +54,8 @@ void pack_value(msgpack_writer& out, const json& value) {
       pack_value(out, item);
     }
     return;
-  default: return out.nil();
+  default:
+    return out.nil();
   }
 }
 
@@ -180,7 +186,8 @@ bytes pack_message(const json& message) {
 expected<json> unpack_message(byte_view packed, std::size_t depth_max, std::size_t cost_max) {
   message_builder builder{depth_max, cost_max};
   std::size_t end = 0;
-  if (!msgpack::parse(reinterpret_cast<const char*>(packed.data()), packed.size(), end, builder) || end != packed.size())
+  if (!msgpack::parse(reinterpret_cast<const char*>(packed.data()), packed.size(), end, builder) ||
+      end != packed.size())
     return builder.failure;
   return std::move(builder.root);
 }

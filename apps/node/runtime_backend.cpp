@@ -19,9 +19,9 @@ namespace {
 
 /// The commands that programs at the client socket may use. None of them acts in the node's name or changes what it
 /// does for others.
-constexpr const char* for_programs[] = {
-    "content_get",  "content_put", "dial_engine",     "engines",           "host_engine", "status",
-    "topic_events", "topic_list",  "topic_subscribe", "topic_unsubscribe", "domain_get",  "domain_watch"};
+constexpr const char* for_programs[] = {"content_get",  "content_put", "dial_engine",     "host_engine",
+                                        "topic_events", "topic_list",  "topic_subscribe", "topic_unsubscribe",
+                                        "domain_get",   "domain_watch"};
 
 log_sink with_short_values(const log_sink& sink) {
   return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {
@@ -71,6 +71,10 @@ void runtime_backend::add(command_table table) {
 
 void runtime_backend::add_commands() {
   add(node_commands(parts_, config_, life_));
+  add(route_commands(parts_, config_, life_));
+  add(doctor_commands(parts_, config_, engines_));
+  add(drain_commands(parts_, life_));
+  add(send_commands(parts_, life_));
   add(engine_commands(parts_, engines_));
   add(move_commands(engines_, *this, life_));
   add(domain_commands(parts_, life_));
@@ -82,11 +86,11 @@ void runtime_backend::add_commands() {
   add(upkeep_commands(parts_, config_, life_, engines_));
   add(spread_commands(parts_));
   add({{"dial_engine", command_of(dial_engine, parts_)},
-       {"findings", command_of(&recent_findings::answer, findings_)},
-       {"host_engine", command_of(&program_engines::host, program_engines_)},
-       {"reload", command_of(&runtime_backend::reload, *this)},
-       {"remote", command_of(ask_remote, parts_, life_)},
-       {"shutdown", command_of(&runtime_backend::shut_down, *this)}});
+       {"host_engine", command_of(&program_engines::host, program_engines_)}});
+  add({serve<findings_request>(&recent_findings::answer, findings_),
+       serve<reload_request>(&runtime_backend::reload, *this),
+       serve<shutdown_request>(&runtime_backend::shut_down, *this),
+       {remote_request::info.command, command_of(ask_remote, parts_, life_)}});
   for (const auto* name : for_programs) commands.at(name).for_programs = true;
 }
 
@@ -153,14 +157,14 @@ expected<unit> runtime_backend::open_sockets() {
   return ok();
 }
 
-control_result runtime_backend::reload() {
+expected<reload_request::reply> runtime_backend::reload(const reload_request&) {
   HANSE_CHECK(log_.reopen());
   return reloader_.reload(*node_);
 }
 
-control_result runtime_backend::shut_down() {
+shutdown_request::reply runtime_backend::shut_down(const shutdown_request&) {
   life_.request_end();
-  return nlohmann::json{{"stopping", true}, {"process", ::getpid()}};
+  return {.process = static_cast<std::uint32_t>(::getpid())};
 }
 
 void runtime_backend::wind_down() {

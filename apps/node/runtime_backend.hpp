@@ -55,8 +55,8 @@ public:
 private:
   void add_commands();
   expected<unit> open_sockets();
-  control_result reload();
-  control_result shut_down();
+  expected<reload_request::reply> reload(const reload_request&);
+  shutdown_request::reply shut_down(const shutdown_request&);
 
   // A member may use those above it, and is destroyed before them.
   const node_config config_;

@@ -139,10 +139,10 @@ TEST_CASE("one answer has everything that the page shows") {
 TEST_CASE("the path of a message is assembled from all nodes, in order of time") {
   served s;
   const auto event = [](std::uint64_t t, const char* node, const char* what) {
-    return json{{"time_us", t}, {"node", node}, {"event", what}};
+    return json{{"time_us", t}, {"node", test::watched_id(node)}, {"event", what}};
   };
-  s.a.backend.set("trace", {{"events", {event(10, "hk1a", "post"), event(40, "hk1a", "reply")}}});
-  s.b.backend.set("trace", {{"events", {event(20, "hk1b", "receive")}}});
+  s.a.backend.set("trace", {{"events", {event(10, "a", "post"), event(40, "a", "reply")}}});
+  s.b.backend.set("trace", {{"events", {event(20, "b", "receive")}}});
   auto path = s.ask("api/trace?id=" + std::string(32, 'a'));
   REQUIRE(path.at("events").size() == 3);
   CHECK(path["events"][1]["event"] == "receive");
@@ -153,8 +153,9 @@ TEST_CASE("the path of a message is assembled from all nodes, in order of time")
   CHECK(path["nodes"][1]["ok"] == false); // the page says that steps are missing
   CHECK(s.get(s.root + "api/trace?id=zz").status == 400);
 
-  s.a.backend.set("traces", {{"traces", {{{"trace", "t1"}, {"time_us", 10}}, {{"trace", "t2"}, {"time_us", 30}}}}});
-  CHECK(s.ask("api/traces")["traces"][0]["trace"] == "t2");
+  const std::string older(32, '1'), newer(32, '2');
+  s.a.backend.set("traces", {{"traces", {{{"trace", older}, {"time_us", 10}}, {{"trace", newer}, {"time_us", 30}}}}});
+  CHECK(s.ask("api/traces")["traces"][0]["trace"] == newer);
 }
 
 TEST_CASE("questions about routes and blocklaces go to the node that the page names") {

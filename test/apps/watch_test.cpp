@@ -97,7 +97,7 @@ TEST_CASE("rates start again after a node's restart, and a new kind of drop coun
   node.backend.set("counters", {{"drops", {{"replayed", 2}, {"expired", 5}}}, {"messages", {{"received", 500}}}});
   auto second = nodes.look(5s)["nodes"][0];
   CHECK(second["drops"]["expired"]["per_s"].get<double>() > 0);
-  node.backend.set("status", {{"name", "a"}, {"identity", "hk1a"}, {"pid", 8}});
+  node.backend.set("status", {{"name", "a"}, {"identity", test::watched_id("a")}, {"pid", 8}});
   auto third = nodes.look(5s)["nodes"][0];
   CHECK(third["drops"]["expired"]["per_s"].is_null());
   CHECK(third["messages"]["received"] == json{{"total", 500}, {"per_s", nullptr}});

@@ -2,12 +2,19 @@
 #pragma once
 
 #include "hanse/control/control_server.hpp"
+#include "hanse/crypto/hash.hpp"
+#include "hanse/crypto/keys.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <doctest/doctest.h>
 #include <mutex>
 
 namespace hanse::test {
+
+/// Returns the identity of the node or engine with this name.
+inline std::string watched_id(const std::string& name) {
+  return to_string(key_pair::from_seed(blake2b_256({as_byte_view(name)}).bytes).identity());
+}
 
 struct watched_backend final : app::control_backend {
   using json = nlohmann::json;
@@ -50,7 +57,7 @@ struct watched_node {
   explicit watched_node(const std::string& name, const std::string& peer = "other") {
     using json = nlohmann::json;
     backend.set("status", {{"name", name},
-                           {"identity", "hk1" + name},
+                           {"identity", watched_id(name)},
                            {"version", "1"},
                            {"pid", 7},
                            {"uptime_ms", 65'000},
@@ -58,7 +65,7 @@ struct watched_node {
     backend.set("engines", {{"engines",
                              {{{"name", "echo"},
                                {"type", "echo"},
-                               {"identity", "hk1echo"},
+                               {"identity", watched_id("echo")},
                                {"local", true},
                                {"protocols", {"echo/1.0"}}}}}});
     backend.set("domain_status", {{"domains",
@@ -108,7 +115,7 @@ struct watched_node {
 
   void set_link(std::uint64_t messages, std::uint64_t bytes, std::uint64_t measured_ms) {
     backend.set("peers", {{"peers",
-                           {{{"identity", "hk1" + peer_},
+                           {{{"identity", watched_id(peer_)},
                              {"name", peer_},
                              {"connected", true},
                              {"rtt_us", 2500},

@@ -2,6 +2,7 @@
 // ls: what a node stores of it.
 #include "hanse/cli/content/content_tree.hpp"
 #include "hanse/cli/request_command.hpp"
+#include "hanse/control/requests/routes.hpp"
 #include "hanse/control/stop_signals.hpp"
 #include "hanse/text/json/units.hpp"
 #include "hanse/text/text_file.hpp"
@@ -328,27 +329,26 @@ void list_blocks(command_context& c) {
 }
 
 void list_spool(command_context& c) {
-  auto all = json::object();
-  const auto complete = ask_pages(c, "list the bundles", "spool_list", "files", "file", [&](const json& answer) {
-    auto files = all.value("files", json::array());
-    files.insert(files.end(), answer.at("files").begin(), answer.at("files").end());
-    all = answer;
-    all["files"] = std::move(files);
-  });
-  if (!complete) return;
-  c.print(all, [&] {
+  spool_list_request request{.count = page_size};
+  std::vector<spooled_file> files;
+  std::optional<spool_list_request::reply> spool;
+  do {
+    if (!files.empty()) request.after = files.back().file;
+    spool = c.ask("list the bundles", request);
+    if (!spool) return;
+    files.insert(files.end(), spool->files.begin(), spool->files.end());
+  } while (spool->files.size() == request.count);
+  spool->files = std::move(files);
+  c.print(*spool, [&] {
     text_table table{{"for", "name", ">size", ">expires in", "file"}};
-    const auto now_ms = all.at("now_ms").get<std::uint64_t>();
-    for (const auto& f : all.at("files")) {
-      const auto expires_ms = f.at("expires_ms").is_null() ? UINT64_MAX : f.at("expires_ms").get<std::uint64_t>();
-      table.add({field(f, "recipient", "(no bundle)").substr(0, 11), f.at("here") == true ? "(here)" : field(f, "name"),
-                 size_of(f, "bytes"),
-                 expires_ms == UINT64_MAX ? ""
-                 : expires_ms <= now_ms   ? "expired"
-                                          : duration_text((expires_ms - now_ms) * 1000),
-                 field(f, "file")});
-    }
-    table.print_or(c.out, "no bundles in " + field(all, "directory"));
+    for (const auto& f : spool->files)
+      table.add({f.recipient ? to_string(*f.recipient).substr(0, 11) : "(no bundle)",
+                 f.here ? "(here)" : printable(f.name), size_text(f.size),
+                 !f.expires_ms                    ? ""
+                 : *f.expires_ms <= spool->now_ms ? "expired"
+                                                  : duration_text((*f.expires_ms - spool->now_ms) * 1000),
+                 printable(f.file)});
+    table.print_or(c.out, "no bundles in " + printable(spool->directory.string()));
   });
 }
 

@@ -2,6 +2,7 @@
 #include "hanse/cli/content/event_commands.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/text/text_file.hpp"
@@ -82,8 +83,7 @@ private:
     if (!finish_sending()) return false;
     if (next_.bodies.empty()) return true;
     // `ask` waits for a node that is starting.
-    if (!std::exchange(has_node_, true) && !c_.ask("publish", {{"command", "status"}}))
-      return stop_at(next_.numbers.front());
+    if (!std::exchange(has_node_, true) && !c_.ask("publish", status_request{})) return stop_at(next_.numbers.front());
     sent_ = std::exchange(next_, {});
     sending_ = std::async(std::launch::async | std::launch::deferred, [this] { return send_batch(); });
     return true;

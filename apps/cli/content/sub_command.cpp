@@ -2,6 +2,7 @@
 #include "hanse/cli/content/event_commands.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/protocols/topics/topic_cursor.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
@@ -63,7 +64,7 @@ public:
       has_place_ = stored->has_value();
       if (has_place_) cursor_ = **stored;
     }
-    if (!c_.ask("subscribe", {{"command", "status"}})) return; // waits for a node that is starting
+    if (!c_.ask("subscribe", status_request{})) return; // waits for a node that is starting
     if (const auto opened = subscribe(); !opened) return c_.fail_to_ask("subscribe", opened.error());
     while (c_.out) {
       if (const auto saved = save_cursor(); !saved) return c_.fail("write the cursor", saved.error());

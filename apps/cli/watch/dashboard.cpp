@@ -117,7 +117,7 @@ private:
     if (!path) return;
     if (path->empty()) return serve_page(res);
     if (*path == "api/now") return answer(res, look());
-    if (*path == "api/traces") return answer(res, newest_traces(nodes_.sockets(), answer_wait, &stopping_));
+    if (*path == "api/traces") return answer(res, message_of(newest_traces(nodes_.sockets(), answer_wait, &stopping_)));
     if (*path == "api/trace") return trace(req, res);
     if (*path == "api/why") return why(req, res);
     if (*path == "api/lace.svg") return lace(req, res);
@@ -155,7 +155,7 @@ private:
   }
 
   void why(const httplib::Request& req, httplib::Response& res) const {
-    const json question{{"command", "why"}, {"destination", req.get_param_value("destination")}};
+    const auto question = request_message(why_request{.destination = req.get_param_value("destination")});
     if (const auto said = ask(req, res, question)) answer(res, *said);
   }
 
@@ -172,7 +172,7 @@ private:
   void trace(const httplib::Request& req, httplib::Response& res) const {
     const auto id = req.get_param_value("id");
     if (parse_trace_id(id))
-      answer(res, path_of_trace(nodes_.sockets(), id, answer_wait, &stopping_));
+      answer(res, json_of(path_of_trace(nodes_.sockets(), id, answer_wait, &stopping_)));
     else
       fail(res, 400, {errc::bad_value, "id: expected 32 hexadecimal digits"});
   }

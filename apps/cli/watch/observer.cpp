@@ -2,6 +2,9 @@
 // links refer to the time of the node's measurement, because the time of the answer would make them fluctuate.
 #include "hanse/cli/watch/observer.hpp"
 
+#include "hanse/control/requests/domains.hpp"
+#include "hanse/control/requests/health.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/text/json/json_members.hpp"
 
@@ -16,74 +19,69 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 using std::chrono::milliseconds;
 
-constexpr std::uint64_t watched_engines_max = 256; ///< listed for each node; more take too long for one refresh
-constexpr milliseconds examination_wait{5000};     ///< less: a snapshot may lack the findings of a busy node
+constexpr std::uint32_t watched_engines_max = 256;  ///< listed for each node; more take too long for one refresh
+constexpr std::uint32_t examination_wait_ms = 5000; ///< less: a snapshot may lack the findings of a busy node
 
-/// A request to a node, where its answer goes, and the list in the answer that is wanted; "": all of it.
-struct question {
-  const char *command, *key, *list;
+/// What one node has answered. A node may not know each request, and then that part is empty.
+struct node_answers {
+  status_request::reply status = {};
+  std::vector<listed_peer> peers = {};
+  std::optional<counters_request::reply> counters = {};
+  std::vector<listed_engine> engines = {};
+  node_findings findings = {};
+  json domains = json::array(), topics = json::array(), blocks = {}; ///< the view shows these as they come
 };
-constexpr question questions[] = { // a node may not know the later ones
-    {"status", "status", ""},           {"peers", "links", "peers"},
-    {"counters", "counters", ""},       {"domain_status", "domains", "domains"},
-    {"topic_list", "topics", "topics"}, {"engines", "engines", "engines"},
-    {"block_stat", "blocks", ""},       {"findings", "findings", "findings"}};
 
 json list_at(const json& object, const char* key) {
   const auto i = object.find(key);
   return i != object.end() && i->is_array() ? *i : json::array();
 }
 
-std::uint64_t number_at(const json& object, const char* key) {
-  const auto i = object.find(key);
-  return i != object.end() && i->is_number_unsigned() ? i->get<std::uint64_t>() : 0;
-}
-
 /// Calls `ask` for every socket at once, in a thread each.
-std::vector<control_result> ask_all(const std::vector<fs::path>& sockets,
-                                    const std::function<control_result(const fs::path&)>& ask) {
-  std::vector<std::future<control_result>> asked;
+template <class Ask, class Answer = std::invoke_result_t<Ask, const fs::path&>>
+std::vector<Answer> ask_all(const std::vector<fs::path>& sockets, Ask ask) {
+  std::vector<std::future<Answer>> asked;
   for (const auto& socket : sockets) asked.push_back(std::async(std::launch::async, ask, socket));
-  std::vector<control_result> answers;
+  std::vector<Answer> answers;
   for (auto& a : asked) answers.push_back(a.get());
   return answers;
 }
 
-void sort_by_time(std::vector<json>& entries) {
-  std::ranges::stable_sort(entries, {}, [](const json& e) { return number_at(e, "time_us"); });
-}
-
-/// Returns all answers of one node as {key: answer}, or the error that ended the session.
-control_result query_node(const fs::path& socket, milliseconds wait, const stop_event* cancel) {
+/// Returns all answers of one node, or the error that ended the session.
+expected<node_answers> query_node(const fs::path& socket, milliseconds wait, const stop_event* cancel) {
   if (!split_node_address(socket).second.empty()) wait *= 5; // each question travels over the network
   const auto end = steady_now() + wait;
   const auto left = [&] { return std::max(milliseconds{1}, std::chrono::ceil<milliseconds>(end - steady_now())); };
   HANSE_TRY(auto session, control_session::open(socket, cancel));
-  json answers = json::object();
-  for (const auto& [command, key, list] : questions) {
-    json request{{"command", command}};
-    if (request["command"] == "engines" && number_at(answers["status"], "engines") > watched_engines_max)
-      request["count"] = watched_engines_max;
-    if (request["command"] == "findings") request["timeout_ms"] = left().count() / 4;
-    auto answer = session.ask(request, left());
-    const auto fatal = !answer && (answer.error() == errc::timed_out || answer.error() == errc::link_closed ||
-                                   answer.error() == errc::cancelled || answers.empty());
-    if (fatal) return answer.error();
-    if (*list != '\0')
-      answers[key] = answer ? list_at(*answer, list) : json::array();
-    else if (answer)
-      answers[key] = *std::move(answer);
-  }
+  node_answers answers;
+  HANSE_TRY(answers.status, session.ask(status_request{}, left()));
+
+  auto alive = ok();
+  const auto ask = [&](const auto& request) {
+    auto answer = alive ? session.ask(request, left()) : alive.error();
+    if (answer.code() == errc::timed_out || answer.code() == errc::link_closed || answer.code() == errc::cancelled)
+      alive = answer.error();
+    return answer;
+  };
+  if (auto known = ask(peers_request{})) answers.peers = std::move(known->peers);
+  if (auto counted = ask(counters_request{})) answers.counters = *std::move(counted);
+  if (const auto known = ask(request_message(domain_status_request{}))) answers.domains = list_at(*known, "domains");
+  if (const auto known = ask(json{{"command", "topic_list"}})) answers.topics = list_at(*known, "topics");
+  engines_request engines;
+  if (answers.status.engines > watched_engines_max) engines.count = watched_engines_max;
+  if (auto known = ask(engines)) answers.engines = std::move(known->engines);
+  if (auto stored = ask(json{{"command", "block_stat"}})) answers.blocks = *std::move(stored);
+  if (auto found = ask(findings_request{static_cast<std::uint32_t>(left().count() / 4)}))
+    answers.findings = std::move(found->findings);
   std::size_t asked = 0;
-  for (auto& d : answers["domains"]) {
+  for (auto& d : answers.domains) {
     d["list"] = json::array();
-    if (d.value("role", "") == "member" && asked++ < watched_domains_max) {
-      const auto answer = session.ask({{"command", "domain_members"}, {"domain", d.at("domain")}}, left());
-      if (!answer && answer.error() == errc::timed_out) return answer.error();
-      if (answer) d["list"] = list_at(*answer, "members");
-    }
+    if (d.value("role", "") == "member" && asked++ < watched_domains_max)
+      if (const auto known = ask(request_message(domain_members_request{d.value("domain", "")})))
+        d["list"] = list_at(*known, "members");
     d["online"] = std::ranges::count_if(d["list"], [](const json& m) { return m.value("online", false); });
   }
+  HANSE_CHECK(alive);
   return answers;
 }
 
@@ -100,48 +98,58 @@ json count(node_memory& memory, const std::string& path, const json& value, doub
   return {{"total", total}, {"per_s", s.per_s ? json(*s.per_s) : json(nullptr)}};
 }
 
+/// Describes a link, with the rates of its counters.
+json describe_link(node_memory& memory, const listed_peer& peer) {
+  auto link = message_of(peer);
+  const auto id = to_string(peer.id);
+  link["peer"] = id;
+  const auto measured_s = static_cast<double>(peer.measured_ms.value_or(0)) / 1000;
+  const std::pair<const char*, std::uint64_t> totals[] = {{"messages_in", peer.messages_received},
+                                                          {"messages_out", peer.messages_sent},
+                                                          {"bytes_in", peer.received},
+                                                          {"bytes_out", peer.sent}};
+  for (const auto& [key, total] : totals)
+    link[key] = count(memory, id + "/" + key, measured_s > 0 ? json(total) : json(), measured_s);
+  return link;
+}
+
 /// Describes a node by its answers, with counters and rates in place of numbers.
-json describe(node_memory& memory, json answers, double at_s) {
-  auto node = answers.at("status");
-  if (const auto pid = number_at(node, "pid"); pid != memory.pid) {
+json describe_node(node_memory& memory, node_answers answers, double at_s) {
+  const auto& status = answers.status;
+  if (status.pid != memory.pid) {
     memory = {}; // restarted: counters begin at zero
-    memory.pid = pid;
+    memory.pid = status.pid;
   }
-  memory.name = node.value("name", "");
-  memory.identity = node.value("identity", "");
-  const auto counters = answers.value("counters", json::object());
-  const auto add_counter = [&](const std::string& path) {
-    const json::json_pointer place{path};
-    node[place] = count(memory, path, counters.value(place, json()), at_s);
+  memory.name = status.name;
+  memory.identity = to_string(status.id);
+  auto node = message_of(status);
+  const auto counters = answers.counters.value_or(counters_request::reply{});
+  const auto add_counter = [&](const std::string& path, std::uint64_t total) {
+    node[json::json_pointer{path}] = count(memory, path, answers.counters ? json(total) : json(), at_s);
   };
-  for (const auto* path :
-       {"/messages/sent", "/messages/received", "/messages/delivered", "/bytes/sent", "/bytes/received"})
-    add_counter(path);
+  add_counter("/messages/sent", counters.messages.sent);
+  add_counter("/messages/received", counters.messages.received);
+  add_counter("/messages/delivered", counters.messages.delivered);
+  add_counter("/bytes/sent", counters.wire_bytes.sent);
+  add_counter("/bytes/received", counters.wire_bytes.received);
   node["drops"] = json::object();
-  const auto drops = counters.value("drops", json::object());
-  for (const auto& [reason, total] : drops.items()) {
+  for (const auto& [reason, total] : counters.drops) {
     // A reason that was missing in the last answer was at zero.
     if (memory.at_s > 0) memory.counters.try_emplace("/drops/" + reason, node_memory::sample{memory.at_s, 0, {}});
-    add_counter("/drops/" + reason);
+    add_counter("/drops/" + reason, total);
   }
-  for (auto& link : answers["links"]) {
-    link["peer"] = link.value("identity", "");
-    const auto measured_s = static_cast<double>(number_at(link, "measured_ms")) / 1000;
-    constexpr std::pair<const char*, const char*> sources[] = {{"messages_in", "messages_received"},
-                                                               {"messages_out", "messages_sent"},
-                                                               {"bytes_in", "received"},
-                                                               {"bytes_out", "sent"}};
-    for (const auto& [key, source] : sources)
-      link[key] = count(memory, link.value("peer", "") + "/" + key,
-                        measured_s > 0 ? link.value(source, json()) : json(), measured_s);
-  }
-  for (auto& topic : answers["topics"])
+  node["links"] = node["engines"] = node["findings"] = json::array();
+  for (const auto& peer : answers.peers) node["links"].push_back(describe_link(memory, peer));
+  for (const auto& engine : answers.engines)
+    if (engine.local) node["engines"].push_back(message_of(engine));
+  node["engine_count"] = std::max<std::uint64_t>(node["engines"].size(), status.engines);
+  for (const auto& found : answers.findings) node["findings"].push_back(message_of(found));
+  for (auto& topic : answers.topics)
     for (const auto* key : {"published", "delivered", "duplicates", "repaired", "unauthorised", "invalid"})
       topic[key] = count(memory, topic.value("topic", "") + "/" + key, topic.value(key, json()), at_s);
-  std::erase_if(answers["engines"].get_ref<json::array_t&>(), [](const json& e) { return !e.value("local", false); });
-  node["engine_count"] = std::max<std::uint64_t>(answers["engines"].size(), number_at(answers["status"], "engines"));
-  for (const auto* key : {"links", "engines", "domains", "topics", "blocks", "findings"})
-    if (answers.contains(key)) node[key] = answers[key];
+  node["topics"] = std::move(answers.topics);
+  node["domains"] = std::move(answers.domains);
+  if (!answers.blocks.is_null()) node["blocks"] = std::move(answers.blocks);
   memory.at_s = at_s;
   return node;
 }
@@ -170,10 +178,10 @@ observer::observer(std::vector<fs::path> sockets) : sockets_(std::move(sockets))
 }
 
 void observer::await_findings(const stop_event* cancel) const {
-  ask_all(sockets_, [&](const fs::path& socket) -> control_result {
-    HANSE_CHECK(ask_node(socket, {{"command", "status"}}, answer_wait, cancel)); // the look reports a node that hangs
-    return ask_node(socket, {{"command", "findings"}, {"timeout_ms", examination_wait.count()}},
-                    examination_wait + answer_wait, cancel);
+  ask_all(sockets_, [&](const fs::path& socket) -> expected<findings_request::reply> {
+    HANSE_CHECK(ask_node(socket, status_request{}, answer_wait, cancel)); // the look reports a node that hangs
+    return ask_node(socket, findings_request{examination_wait_ms}, milliseconds{examination_wait_ms} + answer_wait,
+                    cancel);
   });
 }
 
@@ -186,7 +194,7 @@ json observer::look(milliseconds wait, const stop_event* cancel) {
   for (std::size_t i = 0; i < answers.size(); ++i) {
     auto& memory = memories_[i];
     auto node = answers[i]
-                    ? describe(memory, *answers[i], std::chrono::duration<double>(now.time_since_epoch()).count())
+                    ? describe_node(memory, *answers[i], std::chrono::duration<double>(now.time_since_epoch()).count())
                     : HANSE_MEMBERS(memory, name, identity);
     node["socket"] = sockets_[i].string();
     node["ok"] = answers[i].has_value();
@@ -202,53 +210,59 @@ json observer::look(milliseconds wait, const stop_event* cancel) {
 }
 
 /// Gives each step the names that only other nodes know.
-static void share_names(std::vector<json>& steps) {
-  constexpr std::pair<const char*, const char*> keys[] = {{"source", "source_name"},
-                                                          {"destination", "destination_name"}};
-  std::map<std::string, std::string> names;
+static void share_names(std::vector<trace_step>& steps) {
+  constexpr std::pair<identity trace_step::*, std::string trace_step::*> parties[] = {
+      {&trace_step::source, &trace_step::source_name}, {&trace_step::destination, &trace_step::destination_name}};
+  std::map<identity, std::string> names;
   for (const auto& step : steps)
-    for (const auto& [id, name] : keys)
-      if (const auto known = step.value(name, ""); !known.empty()) names.emplace(step.value(id, ""), known);
+    for (const auto& [id, name] : parties)
+      if (!(step.*name).empty()) names.emplace(step.*id, step.*name);
   for (auto& step : steps)
-    for (const auto& [id, name] : keys)
-      if (const auto known = names.find(step.value(id, "")); known != names.end()) step[name] = known->second;
+    for (const auto& [id, name] : parties) step.*name = names[step.*id];
 }
 
-json path_of_trace(const std::vector<fs::path>& sockets, const std::string& trace, milliseconds wait,
-                   const stop_event* cancel) {
-  const auto answers = ask_all(sockets, [&](const fs::path& s) {
-    return ask_node(s, {{"command", "trace"}, {"id", trace}}, wait, cancel);
-  });
-  std::vector<json> events;
-  auto nodes = json::array();
+json json_of(const trace_path& path) {
+  json all{{"trace", path.trace}, {"events", json::array()}, {"nodes", json::array()}};
+  for (const auto& step : path.events) all["events"].push_back(message_of(step));
+  for (const auto& n : path.nodes)
+    all["nodes"].push_back({{"socket", n.socket.string()},
+                            {"ok", n.failure.code == errc::none},
+                            {"events", n.events},
+                            {"is_cut_off", n.is_cut_off},
+                            {"error", to_json(n.failure)}});
+  return all;
+}
+
+trace_path path_of_trace(const std::vector<fs::path>& sockets, const std::string& trace, milliseconds wait,
+                         const stop_event* cancel) {
+  const auto answers =
+      ask_all(sockets, [&](const fs::path& s) { return ask_node(s, trace_request{trace}, wait, cancel); });
+  trace_path path{.trace = trace};
   for (std::size_t i = 0; i < answers.size(); ++i) {
-    const auto seen = answers[i] ? list_at(*answers[i], "events") : json::array();
-    nodes.push_back({{"socket", sockets[i].string()},
-                     {"ok", answers[i].has_value()},
-                     {"events", seen.size()},
-                     {"is_cut_off", answers[i] && answers[i]->value("is_cut_off", false)},
-                     {"error", answers[i] ? json() : to_json(answers[i].error())}});
-    events.insert(events.end(), seen.begin(), seen.end());
+    const auto& seen = answers[i];
+    if (!seen) {
+      path.nodes.push_back({.socket = sockets[i], .failure = seen.error()});
+      continue;
+    }
+    path.nodes.push_back({.socket = sockets[i], .events = seen->events.size(), .is_cut_off = seen->is_cut_off});
+    path.events.insert(path.events.end(), seen->events.begin(), seen->events.end());
   }
-  sort_by_time(events);
-  share_names(events);
-  return {{"trace", trace}, {"events", events}, {"nodes", nodes}};
+  std::ranges::stable_sort(path.events, {}, &trace_step::time_us);
+  share_names(path.events);
+  return path;
 }
 
-json newest_traces(const std::vector<fs::path>& sockets, milliseconds wait, const stop_event* cancel) {
-  const auto answers = ask_all(sockets, [&](const fs::path& s) {
-    return ask_node(s, {{"command", "traces"}}, wait, cancel);
-  });
-  std::vector<json> all;
+traces_request::reply newest_traces(const std::vector<fs::path>& sockets, milliseconds wait, const stop_event* cancel) {
+  const auto answers = ask_all(sockets, [&](const fs::path& s) { return ask_node(s, traces_request{}, wait, cancel); });
+  std::vector<trace_start> all;
   for (const auto& answer : answers)
-    if (answer)
-      for (const auto& t : list_at(*answer, "traces")) all.push_back(t);
-  sort_by_time(all);
+    if (answer) all.insert(all.end(), answer->traces.begin(), answer->traces.end());
+  std::ranges::stable_sort(all, {}, &trace_start::time_us);
   std::set<std::string> known; // keeps the earliest step of each trace
-  std::erase_if(all, [&](const json& t) { return !known.insert(t.value("trace", "")).second; });
+  std::erase_if(all, [&](const trace_start& t) { return !known.insert(to_string(t.trace)).second; });
   std::ranges::reverse(all);
   if (all.size() > traces_listed_max) all.resize(traces_listed_max);
-  return {{"traces", all}};
+  return {std::move(all)};
 }
 
 expected<std::vector<fs::path>> sockets_to_watch(const std::vector<std::string>& given, const std::string& cluster,

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/routes.hpp"
 
 namespace hanse::app {
 
@@ -48,15 +49,29 @@ private:
   std::optional<steady_time> looked_;
 };
 
-/// Collects the steps of one trace from all nodes. Returns {trace, events, nodes: [{socket, ok, events (count),
-/// is_cut_off, error}]}, where `events` are those of the control command `trace`, ordered by time. Steps of different
-/// machines may be out of order, because clocks differ.
-nlohmann::json path_of_trace(const std::vector<std::filesystem::path>& sockets, const std::string& trace,
-                             std::chrono::milliseconds wait, const stop_event* cancel = nullptr);
+/// The steps of one trace at several nodes.
+struct trace_path {
+  struct asked_node {
+    std::filesystem::path socket = {};
+    error failure = {};
+    std::size_t events = 0;
+    bool is_cut_off = false;
+  };
+  std::string trace = {};
+  std::vector<trace_step> events = {}; ///< by time, so those of machines whose clocks differ may be out of order
+  std::vector<asked_node> nodes = {};
+};
 
-/// Returns {traces (as in the control command `traces`, each once, newest first)}, without nodes that do not answer.
-nlohmann::json newest_traces(const std::vector<std::filesystem::path>& sockets, std::chrono::milliseconds wait,
-                             const stop_event* cancel = nullptr);
+/// Returns {trace, events, nodes: [{socket, ok, events (count), is_cut_off, error}]}.
+nlohmann::json json_of(const trace_path& path);
+
+/// Collects the steps of one trace from all nodes.
+trace_path path_of_trace(const std::vector<std::filesystem::path>& sockets, const std::string& trace,
+                         std::chrono::milliseconds wait, const stop_event* cancel = nullptr);
+
+/// Returns the traces of the nodes that answer, each once, newest first.
+traces_request::reply newest_traces(const std::vector<std::filesystem::path>& sockets, std::chrono::milliseconds wait,
+                                    const stop_event* cancel = nullptr);
 
 /// Returns the given sockets and those in a cluster's directory (DIR/NAME/data/control.sock), or else the usual one.
 /// Errors: `not_found` (no node in that directory), `table_full` (over `most`).

@@ -1,9 +1,7 @@
 // See otlp.hpp. OTLP's JSON has keys in lowerCamelCase, ids in hexadecimal, enums as numbers, and times as strings.
 #include "hanse/cli/watch/otlp.hpp"
 
-#include "hanse/text/json/json_field.hpp"
-
-#include <nlohmann/json.hpp>
+#include "hanse/text/text_table.hpp"
 
 #include <algorithm>
 #include <map>
@@ -19,40 +17,39 @@ constexpr int span_status_error = 2;
 /// What has happened to one message and its answer, at its sender or at its receiver.
 struct span_steps {
   bool is_at_receiver = false;
-  std::vector<const json*> steps; ///< in the order of time
+  std::vector<const trace_step*> steps; ///< in the order of time
 
-  const json* find(const char* key, const std::string& value) const {
-    const auto found = std::ranges::find_if(steps, [&](const json* s) { return field(*s, key) == value; });
+  const trace_step* find(const auto& member, const auto& value) const {
+    const auto found = std::ranges::find_if(steps, [&](const trace_step* s) { return s->*member == value; });
     return found == steps.end() ? nullptr : *found;
   }
 };
 
-bool is_step_of_answer(const json& step) {
-  const auto kind = field(step, "kind");
-  return kind == "reply" || kind == "fault" || kind == "working";
+bool is_step_of_answer(const trace_step& step) {
+  return step.kind == "reply" || step.kind == "fault" || step.kind == "working";
 }
 
 /// Either end may drop a message. It was the receiver if that node has had the message before.
-bool is_step_at_receiver(const json& step, const std::map<std::string, span_steps>& spans) {
-  const auto event = field(step, "event");
+bool is_step_at_receiver(const trace_step& step, const std::map<std::string, span_steps>& spans) {
+  const auto& event = step.event;
   if (event == "drop") {
-    const auto received = spans.find(field(step, "receiver_span"));
-    return received != spans.end() && received->second.find("node", field(step, "node"));
+    const auto received = spans.find(step.receiver_span.value_or(""));
+    return received != spans.end() && received->second.find(&trace_step::node, step.node);
   }
   return is_step_of_answer(step) ? event == "post" || event == "send" : event == "receive" || event == "deliver";
 }
 
 /// Returns the step that says why the span has failed, or null.
-const json* failed_step_of(const span_steps& span) {
-  const auto* last = span.is_at_receiver ? "kind" : "event";
+const trace_step* failed_step_of(const span_steps& span) {
+  const auto last = span.is_at_receiver ? &trace_step::kind : &trace_step::event;
   if (span.find(last, "reply")) return nullptr;
   if (const auto* fault = span.find(last, "fault")) return fault;
-  return span.find("event", "deliver") ? nullptr : span.find("event", "drop");
+  return span.find(&trace_step::event, "deliver") ? nullptr : span.find(&trace_step::event, "drop");
 }
 
 span_kind kind_of_span(const span_steps& span) {
-  if (span.find("protocol", "")) return span_kind::internal; // the events that an engine has reported
-  if (span.find("kind", "one_way")) return span.is_at_receiver ? span_kind::consumer : span_kind::producer;
+  if (span.find(&trace_step::protocol, "")) return span_kind::internal; // the events that an engine has reported
+  if (span.find(&trace_step::kind, "one_way")) return span.is_at_receiver ? span_kind::consumer : span_kind::producer;
   return span.is_at_receiver ? span_kind::server : span_kind::client;
 }
 
@@ -60,55 +57,56 @@ span_kind kind_of_span(const span_steps& span) {
 json otlp_attributes(std::initializer_list<std::pair<const char*, std::string>> all) {
   auto list = json::array();
   for (const auto& [key, value] : all)
-    if (!value.empty()) list.push_back({{"key", key}, {"value", {{"stringValue", value}}}});
+    if (!value.empty()) list.push_back({{"key", key}, {"value", {{"stringValue", printable(value)}}}});
   return list;
 }
 
-std::string unix_nano_of(const json& step) {
-  return std::to_string(step.value("time_us", std::uint64_t{0}) * 1000);
+std::string unix_nano_of(const trace_step& step) {
+  return std::to_string(step.time_us * 1000);
 }
 
 /// Returns the name of the message's sender or receiver, or else its identity.
-std::string party_of(const json& step, bool is_receiver) {
-  return is_receiver != is_step_of_answer(step) ? field(step, "destination_name", field(step, "destination"))
-                                                : field(step, "source_name", field(step, "source"));
+std::string party_of(const trace_step& step, bool is_receiver) {
+  const bool is_destination = is_receiver != is_step_of_answer(step);
+  const auto& name = is_destination ? step.destination_name : step.source_name;
+  return name.empty() ? to_string(is_destination ? step.destination : step.source) : name;
 }
 
 json otlp_span(const std::string& trace, const std::string& id, const span_steps& span) {
   const auto& first = *span.steps.front();
   json out{{"traceId", trace},
            {"spanId", id},
-           {"name", field(first, "protocol", "events")},
+           {"name", first.protocol.empty() ? "events" : printable(first.protocol)},
            {"kind", static_cast<int>(kind_of_span(span))},
            {"startTimeUnixNano", unix_nano_of(first)},
            {"endTimeUnixNano", unix_nano_of(*span.steps.back())},
            {"attributes",
             otlp_attributes({{"hanse.sender", party_of(first, false)}, {"hanse.receiver", party_of(first, true)}})}};
-  const bool is_answered = span.find("kind", "reply") || span.find("kind", "fault") || span.find("event", "reply") ||
-                           span.find("event", "fault");
-  if (span.find("kind", "request") && !is_answered) // it has timed out, or is still open
+  const bool is_answered = span.find(&trace_step::kind, "reply") || span.find(&trace_step::kind, "fault") ||
+                           span.find(&trace_step::event, "reply") || span.find(&trace_step::event, "fault");
+  if (span.find(&trace_step::kind, "request") && !is_answered) // it has timed out, or is still open
     out["attributes"].push_back({{"key", "hanse.unanswered"}, {"value", {{"boolValue", true}}}});
-  const auto parent = field(first, span.is_at_receiver ? "sender_span" : "parent_span");
+  const auto parent = (span.is_at_receiver ? first.sender_span : first.parent_span).value_or("");
   if (!parent.empty()) out["parentSpanId"] = parent;
   for (const auto* step : span.steps)
     out["events"].push_back({{"timeUnixNano", unix_nano_of(*step)},
-                             {"name", field(*step, "event")},
-                             {"attributes", otlp_attributes({{"hanse.kind", field(*step, "kind")},
-                                                             {"hanse.peer", field(*step, "peer_name")},
-                                                             {"hanse.detail", field(*step, "detail")}})}});
+                             {"name", printable(step->event)},
+                             {"attributes", otlp_attributes({{"hanse.kind", step->kind},
+                                                             {"hanse.peer", step->peer_name.value_or("")},
+                                                             {"hanse.detail", step->detail}})}});
   if (const auto* failed = failed_step_of(span))
-    out["status"] = {{"code", span_status_error}, {"message", field(*failed, "detail")}};
+    out["status"] = {{"code", span_status_error}, {"message", printable(failed->detail)}};
   return out;
 }
 
 } // namespace
 
-json otlp_of(const json& path) {
+json otlp_of(const std::string& trace, const std::vector<trace_step>& steps) {
   std::map<std::string, span_steps> spans;
   std::vector<std::string> in_order;
-  for (const auto& step : path.at("events")) {
+  for (const auto& step : steps) {
     const bool is_at_receiver = is_step_at_receiver(step, spans);
-    const auto id = field(step, is_at_receiver ? "receiver_span" : "sender_span");
+    const auto id = (is_at_receiver ? step.receiver_span : step.sender_span).value_or("");
     if (id.empty()) continue;
     const auto [span, is_new] = spans.try_emplace(id, span_steps{is_at_receiver, {}});
     span->second.steps.push_back(&step);
@@ -118,12 +116,13 @@ json otlp_of(const json& path) {
   std::map<json, json> by_resource;
   for (const auto& id : in_order) {
     const auto& span = spans.at(id);
-    const auto* delivery = span.find("event", "deliver"); // a message may first reach the node that its engine has left
+    const auto* delivery =
+        span.find(&trace_step::event, "deliver"); // a message may first reach the node that its engine has left
     const auto& step = delivery ? *delivery : *span.steps.front();
     const auto resource = otlp_attributes({{"service.name", party_of(step, span.is_at_receiver)},
-                                           {"hanse.node.name", field(step, "node_name")},
-                                           {"hanse.node.id", field(step, "node")}});
-    by_resource[resource].push_back(otlp_span(field(path, "trace"), id, span));
+                                           {"hanse.node.name", step.node_name},
+                                           {"hanse.node.id", to_string(step.node)}});
+    by_resource[resource].push_back(otlp_span(trace, id, span));
   }
 
   auto resources = json::array();

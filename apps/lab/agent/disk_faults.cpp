@@ -37,15 +37,12 @@ void allow_disk_faults(node_tuning& tuning) {
   tuning.environment.before_commit = before_commit;
 }
 
-control_result disturb_disk(control_request& r) {
-  const std::chrono::milliseconds delay{r.in.number("commit_ms", 0, 60'000, 0)};
-  const auto fails = r.in.flag("fails");
-  HANSE_CHECK(r.check());
+inject_request::reply disturb_disk(const inject_request& r) {
   auto& disk = disk_of_process();
   const std::lock_guard lock{disk.mutex};
-  if (r.in.has("commit_ms")) disk.delay = delay;
-  if (r.in.has("fails")) disk.fails_next = fails;
-  return nlohmann::json{{"has_failed", disk.has_failed}};
+  if (r.commit_ms) disk.delay = std::chrono::milliseconds{*r.commit_ms};
+  if (r.fails) disk.fails_next = *r.fails;
+  return {.has_failed = disk.has_failed};
 }
 
 } // namespace hanse::app

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/lab.hpp"
 
 namespace hanse::app {
 
@@ -11,6 +11,6 @@ namespace hanse::app {
 void allow_disk_faults(node_tuning& tuning);
 
 /// The command `inject` with the kind "disk". It changes only what the request names.
-control_result disturb_disk(control_request& request);
+inject_request::reply disturb_disk(const inject_request& request);
 
 } // namespace hanse::app

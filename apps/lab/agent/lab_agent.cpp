@@ -98,23 +98,24 @@ void lab_agent::stop() {
   engine_ = nullptr;
 }
 
-control_result lab_agent::answer(control_request& r) {
-  if (shaper_ && r.in.has("links")) return shaper_->set_paths(r);
-  const auto elapsed = r.in.number("elapsed_ms", 0, wire_number_max, 0);
-  const auto settles = r.in.flag("settle");
-  HANSE_CHECK(r.check());
+expected<agent_request::reply> lab_agent::answer(const agent_request& r) {
+  if (r.links) {
+    if (!shaper_) return error{errc::bad_value, "links: this node has no orders to shape its links"};
+    HANSE_CHECK(shaper_->set_paths(*r.links, r.version));
+    return agent_request::reply{};
+  }
   const std::lock_guard lock{mutex};
   if (is_stopped_) return errc::cancelled;
-  if (!began_ms_ && !settles) {
-    began_ms_ = now_ms() - elapsed;
+  if (!began_ms_ && !r.settle) {
+    began_ms_ = now_ms() - r.elapsed_ms;
     HANSE_CHECK(replace_file(beginning_file(config), std::to_string(*began_ms_)));
     plan_actions(true);
   }
-  if (settles) heal();
-  if (settles && orders.has_engine && !lies(index())) probe();
-  return nlohmann::json{{"misbehaves", std::ranges::count(orders.misbehaviour, index(), &sim::action::a) > 0},
-                        {"restart", wants_restart_},
-                        {"open", lies(index()) ? 0 : open_.size()}};
+  if (r.settle) heal();
+  if (r.settle && orders.has_engine && !lies(index())) probe();
+  return agent_request::reply{.misbehaves = std::ranges::count(orders.misbehaviour, index(), &sim::action::a) > 0,
+                              .restart = wants_restart_,
+                              .open = lies(index()) ? 0 : open_.size()};
 }
 
 // --- the schedule ---

@@ -2,7 +2,7 @@
 // misbehave where the schedule says so, and testifies to what the node does. lab/cluster/agents.hpp is its other end.
 #pragma once
 
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/agent/disk_rewind.hpp"
 #include "hanse/lab/agent/link_shaper.hpp"
 #include "hanse/lab/network/agenda.hpp"
@@ -39,8 +39,7 @@ public:
   expected<unit> start(node& n);
   void stop(); ///< must be called before the node stops
 
-  /// The command `agent`. The first `elapsed_ms` starts the schedule, and `settle` ends it. `links` sets paths.
-  control_result answer(control_request& r);
+  expected<agent_request::reply> answer(const agent_request& r);
 
   // --- for its parts ---
 

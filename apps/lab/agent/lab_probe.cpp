@@ -6,53 +6,48 @@
 #include "hanse/lab/agent/sent_meter.hpp"
 #include "hanse/lab/world/forgeries.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/runtime_nodes.hpp"
 
 namespace hanse::app {
 
-using nlohmann::json;
-
 namespace {
 
-/// Adds what experiments need to the answer of the command "counters", which keeps the meter alive.
-void meter_traffic(node_options& options, control_backend& backend) {
+/// Adds what experiments need to the node's counters. Their command keeps the meter alive.
+void meter_traffic(node_options& options, const node_parts& n, runtime_backend& backend) {
   const auto meter = std::make_shared<sent_meter>();
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
   tuning->environment.observers.push_back(meter.get());
   options.tuning = std::move(tuning);
-  auto& answer = backend.commands.at("counters").answer;
-  answer = [meter, plain = answer](control_request& request) {
-    auto counters = plain(request);
-    if (!counters) return counters;
-    (*counters)["advert_bytes"]["sent"] = meter->advert_bytes();
-    (*counters)["own_messages"]["sent"] = meter->own_messages();
-    for (const auto& [name, sent] : meter->protocols())
-      (*counters)["protocols"][name] = {{"messages", sent.messages}, {"bytes", sent.bytes}};
+  backend.add({serve<counters_request>([meter, &n](const counters_request&) {
+    auto counters = counters_of(n);
+    counters.advert_bytes = sent_count{meter->advert_bytes()};
+    counters.own_messages = sent_count{meter->own_messages()};
+    for (const auto& [name, sent] : meter->protocols()) {
+      if (!counters.protocols) counters.protocols.emplace();
+      (*counters.protocols)[name] = {sent.messages, sent.bytes};
+    }
     return counters;
-  };
+  })});
 }
 
 /// Injects a fault for tests and the demo: into the node's messages, into its disk, or as a forgery to another node.
-control_result inject(const node_parts& n, const node_config& config, control_request& r) {
-  const auto kind = r.in.required_choice(
-      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "messages", "partition", "disk"});
-  const bool disturbs = kind == "messages" || kind == "partition" || kind == "disk";
-  if (disturbs && config.control.testing)
-    return kind == "messages" ? disturb_messages(n, r) : kind == "disk" ? disturb_disk(r) : cut_off_nodes(n, r);
-  const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
-  const auto count = r.in.count("count", 1, 100'000, 1);
-  if (!disturbs) HANSE_CHECK(r.check());
+expected<inject_request::reply> inject(const node_parts& n, const node_config& config, const inject_request& r) {
   if (!config.control.testing)
     return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
-  if (kind == "unauthorised_event") {
-    HANSE_TRY(const auto topic, resolve_topic(n, to));
+  if (r.kind == "messages") return disturb_messages(n, r);
+  if (r.kind == "partition") return cut_off_nodes(n, r);
+  if (r.kind == "disk") return disturb_disk(r);
+  if (r.target.empty()) return error{errc::bad_value, "a forgery needs a \"target\""};
+  if (r.kind == "unauthorised_event") {
+    HANSE_TRY(const auto topic, resolve_topic(n, r.target));
     HANSE_TRY(const auto report, n.topics->report(topic));
-    HANSE_CHECK(test::forge_events(*n.node, report, count));
-    return json{{"sent", count}};
+    HANSE_CHECK(test::forge_events(*n.node, report, r.count));
+  } else {
+    HANSE_TRY(const auto target, resolve(n, r.target));
+    HANSE_TRY(const auto claim, r.claim.empty() ? identity{} : resolve(n, r.claim));
+    HANSE_CHECK(test::forge_messages(*n.node, target, r.kind, r.count, claim));
   }
-  HANSE_TRY(const auto target, resolve(n, to));
-  HANSE_TRY(const auto claim, claimed.empty() ? identity{} : resolve(n, claimed));
-  HANSE_CHECK(test::forge_messages(*n.node, target, kind, count, claim));
-  return json{{"sent", count}};
+  return inject_request::reply{.sent = r.count};
 }
 
 class lab_probe final : public node_probe {
@@ -61,17 +56,17 @@ public:
 
   expected<unit> before_start(node_options& options, const node_parts& parts) override {
     const auto& config = backend_.config();
-    backend_.add({{"inject", command_of(inject, parts, config)}});
+    backend_.add({serve<inject_request>(inject, parts, config)});
     if (config.control.testing && place_ == probe_place::process) {
       auto tuning = std::make_shared<node_tuning>(*options.tuning);
       HANSE_CHECK(allow_message_faults(*tuning, *options.key));
       allow_disk_faults(*tuning);
       options.tuning = std::move(tuning);
     }
-    if (config.control.testing || place_ == probe_place::simulation) meter_traffic(options, backend_);
+    if (config.control.testing || place_ == probe_place::simulation) meter_traffic(options, parts, backend_);
     if (!config.control.has_agent) return ok();
     HANSE_TRY(agent_, lab_agent::make(config, options));
-    backend_.commands["agent"].answer = [this](control_request& r) { return agent_->answer(r); };
+    backend_.commands.insert(serve<agent_request>(&lab_agent::answer, *agent_));
     return ok();
   }
 

@@ -1,15 +1,18 @@
 #include "hanse/lab/agent/link_shaper.hpp"
 
-#include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/lab/keys/scenario_keys.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <algorithm>
 #include <cerrno>
+#include <cmath>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
 namespace hanse::app {
 namespace {
+
+using std::chrono::milliseconds;
 
 constexpr std::chrono::milliseconds path_poll{10};     // longer: a dial goes on later after a partition
 constexpr std::chrono::milliseconds last_carry{1000};  // for the last bytes of a node that stops
@@ -23,6 +26,20 @@ void limit_buffer(const socket_fd& socket, int which) {
 /// Leaves a socket without events out, because ppoll would report its end again and again.
 pollfd interest_in(const socket_fd& socket, bool reads, bool writes) {
   return {reads || writes ? socket.get() : -1, static_cast<short>((reads ? POLLIN : 0) | (writes ? POLLOUT : 0)), 0};
+}
+
+expected<sim_path> path_along(const shaped_way& way) {
+  const auto& ms = way.latency_ms;
+  if (ms.size() != 2 || !(0 <= ms[0] && ms[0] <= ms[1] && ms[1] <= sim::latency_max_ms))
+    return error{errc::bad_value,
+                 "latency_ms: expected [least, most], from 0 to " + std::to_string(sim::latency_max_ms)};
+  const auto in_us = [](double latency_ms) { return static_cast<std::uint64_t>(std::llround(latency_ms * 1000)); };
+  sim_path path{.spike_permille = way.spike_permille,
+                .spike_ms = way.spike_ms,
+                .loss_permille = way.loss_permille,
+                .bytes_per_second = way.bytes_per_second};
+  path.set_latency_us(in_us(ms[0]), in_us(ms[1]));
+  return path;
 }
 
 bool has_input(const pollfd& polled) {
@@ -52,29 +69,22 @@ void link_shaper::wake() const {
   ::eventfd_write(wake_.get(), 1);
 }
 
-control_result link_shaper::set_paths(control_request& r) {
-  const auto version = r.in.number("version", 0, wire_number_max, 0);
+expected<unit> link_shaper::set_paths(const std::vector<shaped_links>& links, std::uint64_t version) {
   std::map<identity, ways> paths;
-  r.in.each("links", [&](object_reader& link) {
-    ways both;
-    link.object("in", [&](object_reader& in) { both.in = {read_path(in), in.flag("blocked")}; });
-    link.object("out", [&](object_reader& out) { both.out = {read_path(out), out.flag("blocked")}; });
-    both.sending.bytes_per_second = both.out.path.bytes_per_second;
-    for (const auto& text : link.texts("peers")) {
-      if (const auto peer = identity::parse(text))
-        paths[*peer] = both;
-      else
-        link.problem("peers", "expected identities, found \"" + text + '"');
-    }
-  });
-  HANSE_CHECK(r.check());
+  for (const auto& link : links) {
+    HANSE_TRY(const auto in, path_along(link.in));
+    HANSE_TRY(const auto out, path_along(link.out));
+    ways both{{in, link.in.blocked}, {out, link.out.blocked}};
+    both.sending.bytes_per_second = out.bytes_per_second;
+    for (const auto& peer : link.peers) paths[peer] = both;
+  }
   const std::lock_guard lock{mutex_};
   if (version >= version_) {
     version_ = version;
     paths_ = std::move(paths);
     wake();
   }
-  return nlohmann::json::object();
+  return ok();
 }
 
 /// Leaves the links of strangers as they are.

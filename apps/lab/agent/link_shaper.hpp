@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hanse/actors/transport/internal/link_filter.hpp"
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/agent/shaped_stream.hpp"
 
 #include <mutex>
@@ -22,8 +22,8 @@ public:
   explicit link_shaper(socket_fd wake);
   ~link_shaper() override;
 
-  /// Replaces all paths by those of a request, unless its version is older than the last one.
-  control_result set_paths(control_request& r);
+  /// Replaces all paths by those of a request, unless its version is older than the last one. Error: `bad_value`.
+  expected<unit> set_paths(const std::vector<shaped_links>& links, std::uint64_t version);
 
   expected<unit> await_path(const dial_options& dial) override;
   socket_fd carry(std::uint64_t link, socket_fd socket) override;

@@ -9,7 +9,6 @@
 namespace hanse::app {
 namespace {
 
-constexpr std::uint64_t rules_max = 65'536;
 constexpr std::size_t late_bytes_max = 64 << 20; // beyond this, no further payloads are repeated or delayed
 
 /// The rules of this process, and the payloads that they hold back. Thread-safe.
@@ -198,25 +197,24 @@ expected<unit> allow_message_faults(node_tuning& tuning, const key_pair& key) {
   return ok();
 }
 
-control_result disturb_messages(const node_parts& n, control_request& r) {
-  const auto rule = r.in.number("rule", 0, rules_max - 1, 0);
+expected<inject_request::reply> disturb_messages(const node_parts& n, const inject_request& r) {
+  static_assert(message_fault_rule::time_max_ms == sim::duration_max_ms);
   const auto& kinds = sim::words<sim::action_kind>;
-  const auto kind = std::ranges::find(kinds, r.in.choice("do", {"loss", "duplicate", "replay", "reorder"}));
+  const auto kind = std::ranges::find(kinds, r.rule.action);
   test::message_fault fault{.what = static_cast<sim::action_kind>(kind - kinds.begin()),
-                            .to = r.in.text("target"),
-                            .permille = r.in.number("permille", 0, 1000, 1000),
-                            .until_ms = wall_clock_ms() + r.in.number("length_ms", 0, sim::duration_max_ms, 1000),
-                            .late_ms = r.in.number("late_ms", 0, sim::duration_max_ms, 0),
-                            .protocol = r.in.text("protocol"),
-                            .handler = r.in.text("handler"),
-                            .is_held = r.in.flag("held", false)};
-  HANSE_CHECK(r.check());
+                            .to = r.target,
+                            .permille = r.rule.permille,
+                            .until_ms = wall_clock_ms() + r.rule.length_ms,
+                            .late_ms = r.rule.late_ms,
+                            .protocol = r.rule.protocol,
+                            .handler = r.rule.handler,
+                            .is_held = r.rule.held};
   if (!fault.to.empty()) {
     HANSE_TRY(const auto node, resolve(n, fault.to));
     fault.to = to_string(node);
   }
-  const auto hits = faults().set(rule, std::move(fault));
-  return nlohmann::json{{"hits", hits}, {"waiting", send_due_frames(*n.node->core())}};
+  const auto hits = faults().set(r.rule.number, std::move(fault));
+  return inject_request::reply{.hits = hits, .waiting = send_due_frames(*n.node->core())};
 }
 
 void rewrite_frames(std::function<bool(frame_kind, bytes&)> rewrite) {
@@ -239,17 +237,14 @@ bool send_due_frames(const node_core& core) {
   return !waiting.empty();
 }
 
-control_result cut_off_nodes(const node_parts& n, control_request& r) {
-  const auto version = r.in.number("version", 0, wire_number_max, 0);
-  const auto targets = r.in.texts("targets");
-  HANSE_CHECK(r.check());
+expected<inject_request::reply> cut_off_nodes(const node_parts& n, const inject_request& r) {
   test::host_paths paths;
-  for (const auto& target : targets) {
+  for (const auto& target : r.targets) {
     HANSE_TRY(const auto node, resolve(n, target));
     paths.emplace("", to_string(node));
   }
-  faults().cut(version, paths, n.node->services().now_ms());
-  return nlohmann::json::object();
+  faults().cut(r.version, paths, n.node->services().now_ms());
+  return inject_request::reply{};
 }
 
 } // namespace hanse::app

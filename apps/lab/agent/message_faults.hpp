@@ -3,7 +3,7 @@
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/transport/link/framing.hpp"
 
 namespace hanse::app {
@@ -12,10 +12,10 @@ namespace hanse::app {
 expected<unit> allow_message_faults(node_tuning& tuning, const key_pair& key);
 
 /// The command `inject` with the kind "messages". It sets or renews a rule, and sends the late payloads that are due.
-control_result disturb_messages(const node_parts& n, control_request& request);
+expected<inject_request::reply> disturb_messages(const node_parts& n, const inject_request& request);
 
 /// The command `inject` with the kind "partition". It replaces the nodes that unreliable messages cannot reach.
-control_result cut_off_nodes(const node_parts& n, control_request& request);
+expected<inject_request::reply> cut_off_nodes(const node_parts& n, const inject_request& request);
 
 /// Lets `rewrite` change each frame with messages or adverts, or drop it by returning false. Links call it in their own
 /// threads. Precondition: the node has not started.

@@ -1,5 +1,6 @@
 #include "hanse/lab/cluster/cluster.hpp"
 
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
@@ -227,9 +228,9 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope,
   for (const auto& program : n.programs) {
     HANSE_TRY(programs.emplace_back(), launch_of(n, program, scope));
   }
-  HANSE_TRY(const auto ready, platform().start(name, programs, scope));
-  identities_.put(name, ready.at("identity"));
-  tickets.put(name, ready.at("ticket"));
+  HANSE_TRY(const auto ready, reply_of<status_request>(platform().start(name, programs, scope)));
+  identities_.put(name, to_string(ready.id));
+  tickets.put(name, ready.ticket);
   for (const auto* kind : {"crash", "stop"}) journal.fault_ends(kind, name);
   if (state_of(name).starts == 1) learn_engines(n, scope);
   if (set_up) HANSE_CHECK(set_up());
@@ -257,14 +258,14 @@ void cluster::renew_tickets(const std::string& name, step_scope& scope) {
   for (const auto& n : all) { // only one end of a link may dial, so the others need this node's ticket, too
     if (n.starts == 1 || !n.running || n.paused) continue;
     step_scope briefly{steady_now() + ticket_answer_max, scope.abort};
-    const auto known = ask(n.name, {{"command", "peers"}}, briefly);
+    const auto known = ask(n.name, peers_request{}, briefly);
     if (!known) continue; // the next fault has hit it
     for (const auto& other : n.name == name ? all : std::vector{own}) {
-      const auto is_lost = [&](const json& peer) {
-        return peer.at("identity") == other.identity && peer.at("permanent") == true && peer.at("connected") == false;
+      const auto is_lost = [&](const listed_peer& peer) {
+        return to_string(peer.id) == other.identity && peer.permanent && !peer.connected;
       };
-      if (other.starts > 1 && std::ranges::any_of(known->at("peers"), is_lost))
-        (void)ask(n.name, {{"command", "add"}, {"ticket", *tickets.get(other.name)}}, briefly);
+      if (other.starts > 1 && std::ranges::any_of(known->peers, is_lost))
+        (void)ask(n.name, add_request{*tickets.get(other.name)}, briefly);
     }
   }
 }
@@ -353,10 +354,9 @@ node_summary cluster::summary_of(const std::string& name) const {
 expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope) {
   if (auto known = identities_.get(e.text())) return known;
   if (e.engine.empty()) return error{errc::not_found, e.node + " has not been ready yet"};
-  HANSE_TRY(const auto answer, ask(e.node, {{"command", "engines"}}, scope));
-  for (const auto& engine : answer.at("engines"))
-    if (const auto name = engine.value("name", ""); engine.value("local", false) && !name.empty())
-      note_engine({e.node, name}, engine.at("identity"));
+  HANSE_TRY(const auto answer, ask(e.node, engines_request{}, scope));
+  for (const auto& engine : answer.engines)
+    if (engine.local && !engine.name.empty()) note_engine({e.node, engine.name}, to_string(engine.id));
   if (auto known = identities_.get(e.text())) return known;
   return error{errc::not_found, e.node + " has no engine \"" + e.engine + "\""};
 }

@@ -67,26 +67,28 @@ link_plan::node_set link_plan::identify(const std::string& node, const std::stri
   return std::exchange(identities_[index_of(node)], identity) == identity ? node_set{node} : change_all();
 }
 
-nlohmann::json link_plan::way(std::size_t from, std::size_t to) const {
+shaped_way link_plan::way(std::size_t from, std::size_t to) const {
   const auto& p = paths_[to][from];
-  return {{"latency_ms", {static_cast<double>(p.least_us()) / 1000, static_cast<double>(p.most_us()) / 1000}},
-          {"loss_permille", p.loss_permille},
-          {"bytes_per_second", p.bytes_per_second},
-          {"spike_permille", p.spike_permille},
-          {"spike_ms", p.spike_ms},
-          {"blocked", blocked_.contains({names_[from], names_[to]})}};
+  return {.latency_ms = {static_cast<double>(p.least_us()) / 1000, static_cast<double>(p.most_us()) / 1000},
+          .loss_permille = p.loss_permille,
+          .spike_permille = p.spike_permille,
+          .bytes_per_second = p.bytes_per_second,
+          .spike_ms = p.spike_ms,
+          .blocked = blocked_.contains({names_[from], names_[to]})};
 }
 
-nlohmann::json link_plan::request_for(const std::string& node) {
+agent_request link_plan::request_for(const std::string& node) {
   const std::lock_guard lock{mutex_};
   const auto own = index_of(node);
-  std::map<std::pair<nlohmann::json, nlohmann::json>, std::vector<std::string>> peers; // by their ways in and out
-  for (std::size_t other = 0; other < names_.size(); ++other)
-    if (other != own) peers[{way(other, own), way(own, other)}].push_back(identities_[other]);
-  auto links = nlohmann::json::array();
-  for (const auto& [ways, identities] : peers)
-    links.push_back({{"peers", identities}, {"in", ways.first}, {"out", ways.second}});
-  return {{"command", "agent"}, {"version", version_}, {"links", std::move(links)}};
+  std::vector<shaped_links> links;
+  for (std::size_t other = 0; other < names_.size(); ++other) {
+    if (other == own) continue;
+    const auto in = way(other, own), out = way(own, other);
+    auto alike = std::ranges::find_if(links, [&](const shaped_links& l) { return l.in == in && l.out == out; });
+    if (alike == links.end()) alike = links.insert(alike, {.in = in, .out = out});
+    if (const auto peer = identity::parse(identities_[other])) alike->peers.push_back(*peer); // see obstacle_to_shaping
+  }
+  return {.links = std::move(links), .version = version_};
 }
 
 } // namespace hanse::app

@@ -2,6 +2,7 @@
 // lab/agent/link_shaper.hpp is the nodes' end.
 #pragma once
 
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/platforms/platform.hpp"
 
@@ -30,12 +31,12 @@ public:
   node_set identify(const std::string& node, const std::string& identity);
 
   /// Returns the request that tells a node all its paths.
-  nlohmann::json request_for(const std::string& node);
+  agent_request request_for(const std::string& node);
 
 private:
   std::size_t index_of(const std::string& node) const;
   node_set change_all();
-  nlohmann::json way(std::size_t from, std::size_t to) const;
+  shaped_way way(std::size_t from, std::size_t to) const;
 
   const sim::scenario& scenario_;
   const std::vector<std::string> names_;

@@ -2,6 +2,7 @@
 
 #include "hanse/control/control_backend.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
@@ -225,15 +226,14 @@ expected<unit> local_processes::start_program(const std::string& name, const pro
   HANSE_TRY(auto process, launch(name, program_command(name, words)));
 
   step_scope starting{std::min(scope.deadline, steady_now() + plan_.ready_timeout), scope.abort};
-  const auto is_its_engine = [&](const json& engine) {
-    return engine.value("local", false) && engine.value("name", "") == program.engine;
-  };
+  const auto is_its_engine = [&](const listed_engine& engine) { return engine.local && engine.name == program.engine; };
   while (true) {
     if (process.ended())
       return note_end(process, {errc::engine_down, subject + " " + process.how_it_ended() + " before it was ready"});
-    HANSE_TRY(const auto answer,
-              ask(name, {{"command", "engines"}}, std::min(scope.left(), plan_.ready_timeout), -1, scope));
-    if (std::ranges::any_of(answer.at("engines"), is_its_engine)) break;
+    const auto timeout = std::min(scope.left(), plan_.ready_timeout);
+    HANSE_TRY(const auto known,
+              reply_of<engines_request>(ask(name, request_message(engines_request{}), timeout, -1, scope)));
+    if (std::ranges::any_of(known.engines, is_its_engine)) break;
     if (const auto waited = starting.pause(); !waited)
       return error{waited.code(), subject + " hosts no engine called \"" + program.engine + "\""};
   }
@@ -367,13 +367,13 @@ void local_processes::cut(node_paths losing) {
 /// Tells a node which others it cannot reach. A node that is down or paused is told when it runs again.
 void local_processes::tell_cut(const std::string& name) {
   if (const auto now = state_of(name); !now.running || now.paused) return;
-  json request{{"command", "inject"}, {"kind", "partition"}, {"targets", json::array()}};
+  inject_request request{.kind = "partition"};
   {
     std::lock_guard lock{cut_mutex_};
     if (cuts_ == 0) return;
-    request["version"] = cuts_;
+    request.version = cuts_;
     for (const auto& [from, to] : losing_)
-      if (from == name) request["targets"].push_back(identities_[to]);
+      if (from == name) request.targets.push_back(identities_[to]);
   }
   const auto told = ask_node(socket_of(name), request, fault_answer_max);
   if (!told && told.code() == errc::permission_denied) only_delays_ = true;
@@ -394,7 +394,7 @@ expected<unit> local_processes::tell_commit_time(const std::string& name) {
   std::unique_lock lock{n.mutex};
   if (!n.commit_ms || !n.wanted || n.paused) return ok();
   const auto incarnation = n.starts;
-  const json request{{"command", "inject"}, {"kind", "disk"}, {"commit_ms", *n.commit_ms}};
+  const inject_request request{.kind = "disk", .commit_ms = n.commit_ms};
   lock.unlock();
   const auto told = ask_node(socket_of(name), request, fault_answer_max);
   lock.lock();
@@ -426,11 +426,11 @@ expected<bool> local_processes::fail_commit(const std::string& name, steady_time
       if (has_ended) return std::exchange(n.wanted, false);
     }
     if (!is_mine) {
-      const json request{{"command", "inject"}, {"kind", "disk"}, {"fails", steady_now() < until}};
+      const inject_request request{.kind = "disk", .fails = steady_now() < until};
       const auto answer = ask_node(socket_of(name), request, fault_answer_max, &scope.abort);
       if (!answer && answer.code() == errc::permission_denied) return answer.error();
-      has_failed = answer && answer->at("has_failed").get<bool>();
-      is_withdrawn = answer && !request.at("fails").get<bool>();
+      has_failed = answer && answer->has_failed == true;
+      is_withdrawn = answer && request.fails == false;
     }
     HANSE_CHECK(scope.pause());
   }

@@ -1,5 +1,7 @@
 #include "hanse/lab/runner/traffic_meter.hpp"
 
+#include "hanse/control/requests/health.hpp"
+
 namespace hanse::app {
 
 void traffic_meter::sample_until(const stop_event& ended) {
@@ -23,26 +25,24 @@ void traffic_meter::sample() {
 void traffic_meter::sample_process(const node_summary& node) {
   if (!node.running || node.paused) return;
   step_scope scope{steady_now() + interval_, abort_};
-  const auto answer = nodes_.ask(node.name, {{"command", "counters"}}, scope);
+  const auto answer = nodes_.ask(node.name, counters_request{}, scope);
   if (!answer || nodes_.summary_of(node.name).starts != node.starts) return;
-  const auto part = [&](const char* key) { return answer->value(key, nlohmann::json::object()); };
-  const auto sent = [&](const char* key) { return part(key).value("sent", std::uint64_t{0}); };
   const totals start{{0, sampled_us_.value_or(0)}};
   auto& before = processes_.try_emplace({node.name, node.starts}, start).first->second;
-  if (sent("bytes") < before.traffic.bytes) before = start;
+  if (answer->wire_bytes.sent < before.traffic.bytes) before = start;
 
-  const auto protocols = part("protocols");
-  for (const auto& [name, counts] : protocols.items()) {
-    const protocol_sample now{before.traffic.to_us, nodes_.journal.now_us(), name, counts.at("messages"),
-                              counts.at("bytes")};
+  for (const auto& [name, counts] : answer->protocols.value_or(std::map<std::string, protocol_counts>{})) {
+    const protocol_sample now{before.traffic.to_us, nodes_.journal.now_us(), name, counts.messages, counts.size};
     auto growth = now;
     const auto last = std::exchange(before.protocols[name], now);
     growth.messages -= last.messages;
     growth.bytes -= last.bytes;
     if (growth.messages > 0) nodes_.journal.add(std::move(growth));
   }
-  const auto own = std::min(sent("own_messages"), sent("messages")); // the node reads them one after the other
-  note_growth(before.traffic, {0, 0, sent("messages") - own, sent("bytes"), sent("advert_bytes"), own});
+  const auto messages = answer->messages.sent, advert_bytes = answer->advert_bytes.value_or(sent_count{}).sent;
+  // The node reads its counters one after the other.
+  const auto own = std::min(answer->own_messages.value_or(sent_count{}).sent, messages);
+  note_growth(before.traffic, {0, 0, messages - own, answer->wire_bytes.sent, advert_bytes, own});
 }
 
 /// The first sample only reads the counters. In `before` and `now`, the bytes include those of adverts.

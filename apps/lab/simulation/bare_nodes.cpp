@@ -15,9 +15,8 @@ namespace {
 class bare_backend final : public node_backend {
 public:
   explicit bare_backend(std::unique_ptr<node> started) : node_(std::move(started)) {
-    commands["status"].answer = [this](control_request&) -> control_result {
-      return nlohmann::json{{"identity", to_string(node_->id())}, {"ticket", ""}};
-    };
+    commands.insert(
+        serve<status_request>([this](const status_request&) { return status_request::reply{.id = node_->id()}; }));
     commands["send"].answer = [this](control_request& r) { return call(r); };
   }
 

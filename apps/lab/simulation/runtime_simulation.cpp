@@ -191,7 +191,7 @@ public:
     }
     HANSE_CHECK(await_programs(name, scope));
     while (true) { // a fault may restart the node meanwhile
-      auto status = ask(name, {{"command", "status"}}, scope.left(), -1, scope);
+      auto status = ask(name, request_message(status_request{}), scope.left(), -1, scope);
       if (status || !scope.pause()) return status;
     }
   }

@@ -1,6 +1,9 @@
 // The steps that send messages and compare what nodes report: ping, send_file, inject, assert and wait_until.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/health.hpp"
+#include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/routes.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
@@ -21,9 +24,9 @@ step_action ping(step_reader& r) {
     HANSE_TRY(const auto id, w.nodes.identity_of(to, w.scope));
     std::uint64_t best = UINT64_MAX;
     for (std::uint32_t i = 0; i < count; ++i) {
-      const json request{{"command", "ping"}, {"destination", id}, {"timeout_ms", w.scope.left().count()}};
+      const ping_request request{id, static_cast<std::uint64_t>(w.scope.left().count())};
       HANSE_TRY(const auto answer, w.nodes.ask(from, request, w.scope));
-      best = std::min(best, answer.at("rtt_us").get<std::uint64_t>());
+      best = std::min(best, answer.rtt_us);
     }
     return step_outcome{count, "best round trip " + duration_text(best)};
   };
@@ -100,15 +103,15 @@ step_action inject(step_reader& r) {
                                  : std::vector<std::string>{"not_hosted", "wrong_signer", "wrong_peer"};
   return [=](step_work& w) -> step_result {
     const auto drops = [&]() -> expected<std::uint64_t> {
-      HANSE_TRY(const auto answer, w.nodes.ask(to.node, {{"command", "counters"}}, w.scope));
+      HANSE_TRY(auto answer, w.nodes.ask(to.node, counters_request{}, w.scope));
       std::uint64_t sum = 0;
-      for (const auto& reason : reasons) sum += answer.at("drops").value(reason, std::uint64_t{0});
+      for (const auto& reason : reasons) sum += answer.drops[reason];
       return sum;
     };
     HANSE_TRY(const auto target, w.nodes.identity_of(to, w.scope));
-    json request{{"command", "inject"}, {"kind", kind}, {"target", target}, {"count", count}};
+    inject_request request{.kind = kind, .target = target, .count = count};
     if (!claim.node.empty()) {
-      HANSE_TRY(request["claim"], w.nodes.identity_of(claim, w.scope));
+      HANSE_TRY(request.claim, w.nodes.identity_of(claim, w.scope));
     }
     HANSE_TRY(const auto before, drops());
     HANSE_CHECK(w.nodes.ask(from, request, w.scope));

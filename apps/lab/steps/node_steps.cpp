@@ -3,6 +3,7 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/control/engine_move.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -32,10 +33,10 @@ node_pairs pairs_of(const std::string& shape, const std::vector<std::string>& n)
 /// Waits until `node` has a link to each of `peers`.
 expected<unit> await_links(step_work& w, const std::string& node, const std::vector<std::string>& peers) {
   return wait_until(w, [&]() -> expected<std::string> {
-    HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", "peers"}}, w.scope));
+    HANSE_TRY(const auto answer, w.nodes.ask(node, peers_request{}, w.scope));
     std::set<std::string> linked;
-    for (const auto& p : answer.at("peers"))
-      if (p.value("connected", false)) linked.insert(p.value("identity", ""));
+    for (const auto& p : answer.peers)
+      if (p.connected) linked.insert(to_string(p.id));
     for (const auto& peer : peers) {
       HANSE_TRY(const auto identity, w.nodes.identity_of({peer, ""}, w.scope));
       if (!linked.contains(identity)) return node + " has no link to " + peer;
@@ -47,7 +48,7 @@ expected<unit> await_links(step_work& w, const std::string& node, const std::vec
 expected<unit> pass_tickets(const node_pairs& pairs, step_work& w) {
   return run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
     HANSE_TRY(const auto ticket, w.nodes.tickets.get(pairs[i].second));
-    HANSE_CHECK(w.nodes.ask(pairs[i].first, {{"command", "add"}, {"ticket", ticket}}, w.scope));
+    HANSE_CHECK(w.nodes.ask(pairs[i].first, add_request{ticket}, w.scope));
     return ok();
   });
 }

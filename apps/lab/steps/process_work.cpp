@@ -1,5 +1,6 @@
 #include "hanse/lab/steps/process_work.hpp"
 
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 
 namespace hanse::app {
@@ -33,9 +34,9 @@ expected<unit> settle_messages(step_work& w) {
   return wait_until(w, [&]() -> expected<std::string> {
     std::string left;
     for (const auto& node : w.nodes.nodes()) {
-      HANSE_TRY(const auto answer, w.nodes.ask(node.name, {{"command", "agent"}, {"settle", true}}, w.scope));
-      if (answer.at("open") != 0)
-        left = "converges: " + node.name + ": " + answer.at("open").dump() + " messages have no outcome";
+      HANSE_TRY(const auto answer, w.nodes.ask(node.name, agent_request{.settle = true}, w.scope));
+      if (answer.open != 0)
+        left = "converges: " + node.name + ": " + std::to_string(answer.open) + " messages have no outcome";
     }
     return left;
   });

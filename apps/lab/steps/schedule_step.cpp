@@ -2,6 +2,7 @@
 // time, and a task to each action that no agent performs.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/plan/plan_runner.hpp"
@@ -97,11 +98,11 @@ private:
     std::erase_if(tended_, [this](const std::string& node) {
       if (w_.nodes.state_of(node).paused) return false;
       step_scope briefly{steady_now() + rule_answer_max, w_.scope.abort};
-      const auto answer = w_.nodes.ask(node, {{"command", "agent"}, {"elapsed_ms", elapsed_ms()}}, briefly);
-      if (answer && answer->value("restart", false))
+      const auto answer = w_.nodes.ask(node, agent_request{.elapsed_ms = elapsed_ms()}, briefly);
+      if (answer && answer->restart)
         attempt("restart from an earlier state", scenario_step{}.timeout, true,
                 [&](step_work& w) { return outage_for({}, outage_kind::reboot, {node}, w); });
-      return answer && !answer->value("misbehaves", false);
+      return answer && !answer->misbehaves;
     });
   }
 
@@ -149,11 +150,16 @@ private:
   /// restarts. Each request also makes the node send the delayed payloads that are due.
   expected<unit> disturb(const sim::action& a, step_work& w) {
     const std::string kind{to_string(a.what)};
-    nlohmann::json request{{"command", "inject"},      {"kind", "messages"},     {"do", kind},
-                           {"rule", message_rules_++}, {"permille", a.x},        {"late_ms", a.z},
-                           {"held", a.flag},           {"protocol", a.protocol}, {"handler", a.handler}};
+    inject_request request{.kind = "messages",
+                           .rule = {.action = kind,
+                                    .number = message_rules_++,
+                                    .permille = a.x,
+                                    .late_ms = a.z,
+                                    .held = a.flag,
+                                    .protocol = a.protocol,
+                                    .handler = a.handler}};
     if (a.b != sim::any_node) {
-      HANSE_TRY(request["target"], w.nodes.identity_of({names_[a.b]}, w.scope));
+      HANSE_TRY(request.target, w.nodes.identity_of({names_[a.b]}, w.scope));
     }
     const auto place = link_in_words(a, names_);
     const auto end = steady_now() + milliseconds{length_of(a)};
@@ -165,13 +171,14 @@ private:
       goes_on = now < end;
       for (const auto& node : w.nodes.nodes()) {
         if (!node.running || node.paused || (a.a != sim::any_node && node.name != names_[a.a])) continue;
-        request["length_ms"] = std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - steady_now())).count();
+        const auto left = std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - steady_now()));
+        request.rule.length_ms = static_cast<std::uint64_t>(left.count());
         step_scope briefly{steady_now() + rule_answer_max, w.scope.abort};
         const auto answer = w.nodes.ask(node.name, request, briefly);
         if (!answer && answer.code() == errc::permission_denied) return answer.error();
         if (!answer) continue;
-        hits[{node.name, node.starts}] = answer->at("hits");
-        goes_on = goes_on || (answer->at("waiting").get<bool>() && now < latest);
+        hits[{node.name, node.starts}] = answer->hits.value_or(0);
+        goes_on = goes_on || (answer->waiting == true && now < latest);
       }
       if (goes_on) w.scope.abort.wait_until(std::min(now < end ? end : latest, steady_now() + rule_poll));
     }

@@ -1,6 +1,7 @@
 // The steps that begin an experiment: start_engines, and start_nodes for nodes that join late.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -107,7 +108,7 @@ expected<unit> meet_contacts(const std::string& node, step_work& w) {
   const auto count = has_few ? std::min<std::size_t>(plan.scenario.contacts, tickets.size()) : tickets.size();
   for (std::size_t i = 0; i < count; ++i) {
     std::swap(tickets[i], tickets[i + w.nodes.random_below(tickets.size() - i)]);
-    const auto added = w.nodes.ask(node, {{"command", "add"}, {"ticket", tickets[i]}}, w.scope);
+    const auto added = w.nodes.ask(node, add_request{tickets[i]}, w.scope);
     if (!added && w.nodes.state_of(node).running) return added.error();
   }
   return ok();

@@ -19,10 +19,12 @@ struct named_command : std::pair<const char*, control_backend::command> {
 };
 using command_table = std::vector<named_command>;
 
-/// Nodes, routes, traces and messages: runtime_queries.cpp.
+/// Each of these is in the file of its subject, such as runtime_topics.cpp.
 command_table node_commands(const node_parts& n, const node_config& config, const node_life& life);
-
-/// The others are in the file of their subject, such as runtime_topics.cpp.
+command_table route_commands(const node_parts& n, const node_config& config, const node_life& life);
+command_table doctor_commands(const node_parts& n, const node_config& config, guarded_engines& engines);
+command_table drain_commands(const node_parts& n, node_life& life);
+command_table send_commands(const node_parts& n, const node_life& life);
 command_table domain_commands(const node_parts& n, const node_life& life);
 command_table sync_file_commands(const node_parts& n, const node_life& life);
 command_table holder_commands(const node_parts& n);

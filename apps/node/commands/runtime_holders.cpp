@@ -1,11 +1,10 @@
 // The command `holders`: who holds how much of the node's capacity, and how the operator frees it.
 #include "hanse/actors/turns/internal/holdings.hpp"
+#include "hanse/control/requests/health.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 
 namespace hanse::app {
-
-using nlohmann::json;
 
 namespace {
 
@@ -37,40 +36,38 @@ expected<identity> find_holder(const std::string& text, const std::vector<intern
   return error{errc::bad_value, "several holders are called " + text + "; give the identity"};
 }
 
-control_result holders(const node_parts& n, control_request& r) {
-  const auto to_drop = r.in.text("drop");
-  if (r.in.has("drop") && to_drop.empty()) r.in.problem("drop", "expected the name or the identity of a holder");
-  HANSE_CHECK(r.check());
+expected<holders_request::reply> holders(const node_parts& n, const holders_request& r) {
+  if (r.drop == "") return error{errc::bad_value, "drop: expected the name or the identity of a holder"};
   HANSE_TRY(auto names, names_known_to(*n.node));
   HANSE_TRY(auto all, internal::holdings_of(*n.node));
-  json answer{{"holdings", json::array()}, {"reached", json::object()}};
-  if (!to_drop.empty()) {
-    HANSE_TRY(const auto holder, find_holder(to_drop, all, names));
+  holders_request::reply reply;
+  if (r.drop) {
+    HANSE_TRY(const auto holder, find_holder(*r.drop, all, names));
     HANSE_CHECK(internal::drop_holdings(*n.node, holder));
     HANSE_TRY(all, internal::holdings_of(*n.node));
     std::erase_if(all, [&](const auto& h) { return h.holder != holder; });
-    answer["dropped"] = to_string(holder);
+    reply.dropped = holder;
   }
   std::ranges::stable_sort(all, std::greater{}, part_of_capacity);
   const auto& limits = n.node->services().capacity();
   for (const auto& h : std::span{all}.first(std::min(all.size(), holdings_listed_max)))
-    answer["holdings"].push_back({{"holder", to_string(h.holder)},
-                                  {"name", names[h.holder]},
-                                  {"what", std::string{h.what}},
-                                  {"amount", h.amount},
-                                  {"limit", h.size == 0 ? json{} : json(h.size)},
-                                  {"engine", h.engine ? json(to_string(h.engine)) : json{}},
-                                  {"engine_name", names[h.engine]}});
-  answer["left_out"] = all.size() - answer["holdings"].size();
+    reply.holdings.push_back({.holder = h.holder,
+                              .name = names[h.holder],
+                              .what = std::string{h.what},
+                              .amount = h.amount,
+                              .limit = h.size == 0 ? std::nullopt : std::optional{h.size},
+                              .engine = h.engine ? std::optional{h.engine} : std::nullopt,
+                              .engine_name = names[h.engine]});
+  reply.left_out = all.size() - reply.holdings.size();
   for (const auto& traits : internal::all_limits())
-    if (const auto times = (limits.*traits.member).times_reached()) answer["reached"][traits.name] = times;
-  return answer;
+    if (const auto times = (limits.*traits.member).times_reached()) reply.reached[traits.name] = times;
+  return reply;
 }
 
 } // namespace
 
 command_table holder_commands(const node_parts& n) {
-  return {{"holders", command_of(holders, n)}};
+  return {serve<holders_request>(holders, n)};
 }
 
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/own_messages.hpp"
 
@@ -86,11 +87,11 @@ expected<unit> serve_operators(node& n, const control_config& config) {
 }
 
 control_result ask_remote(const node_parts& n, const node_life& life, control_request& r) {
-  const auto who = r.in.required_text("node"), request = r.in.object_text("request");
-  const milliseconds timeout{r.in.number("timeout_ms", 1, ttl_max_ms, 10'000)};
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto node, resolve_node(n, who));
-  HANSE_TRY(auto body, encode_body(request));
+  HANSE_TRY(const auto remote, read_request<remote_request>(*r.in.whole()));
+  if (!remote.request.is_object()) return error{errc::bad_value, "request: expected an object"};
+  const milliseconds timeout{remote.timeout_ms};
+  HANSE_TRY(const auto node, resolve_node(n, remote.node));
+  HANSE_TRY(auto body, encode_body(to_line(remote.request)));
   auto p = note_to(n.node->id(), node, remote_protocol, shared_bytes{std::move(body)});
   p.message.kind = message_kind::ask;
   HANSE_TRY(const auto a, wait_for(*n.node, life, std::move(p), timeout));

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <set>
@@ -46,7 +47,7 @@ expected<unit> config_reloader::start(const node_config& config) {
   return ok();
 }
 
-control_result config_reloader::reload(node& n) {
+expected<reload_request::reply> config_reloader::reload(node& n) {
   HANSE_TRY(auto text, read_text_file(file_, json_file_size_max));
   HANSE_TRY(const auto next, parse_node_config(text, file_));
   const std::lock_guard lock{mutex_};
@@ -61,7 +62,7 @@ control_result config_reloader::reload(node& n) {
   peers_ = next.peers;
   trust_ = next.trust;
   text_ = std::move(text);
-  if (restart.empty()) return json{{"applied", applied}, {"needs_restart", restart}};
+  if (restart.empty()) return reload_request::reply{.applied = {applied.begin(), applied.end()}};
   const auto done = applied.empty() ? "" : "in effect now: " + json(applied).dump() + ", but ";
   return error{errc::constraint,
                done + "in effect only after a restart: " + json(restart).dump() + "; restart the node"};

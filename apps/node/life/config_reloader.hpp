@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hanse/actors/node.hpp"
-#include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/nodes.hpp"
 #include "hanse/node/config/node_config.hpp"
 
 #include <mutex>
@@ -17,7 +17,7 @@ public:
 
   /// Reads the file again, and applies its trust and peers. Returns the keys that it has applied, and those that need a
   /// restart. Errors: those of load_node_config.
-  control_result reload(node& n);
+  expected<reload_request::reply> reload(node& n);
 
 private:
   std::filesystem::path file_;

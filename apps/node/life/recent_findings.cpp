@@ -1,5 +1,7 @@
 #include "hanse/node/life/recent_findings.hpp"
 
+#include "hanse/control/requests/nodes.hpp"
+
 namespace hanse::app {
 namespace {
 
@@ -7,28 +9,20 @@ constexpr std::chrono::seconds examine_every{3};    // shorter: a node with many
 constexpr std::chrono::seconds examination_max{15}; // `hanse node doctor` gives up then, too
 constexpr std::chrono::seconds probe_timeout{3};    // shorter: a node that is only busy counts as unhealthy
 
-nlohmann::json failed_examination(const std::string& why) {
-  return {{"about", "node"},
-          {"ok", false},
-          {"level", "fault"},
-          {"subject", ""},
-          {"says", "the node cannot examine itself: " + why},
-          {"advice", "See its log, and check whether its disk answers."}};
+node_finding failed_examination(const std::string& why) {
+  return {.about = "node",
+          .level = "fault",
+          .says = "the node cannot examine itself: " + why,
+          .advice = "See its log, and check whether its disk answers."};
 }
 
 } // namespace
-
-control_result recent_findings::answer(control_request& r) {
-  const std::chrono::milliseconds wait{r.in.number("timeout_ms", 0, 10'000, 0)};
-  HANSE_CHECK(r.check());
-  return get(wait);
-}
 
 bool recent_findings::is_answering() {
   std::unique_lock lock{mutex_};
   if (!probe_.valid() || probe_.wait_until(probed_) == std::future_status::ready) {
     probed_ = clock::now();
-    probe_ = std::async(std::launch::async, [this] { return node_.answer(R"({"command": "status"})"); });
+    probe_ = std::async(std::launch::async, [this] { (void)ask(node_, status_request{}); });
   }
   const auto running = probe_;
   const auto deadline = probed_ + probe_timeout;
@@ -36,17 +30,17 @@ bool recent_findings::is_answering() {
   return running.wait_until(deadline) == std::future_status::ready;
 }
 
-nlohmann::json recent_findings::get(std::chrono::milliseconds wait) {
+node_findings recent_findings::get(std::chrono::milliseconds wait) {
   std::unique_lock lock{mutex_};
   const auto take_result = [this] {
     if (!examination_.valid() || examination_.wait_until(began_) != std::future_status::ready) return;
     const auto found = std::exchange(examination_, {}).get();
-    findings_ = found ? found->at("findings") : nlohmann::json::array({failed_examination(to_string(found.error()))});
+    findings_ = found ? found->findings : node_findings{failed_examination(to_string(found.error()))};
   };
   take_result();
   if (!examination_.valid() && clock::now() >= began_ + examine_every) {
     began_ = clock::now();
-    examination_ = std::async(std::launch::async, [this] { return node_.answer(R"({"command": "doctor"})"); });
+    examination_ = std::async(std::launch::async, [this] { return ask(node_, doctor_request{}); });
   }
   if (const auto running = examination_; running.valid()) {
     const auto deadline = began_ + wait;
@@ -58,7 +52,7 @@ nlohmann::json recent_findings::get(std::chrono::milliseconds wait) {
   auto findings = findings_;
   if (examination_.valid() && clock::now() >= began_ + examination_max)
     findings.push_back(failed_examination("it has tried for " + std::to_string(examination_max.count()) + " s"));
-  return nlohmann::json{{"findings", std::move(findings)}};
+  return findings;
 }
 
 } // namespace hanse::app

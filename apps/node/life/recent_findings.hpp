@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/health.hpp"
 
 #include <future>
 #include <mutex>
@@ -14,26 +15,25 @@ public:
   /// `node` must have stopped before this object is destroyed, because the destructor waits for the examination.
   explicit recent_findings(control_backend& node) : node_(node) {}
 
-  /// Returns an answer of `doctor`. Begins an examination if the last one is old, and waits until that has run
+  /// Returns the findings of `doctor`. Begins an examination if the last one is old, and waits until that has run
   /// for `wait`. Returns the earlier findings if it takes longer. One that fails or hangs is itself a finding.
-  nlohmann::json get(std::chrono::milliseconds wait);
+  node_findings get(std::chrono::milliseconds wait);
 
   /// Returns whether the node answers a request within a few seconds. Waits no longer than that.
   bool is_answering();
 
-  /// Answers the command `findings`.
-  control_result answer(control_request& r);
+  findings_request::reply answer(const findings_request& r) { return {get(std::chrono::milliseconds{r.timeout_ms})}; }
 
 private:
   using clock = std::chrono::steady_clock;
 
   control_backend& node_;
   std::mutex mutex_;
-  nlohmann::json findings_ = nlohmann::json::array();
+  node_findings findings_;
   clock::time_point began_;
-  std::shared_future<control_result> examination_;
+  std::shared_future<expected<doctor_request::reply>> examination_;
   clock::time_point probed_;
-  std::shared_future<control_result> probe_;
+  std::shared_future<void> probe_;
 };
 
 } // namespace hanse::app

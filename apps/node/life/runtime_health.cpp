@@ -1,7 +1,6 @@
 #include "hanse/node/life/runtime_health.hpp"
 
 #include "hanse/control/http_server.hpp"
-#include "hanse/text/json/json_field.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <caf/actor_system.hpp>
@@ -60,18 +59,20 @@ std::string info_metric(const std::string& name, const identity& self) {
 }
 
 /// Returns a sample for each fault and hint, and one for each number of a finding.
-std::string finding_metrics(const std::string& node, const nlohmann::json& findings) {
+std::string finding_metrics(const std::string& node, const node_findings& findings) {
   std::map<std::string, std::map<std::string, std::string>> gauges; // values by name and labels
   for (const auto& f : findings) {
     auto labels = metric_label("node", node);
-    const auto add_label = [&](const char* key) {
-      if (!field(f, key).empty()) labels += ',' + metric_label(key, f.at(key).get<std::string>());
+    const auto add_label = [&labels](const char* name, const std::string& value) {
+      if (!value.empty()) labels += ',' + metric_label(name, value);
     };
-    add_label("subject");
-    const auto numbers = f.value("gauges", nlohmann::json::object());
-    for (const auto& [name, value] : numbers.items()) gauges[name][labels] = value.dump();
-    for (const auto* key : {"about", "level", "advice"}) add_label(key);
-    if (f.at("ok") != true || field(f, "level") == "hint") gauges["hanse_finding"][labels] = "1";
+    add_label("subject", f.subject);
+    if (f.gauges)
+      for (const auto& [name, value] : *f.gauges) gauges[name][labels] = value.dump();
+    add_label("about", f.about);
+    add_label("level", f.level);
+    add_label("advice", f.advice);
+    if (!f.ok || f.level == "hint") gauges["hanse_finding"][labels] = "1";
   }
   std::string text;
   for (const auto& [name, samples] : gauges) {
@@ -92,7 +93,7 @@ expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::act
   http.Get("/metrics", [&, info = info_metric(config.name, self)](const httplib::Request&, httplib::Response& res) {
     caf::telemetry::collector::prometheus collector;
     const auto text = collector.collect_from(system.metrics());
-    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait).at("findings")) : "";
+    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait)) : "";
     res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + info + found,
                     "text/plain; version=0.0.4");
   });

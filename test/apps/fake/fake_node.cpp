@@ -5,6 +5,10 @@
 #include "hanse/node/life/node_runtime.hpp"
 
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/health.hpp"
+#include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/routes.hpp"
 #include "hanse/lab/agent/disk_rewind.hpp"
 #include "hanse/text/text_file.hpp"
 
@@ -17,17 +21,18 @@ namespace {
 using namespace std::chrono_literals;
 using nlohmann::json;
 
-std::string identity_of(const std::string& node, const std::string& engine) {
+identity identity_of(const std::string& node, const std::string& engine) {
   auto seed = blake2b_256({as_byte_view(node), as_byte_view("/"), as_byte_view(engine)});
-  return to_string(key_pair::from_seed(seed.bytes).identity());
+  return key_pair::from_seed(seed.bytes).identity();
 }
 
 /// Identities come from names, tickets are paths of control sockets, everything else is made up on the spot.
 class fake_node final : public control_backend {
 public:
   fake_node(const node_config& config, const identity& id, end_handler on_end)
-      : config_(config), identity_(to_string(id)) {
-    for (const auto& e : config_.engines) engines_[e.name] = {e.name, e.type, identity_of(config_.name, e.name)};
+      : config_(config), id_(id), identity_(to_string(id)), on_end_(std::move(on_end)) {
+    for (const auto& e : config_.engines)
+      engines_[e.name] = {e.name, e.type, to_string(identity_of(config_.name, e.name))};
     std::ifstream saved{config_.data_path() / "peers"};
     for (std::string who, socket; saved >> who >> socket;) peers_[who] = socket;
 
@@ -36,24 +41,21 @@ public:
         return (this->*answer)(r.in.problems().document().root()); // arguments are taken as they are
       }};
     };
-    add("status", &fake_node::status);
-    add("peers", &fake_node::peers);
-    add("engines", &fake_node::engines);
-    add("add", &fake_node::add_ticket);
+    serve(&fake_node::status);
+    serve(&fake_node::peers);
+    serve(&fake_node::engines);
+    serve(&fake_node::add_ticket);
     add("send", &fake_node::send);
-    add("ping", &fake_node::ping);
-    add("why", &fake_node::why);
-    add("trace", &fake_node::trace);
-    add("counters", &fake_node::counters);
+    serve(&fake_node::ping);
+    serve(&fake_node::why);
+    serve(&fake_node::trace);
+    serve(&fake_node::counters);
     add("spawn_engine", &fake_node::spawn_engine);
     add("stop_engine", &fake_node::stop_engine);
     add("export_engine", &fake_node::export_engine);
     add("import_engine", &fake_node::import_engine);
-    add("inject", &fake_node::inject);
-    commands["shutdown"] = {[on_end](control_request&) {
-      on_end({});
-      return json{{"process", ::getpid()}};
-    }};
+    serve(&fake_node::inject);
+    serve(&fake_node::shutdown);
   }
 
 private:
@@ -64,16 +66,37 @@ private:
     json state = json::object(); ///< what the last "put" brought
   };
 
+  template <request_type Request>
+  void serve(expected<typename Request::reply> (fake_node::*answer)(const Request&)) {
+    commands[Request::info.command] = {[this, answer](control_request& r) -> control_result {
+      HANSE_TRY(const auto request, read_request<Request>(*r.in.whole()));
+      HANSE_TRY(const auto reply, (this->*answer)(request));
+      return message_of(reply);
+    }};
+  }
+
+  expected<shutdown_request::reply> shutdown(const shutdown_request&) {
+    on_end_({});
+    return shutdown_request::reply{.process = static_cast<std::uint32_t>(::getpid())};
+  }
+
   std::string ticket() const { // long as real ones
     return "fake:" + identity_ + ":" + config_.control.socket.string() + "#" + std::string(500, 'x');
   }
 
-  control_result status(const json&) {
+  expected<status_request::reply> status(const status_request&) {
     std::lock_guard lock{mutex_};
-    return json{{"name", config_.name},   {"identity", identity_},  {"addresses", {"fake://" + config_.name}},
-                {"ticket", ticket()},     {"pid", ::getpid()},      {"engines", engines_.size()},
-                {"peers", peers_.size()}, {"links", peers_.size()}, {"version", "fake"},
-                {"uptime_ms", 1}};
+    return status_request::reply{.name = config_.name,
+                                 .id = id_,
+                                 .addresses = {"fake://" + config_.name},
+                                 .ticket = ticket(),
+                                 .version = "fake",
+                                 .pid = static_cast<std::uint32_t>(::getpid()),
+                                 .uptime_ms = 1,
+                                 .engines = engines_.size(),
+                                 .peers = peers_.size(),
+                                 .links = peers_.size(),
+                                 .control_socket = config_.control.socket};
   }
 
   std::map<std::string, std::string> known_peers() {
@@ -81,49 +104,53 @@ private:
     return peers_;
   }
 
-  control_result peers(const json&) {
-    auto list = json::array();
+  expected<peers_request::reply> peers(const peers_request&) {
+    peers_request::reply known;
     for (const auto& [who, socket] : known_peers()) {
-      auto up = ask_node(socket, {{"command", "counters"}}, 5s).has_value();
-      list.push_back({{"identity", who}, {"name", "peer"}, {"connected", up}, {"rtt_us", 1500}, {"trust", 128}});
+      const bool is_up = ask_node(socket, counters_request{}, 5s).has_value();
+      known.peers.push_back(
+          {.id = *identity::parse(who), .name = "peer", .connected = is_up, .trust = 128, .rtt_us = 1500});
     }
-    return json{{"peers", list}};
+    return known;
   }
 
-  json describe(const engine& e) const {
-    return {{"identity", e.identity},
-            {"name", e.name},
-            {"type", e.type},
-            {"node", identity_},
-            {"node_name", config_.name},
-            {"local", true},
-            {"state", "running"},
-            {"protocols", {e.type + "/1.0"}},
-            {"version", 1}};
+  listed_engine listing_of(const engine& e) const {
+    return {.id = *identity::parse(e.identity),
+            .name = e.name,
+            .type = e.type,
+            .node = id_,
+            .node_name = config_.name,
+            .protocols = {{e.type, 1, 0}},
+            .version = 1,
+            .local = true,
+            .state = "running"};
   }
 
-  control_result engines(const json&) {
+  json describe(const engine& e) const { return message_of(listing_of(e)); }
+
+  expected<engines_request::reply> engines(const engines_request&) {
     std::lock_guard lock{mutex_};
-    auto list = json::array();
-    for (const auto& [name, e] : engines_) list.push_back(describe(e));
-    return json{{"engines", list}};
+    engines_request::reply known;
+    for (const auto& [name, e] : engines_) known.engines.push_back(listing_of(e));
+    return known;
   }
 
-  control_result add_ticket(const json& r) {
-    const std::string text = r.at("ticket");
+  expected<add_request::reply> add_ticket(const add_request& r) {
+    const auto& text = r.ticket;
     auto colon = text.find(':', 5);
     if (!text.starts_with("fake:") || colon == std::string::npos) return error{errc::bad_value, "no ticket"};
     auto who = text.substr(5, colon - 5);
+    HANSE_TRY(const auto id, identity::parse(who));
     auto socket = text.substr(colon + 1, text.find('#') - colon - 1);
     {
       std::lock_guard lock{mutex_};
-      if (!peers_.emplace(who, socket).second) return json{{"identity", who}, {"name", "peer"}, {"fresh", false}};
+      if (!peers_.emplace(who, socket).second) return add_request::reply{.id = id, .name = "peer", .fresh = false};
       std::string saved;
       for (const auto& [peer, at] : peers_) saved += peer + " " + at + "\n";
       (void)replace_file(config_.data_path() / "peers", saved);
     }
-    HANSE_CHECK(ask_node(socket, {{"command", "add"}, {"ticket", ticket()}}, 2s));
-    return json{{"identity", who}, {"name", "peer"}, {"fresh", true}};
+    HANSE_CHECK(ask_node(socket, add_request{ticket()}, 2s));
+    return add_request::reply{.id = id, .name = "peer"};
   }
 
   std::optional<engine> find(const std::string& name_or_identity) {
@@ -137,10 +164,10 @@ private:
   control_result forward(const json& request) {
     for (const auto& [who, socket] : known_peers()) {
       if (request.at("destination") == who) return ask_node(socket, request, 10s);
-      auto engines = ask_node(socket, {{"command", "engines"}}, 5s);
+      auto engines = ask_node(socket, engines_request{}, 5s);
       if (!engines) continue;
-      for (const auto& e : engines->at("engines"))
-        if (e.at("identity") == request.at("destination")) return ask_node(socket, request, 10s);
+      for (const auto& e : engines->engines)
+        if (request.at("destination") == to_string(e.id)) return ask_node(socket, request, 10s);
     }
     return error{errc::no_route, "nobody here knows where that is"};
   }
@@ -191,35 +218,33 @@ private:
     return error{errc::schema_mismatch, e.type};
   }
 
-  control_result ping(const json& r) {
-    if (r.at("destination") != identity_ && !find(r.at("destination"))) return forward(r);
-    return json{
-        {"destination", r.at("destination")}, {"node", identity_}, {"node_name", config_.name}, {"rtt_us", 700}};
+  expected<ping_request::reply> ping(const ping_request& r) {
+    if (r.destination != identity_ && !find(r.destination)) return reply_of<ping_request>(forward(request_message(r)));
+    return ping_request::reply{.node = id_, .node_name = config_.name, .rtt_us = 700};
   }
 
-  control_result why(const json& r) {
-    return json{{"destination", r.at("destination")},
-                {"kind", "engine"},
-                {"chosen", identity_},
-                {"reason", "it is here"},
-                {"candidates", {{{"node", identity_}, {"name", config_.name}, {"verdict", "chosen"}}}}};
+  expected<why_request::reply> why(const why_request&) {
+    return why_request::reply{.chosen = id_,
+                              .kind = "engine",
+                              .reason = "it is here",
+                              .candidates = {{.node = id_, .name = config_.name, .verdict = "chosen"}}};
   }
 
-  control_result trace(const json& r) {
-    return json{{"trace", r.at("id")},
-                {"events", {{{"time_us", 1'700'000'000'000'000}, {"node", identity_}, {"event", "delivered"}}}}};
+  expected<trace_request::reply> trace(const trace_request& r) {
+    return trace_request::reply{.trace = r.id,
+                                .events = {{.time_us = 1'700'000'000'000'000, .node = id_, .event = "delivered"}}};
   }
 
-  control_result counters(const json&) {
+  expected<counters_request::reply> counters(const counters_request&) {
     std::lock_guard lock{mutex_};
-    return json{{"drops", drops_}, {"messages", {{"sent", 0}}}};
+    return counters_request::reply{.drops = drops_};
   }
 
   control_result spawn_engine(const json& r) {
     const std::string name = r.at("name");
     std::lock_guard lock{mutex_};
     if (engines_.contains(name)) return error{errc::already_exists, name};
-    return describe(engines_[name] = {name, r.at("type"), identity_of(config_.name, name)});
+    return describe(engines_[name] = {name, r.at("type"), to_string(identity_of(config_.name, name))});
   }
 
   control_result stop_engine(const json& r) {
@@ -243,21 +268,22 @@ private:
     return describe(engines_[e.at("name")] = {e.at("name"), e.at("type"), e.at("identity")});
   }
 
-  control_result inject(const json& r) {
+  expected<inject_request::reply> inject(const inject_request& r) {
     if (!config_.control.testing)
       return error{errc::permission_denied, "the configuration does not say \"testing\": true"};
     const std::map<std::string, std::string> reasons{
         {"broken_signature", "bad_signature"}, {"replay", "replayed"}, {"impostor", "not_hosted"}};
-    auto reason =
-        r.contains("claim") ? "bad_signature" : reasons.at(r.at("kind")); // nobody has the claimed engine's key
-    for (int i = 0; i < r.at("count"); ++i)
-      HANSE_CHECK(forward(
-          {{"command", "send"}, {"destination", r.at("target")}, {"protocol", "fake-drop/1.0"}, {"body", {reason}}}));
-    return json{{"sent", r.at("count")}};
+    auto reason = !r.claim.empty() ? "bad_signature" : reasons.at(r.kind); // nobody has the claimed engine's key
+    for (std::uint32_t i = 0; i < r.count; ++i)
+      HANSE_CHECK(
+          forward({{"command", "send"}, {"destination", r.target}, {"protocol", "fake-drop/1.0"}, {"body", {reason}}}));
+    return inject_request::reply{.sent = r.count};
   }
 
   const node_config config_;
+  const identity id_;
   const std::string identity_;
+  const end_handler on_end_;
   std::mutex mutex_;
   std::map<std::string, engine> engines_;    ///< by name; guarded by mutex_, as all below
   std::map<std::string, std::string> peers_; ///< control socket by identity
