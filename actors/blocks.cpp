@@ -5,6 +5,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/blocks/internal/folder_put.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 
@@ -20,7 +21,7 @@ namespace {
 constexpr std::size_t piece_size = 1024 * 1024;        // bytes of content read at once, and of blocks in one message
 constexpr std::size_t encoders_max = 3;                // threads of one put; enough to be as fast as a disk
 constexpr std::size_t batches_max = 8;                 // sent before the actor has answered
-constexpr std::size_t replications_max = 8;            // parts of one put that are copied to other members at once
+constexpr std::size_t reads_ahead_max = 64;            // blocks that a backup requests before it takes the first
 constexpr std::uint32_t part_ms = 250;                 // between two calls of the watch
 constexpr auto disk_timeout = std::chrono::minutes{2}; // for a disk that is very busy
 
@@ -123,11 +124,8 @@ struct encoded_leaves {
 /// `piece.bytes` is content that fills blocks of `piece.size`.
 encoded_leaves encode_leaves(const eris_key& secret, block_batch piece) {
   encoded_leaves result{std::move(piece), {}};
-  const auto size = bytes_of(result.batch.size);
-  for (std::span rest{result.batch.bytes}; rest.size() >= size; rest = rest.subspan(size)) {
-    result.pairs.push_back(make_eris_leaf(secret, rest.first(size), rest.first(size)));
-    result.batch.names.push_back(result.pairs.back().reference);
-  }
+  result.pairs = make_eris_leaves(secret, result.batch.size, result.batch.bytes);
+  for (const auto& pair : result.pairs) result.batch.names.push_back(pair.reference);
   return result;
 }
 
@@ -162,39 +160,15 @@ expected<eris_capability> encode_part(const content_source& source, const eris_k
   return encoder.finish();
 }
 
-/// Copies the parts of a put to other members, several at once, but the first and the last one alone. Sets the replicas
-/// of `kept` to those of the part that has the fewest, and `refusal` to the reason.
-expected<unit> replicate_parts(block_asker& to, replicate_request request, const std::vector<eris_capability>& parts,
-                               content_kept& kept, error& refusal, const put_watch& watch) {
-  std::deque<std::uint64_t> tokens;
-  std::size_t fewest = SIZE_MAX;
-  auto& holders = request.holders; // of all parts so far
-  const auto await_first = [&]() -> expected<unit> {
-    for (;;) {
-      HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, tokens.front(), part_ms));
-      const bool is_all_done = state.done && parts.size() == 1;
-      if (!is_all_done && watch && !watch({kept.bytes, state.replicas})) return errc::cancelled;
-      if (!state.done) continue;
-      tokens.pop_front();
-      std::erase_if(state.replicas, [](const auto& r) { return !r.complete; });
-      std::vector<identity> of_all;
-      for (const auto& r : state.replicas)
-        if (!holders || std::count(holders->begin(), holders->end(), r.node) != 0) of_all.push_back(r.node);
-      holders = std::move(of_all);
-      if (state.replicas.size() > fewest) return ok();
-      fewest = state.replicas.size();
-      kept.replicas = std::move(state.replicas);
-      refusal = std::move(state.last_refusal);
-      return ok();
-    }
-  };
-  for (const auto& part : parts) {
-    while (tokens.size() >= (&part == &parts.back() || !holders ? 1 : replications_max)) HANSE_CHECK(await_first());
-    request.content = part;
-    HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, request));
-    tokens.push_back(token);
+/// Copies a put to other members, and returns how that has ended.
+expected<spread_state> replicate_put(block_asker& to, const replicate_request& request, std::uint64_t size,
+                                     const put_watch& watch) {
+  HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, request));
+  for (;;) {
+    HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, token, part_ms));
+    if (state.done) return state;
+    if (watch && !watch({size, state.replicas})) return errc::cancelled;
   }
-  return await_first();
 }
 
 } // namespace
@@ -251,8 +225,9 @@ expected<eris_key> node_blocks::secret_of(const put_request& wish) {
   return secret_for(wish, *core_, answer);
 }
 
+/// `write` gives each file and manifest to its argument, and returns the root.
 expected<content_kept> node_blocks::put_parts(const put_request& wish,
-                                              const std::function<expected<unit>(const part_writer&)>& write,
+                                              const std::function<expected<eris_capability>(const part_writer&)>& write,
                                               const put_watch& watch) {
   HANSE_TRY(const auto secret, secret_of(wish));
   content_kept kept;
@@ -262,31 +237,30 @@ expected<content_kept> node_blocks::put_parts(const put_request& wish,
   batch_sender blocks{to, wish.domain, kept.until, token};
   bytes piece(piece_size);
   put_progress progress;
-  std::vector<eris_capability> parts;
-  auto stored = write([&](const content_source& source) {
-    auto part = encode_part(source, secret, blocks, piece, progress, watch);
-    if (part) parts.push_back(*part);
-    return part;
-  });
-  if (stored)
-    stored = parts.empty() ? error{errc::bad_value, "a put has no part"} : blocks.finish(parts.back().root.reference);
+  const auto root =
+      write([&](const content_source& source) { return encode_part(source, secret, blocks, piece, progress, watch); });
+  const auto stored = root ? blocks.finish(root->root.reference) : root.error();
   if (!stored) {
     (void)to.call<unit>(remove_atom_v, token); // if this fails, the node's next start removes the blocks
     return stored.error();
   }
-  kept.content = parts.back();
+  kept.content = *root;
   kept.bytes = progress.bytes;
   HANSE_TRY(const auto wanted, wish.replicas ? *wish.replicas : to.call<std::uint32_t>(keep_atom_v, wish.domain));
-  error refusal;
-  if (wanted > 0) HANSE_CHECK(replicate_parts(to, {wish.domain, {}, wanted, kept.until}, parts, kept, refusal, watch));
-  return with_all_replicas(std::move(kept), wanted, refusal);
+  if (wanted == 0) return kept;
+  HANSE_TRY(auto copies, replicate_put(to, {wish.domain, *root, wanted, kept.until}, kept.bytes, watch));
+  kept.replicas = std::move(copies.replicas);
+  return with_all_replicas(std::move(kept), wanted, copies.last_refusal);
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, const content_source& source, const put_watch& watch) {
-  const auto write = [&source](const part_writer& add) -> expected<unit> {
-    HANSE_CHECK(add(source));
-    return ok();
-  };
+  const auto write = [&source](const part_writer& add) { return add(source); };
+  return put_parts(wish, write, watch);
+}
+
+expected<content_kept> node_blocks::put_folder(const put_request& wish, const content_source& stream,
+                                               const put_watch& watch) {
+  const auto write = [&stream](const part_writer& add) { return internal::store_folder(stream, add); };
   return put_parts(wish, write, watch);
 }
 
@@ -309,10 +283,16 @@ expected<unit> node_blocks::read_all(const std::filesystem::path& ledger_copy, c
   for (digest after;;) {
     HANSE_TRY(const auto page, list_after(after, block_verify_max));
     if (page.empty()) return ok();
+    std::deque<decltype(to.request(load_atom_v, after))> reads;
+    auto unread = page.begin();
     for (const auto& block : page) {
+      if (reads.size() <= reads_ahead_max / 2) // in bursts, so that the two threads seldom wake each other
+        for (; unread != page.end() && reads.size() < reads_ahead_max; ++unread)
+          if (unread->position <= last) reads.push_back(to.request(load_atom_v, unread->info.name));
       const auto before = std::exchange(after, block.info.name);
       if (block.position > last) continue;
-      HANSE_TRY(const auto found, to.call<std::vector<bytes>>(load_atom_v, block.info.name));
+      HANSE_TRY(const auto found, to.receive<std::vector<bytes>>(std::move(reads.front())));
+      reads.pop_front();
       if (!found.empty()) {
         HANSE_CHECK(take(block, found.front()));
         continue;
@@ -325,12 +305,7 @@ expected<unit> node_blocks::read_all(const std::filesystem::path& ledger_copy, c
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, byte_view content) {
-  return put(wish, [&content](std::span<std::byte> into) -> expected<std::size_t> {
-    const auto size = std::min(into.size(), content.size());
-    std::copy_n(content.begin(), size, into.begin());
-    content = content.subspan(size);
-    return size;
-  });
+  return put(wish, internal::source_of(content));
 }
 
 expected<content_progress> node_blocks::get(const get_request& wish, const content_sink& sink, const get_watch& watch) {

@@ -31,9 +31,6 @@ std::vector<protocol_id> block_node_protocols(const storage_registry& storage = 
 /// Fills the span with the next bytes and returns their number; 0: the end. May wait.
 using content_source = std::function<expected<std::size_t>(std::span<std::byte>)>;
 
-/// Stores one part of a put and returns its capability.
-using part_writer = std::function<expected<eris_capability>(const content_source&)>;
-
 /// Takes the next bytes. May wait. At most a few MiB are fetched meanwhile.
 using content_sink = std::function<expected<unit>(byte_view)>;
 
@@ -68,12 +65,9 @@ public:
   expected<content_kept> put(const put_request& wish, const content_source& source, const put_watch& watch = {});
   expected<content_kept> put(const put_request& wish, byte_view content);
 
-  /// Stores several contents as one, such as the files and manifests of a directory. `write` gives each to its
-  /// argument; the last one is the result. `replicas` are those of the part that has the fewest. Errors: those of put
-  /// and `write`.
-  expected<content_kept> put_parts(const put_request& wish,
-                                   const std::function<expected<unit>(const part_writer&)>& write,
-                                   const put_watch& watch = {});
+  /// Stores a folder that `stream` gives in the form of docs/reference/control.md. It is one put, so the node keeps all
+  /// of its files or none. Errors: those of put; `bad_value` and `truncated` (the stream), `too_deep`, `too_long`.
+  expected<content_kept> put_folder(const put_request& wish, const content_source& stream, const put_watch& watch = {});
 
   /// Undoes the puts of this content at this node, and returns how many blocks that frees. Blocks that other content
   /// needs stay. Other members drop their replicas when they next meet this node. Error: `not_found` if the node has no
@@ -93,6 +87,8 @@ public:
   /// Fetched blocks are kept for a day (fetch_lease_s), so an interrupted get does not fetch them again. Memory: about
   /// 20 MiB. Errors: `not_found` (not in that domain; no member has a block), `too_long` (above size_max),
   /// `table_full` (the quota), those of eris_decoder::provide (a damaged capability), the sink's, `cancelled`.
+  /// It gives the bytes of a folder's manifest like those of a file, unless `wish.is_folder` asks for the folder.
+  /// Errors then also: `bad_type` (it is a file), `bad_value` (the folder is damaged), `too_deep`.
   expected<content_progress> get(const get_request& wish, const content_sink& sink, const get_watch& watch = {});
 
   /// Fetches all of it into memory. Errors: also `too_long` above `size_max` bytes.
@@ -117,7 +113,11 @@ public:
 private:
   node_blocks(std::shared_ptr<node_core> core, domain_actor domains, block_actor actor)
       : actor_owner(std::move(core), std::move(actor)), domains_(std::move(domains)) {}
+  using part_writer = std::function<expected<eris_capability>(const content_source&)>;
   expected<eris_key> secret_of(const put_request& wish);
+  expected<content_kept> put_parts(const put_request& wish,
+                                   const std::function<expected<eris_capability>(const part_writer&)>& write,
+                                   const put_watch& watch);
 
   domain_actor domains_;
 };

@@ -30,6 +30,10 @@ struct put_options {
   bool is_shared = false;
 };
 
+struct get_options {
+  bool is_raw = false; ///< take the bytes even if they begin like the listing of a folder
+};
+
 /// Use it as `domain_handle` or `async_domain`. Cheap to copy. Dropping it leaves the node in the domain. After the
 /// node has stopped, all operations fail with `cancelled`. Topics, `set` and `erase` keep the order of the calls.
 template <class Mode>
@@ -109,14 +113,22 @@ public:
   /// (the quota), `threshold_not_met` (too few replicas; the content stays where it was stored).
   result<eris_capability> put(bytes content, const put_options& options = {}) const;
 
-  /// Fetches up to 16 MiB from this node or other members. Errors: `not_found`, `too_long`, `decryption_failed`.
-  result<bytes> get(const eris_capability& content) const;
+  /// Fetches up to 16 MiB from this node or other members. Errors: `not_found`, `too_long`, `decryption_failed`,
+  /// `bad_type` (it is a folder).
+  result<bytes> get(const eris_capability& content, const get_options& options = {}) const;
 
   /// The same for files of any size. `get_file` replaces `file` only when all of the content has arrived, and keeps its
   /// permissions; a new file is private. For an actor they need a thread, so in the test kit only a `domain_handle` has
   /// them. Errors also: `io_error`.
   result<eris_capability> put_file(std::filesystem::path file, const put_options& options = {}) const;
-  result<unit> get_file(const eris_capability& content, std::filesystem::path file) const;
+  result<unit> get_file(const eris_capability& content, std::filesystem::path file,
+                        const get_options& options = {}) const;
+
+  /// The same for a folder with all that is below it, except links and devices. `get_folder` takes a folder that is new
+  /// or empty, and the files appear there when all are durable. Errors also: `already_exists`, `permission_denied`,
+  /// `bad_type` (it is a file), `too_deep`.
+  result<eris_capability> put_folder(std::filesystem::path folder, const put_options& options = {}) const;
+  result<unit> get_folder(const eris_capability& content, std::filesystem::path folder) const;
 
 private:
   std::shared_ptr<const internal::domain_state> state_;

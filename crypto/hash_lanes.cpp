@@ -45,8 +45,22 @@ template <class Words>
                                                   bool is_last) {
   const auto& iv = blake2b_iv;
   const Words zero = {};
-  Words v[16] = {h[0], h[1], h[2], h[3], h[4], h[5], h[6], h[7], zero + iv[0], zero + iv[1], zero + iv[2], zero + iv[3],
-                 zero + (iv[4] ^ bytes_so_far), zero + iv[5], zero + (is_last ? ~iv[6] : iv[6]), zero + iv[7]};
+  Words v[16] = {h[0],
+                 h[1],
+                 h[2],
+                 h[3],
+                 h[4],
+                 h[5],
+                 h[6],
+                 h[7],
+                 zero + iv[0],
+                 zero + iv[1],
+                 zero + iv[2],
+                 zero + iv[3],
+                 zero + (iv[4] ^ bytes_so_far),
+                 zero + iv[5],
+                 zero + (is_last ? ~iv[6] : iv[6]),
+                 zero + iv[7]};
   for (int round = 0; round < 12; ++round) {
     const auto* s = blake2b_sigma[round % 10];
 #pragma GCC unroll 8

@@ -40,8 +40,6 @@ struct replicate_request {
   eris_capability content;
   std::uint32_t replicas = 1;
   time_ms until = 0;
-  /// For a part of a put: the members that have all earlier parts. They get this one first.
-  std::optional<std::vector<identity>> holders = {};
 };
 
 struct spread_state {
@@ -58,6 +56,7 @@ struct get_request {
   std::uint64_t size_max = 1ull << 40;
   bool is_kept = false;     ///< this node keeps it like a put of its own; only for content that is fetched whole
   identity taken_from = {}; ///< with `is_kept`: a member that is told afterwards that this node has a copy
+  bool is_folder = false;   ///< gives a folder as a stream (folder_stream.hpp); not for content in one message
 };
 
 /// The next bytes of content. Empty and not `done`: nothing came in time.

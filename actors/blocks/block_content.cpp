@@ -170,8 +170,12 @@ expected<std::uint64_t> block_shell::add_get(const get_request& wish) {
   g.domain = wish.domain;
   if (wish.is_kept) g.kept = wish.content;
   g.taken_from = wish.taken_from;
-  g.get = std::make_unique<content_get>(*e->machine, wish.content, wish.providers,
-                                        content_get_config{.offset = wish.offset, .size_max = wish.size_max});
+  using machine = decltype(g.get)::element_type;
+  g.get = wish.is_folder
+              ? std::make_unique<machine>(std::in_place_type<folder_get>, *e->machine, wish.content, wish.providers,
+                                          wish.size_max)
+              : std::make_unique<machine>(std::in_place_type<content_get>, *e->machine, wish.content, wish.providers,
+                                          content_get_config{.offset = wish.offset, .size_max = wish.size_max});
   return token;
 }
 
@@ -185,6 +189,7 @@ caf::result<std::uint64_t> block_shell::begin_get(const get_request& wish) {
 
 caf::result<std::vector<bytes>> block_shell::get_whole(get_request wish) {
   wish.size_max = std::min<std::uint64_t>(wish.size_max, content_whole_max);
+  wish.is_folder = false;
   auto token = add_get(wish);
   if (!token) return to_caf(token.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
@@ -195,17 +200,16 @@ caf::result<std::vector<bytes>> block_shell::get_whole(get_request wish) {
 
 void block_shell::pump(get_under_way& g, block_effects& out) {
   const auto room_of = g.whole ? content_whole_max : content_ahead_max;
-  if (g.failed || !g.get || g.get->done() || g.ready.size() >= room_of) return;
-  auto pumped = checked(g.get->pump(
-      now(), room_of - g.ready.size(),
-      [&g](byte_view part) {
-        const auto size = g.ready.size();
-        if (g.ready.capacity() < size + part.size()) // avoids copying it several times while it grows
-          g.ready.reserve(size + std::max({part.size(), size, std::min(ready_step, 32 * part.size())}));
-        g.ready.insert(g.ready.end(), part.begin(), part.end());
-      },
-      out));
-  if (pumped && g.kept && g.get->done()) pumped = checked(keep(g, out));
+  if (g.failed || !g.get || g.is_done() || g.ready.size() >= room_of) return;
+  const eris_content_sink sink = [&g](byte_view part) {
+    const auto size = g.ready.size();
+    if (g.ready.capacity() < size + part.size()) // avoids copying it several times while it grows
+      g.ready.reserve(size + std::max({part.size(), size, std::min(ready_step, 32 * part.size())}));
+    g.ready.insert(g.ready.end(), part.begin(), part.end());
+  };
+  auto pumped =
+      checked(std::visit([&](auto& get) { return get.pump(now(), room_of - g.ready.size(), sink, out); }, *g.get));
+  if (pumped && g.kept && g.is_done()) pumped = checked(keep(g, out));
   if (!pumped) g.failed = explain_refusal(g.domain, pumped.error());
 }
 
@@ -241,7 +245,7 @@ void block_shell::answer(std::uint64_t token, bool waited_enough) {
   const auto i = gets_.find(token);
   if (i == gets_.end()) return;
   auto& g = i->second;
-  const auto done = !g.failed && g.get->done();
+  const auto done = !g.failed && g.is_done();
   if (g.whole) {
     if (!done && !g.failed) return;
     if (done)
@@ -259,25 +263,32 @@ void block_shell::answer(std::uint64_t token, bool waited_enough) {
   content_part part;
   part.bytes = std::exchange(g.ready, {});
   part.done = done;
-  if (g.get) part.progress = g.get->progress();
+  if (g.get) part.progress = std::visit([](const auto& get) { return get.progress(); }, *g.get);
   waiting->deliver(std::move(part));
   if (done) remove(token);
 }
 
 // --- copying to other members ---
 
+content_replication::block_list block_shell::blocks_of(const own_content::put& put) {
+  return [this, put](const digest& after, std::size_t count) { return disk_->own->claims_after(put, after, count); };
+}
+
+/// A folder is copied by the ledger's list of its blocks, so that its files share messages, commits and receipts.
 expected<std::uint64_t> block_shell::spread(const replicate_request& wish) {
   HANSE_TRY(auto* const e, open(wish.domain));
   if (spreads_.size() >= block_spreads_max) return error{errc::table_full, "contents that are put elsewhere at once"};
   const auto& root = wish.content.root.reference;
   HANSE_CHECK(checked(disk_->own->want_replicas(wish.domain, root, wish.replicas)));
+  HANSE_TRY(const auto folder, checked(disk_->own->put_of_folder(wish.domain, wish.content)));
   const auto token = ++last_token_;
   auto& s = spreads_[token];
   s.domain = s.put_domain = wish.domain;
   s.root = root;
   s.request = wish;
-  s.machine = std::make_unique<content_replication>(*e->machine, wish.content, wish.replicas, wish.until);
-  s.machine->choose(wish.holders.value_or(std::vector<identity>{}), {});
+  s.machine =
+      folder ? std::make_unique<content_replication>(*e->machine, root, blocks_of(*folder), wish.replicas, wish.until)
+             : std::make_unique<content_replication>(*e->machine, wish.content, wish.replicas, wish.until);
   go_on(wish.domain, {});
   return token;
 }
@@ -297,7 +308,7 @@ caf::result<spread_state> block_shell::spread_progress(std::uint64_t token, std:
 void block_shell::note_holders(const replicate_request& wish, const spread_state& state) {
   std::vector<identity> holders;
   for (const auto& r : state.replicas)
-    if (r.complete && (!wish.holders || std::ranges::count(*wish.holders, r.node) != 0)) holders.push_back(r.node);
+    if (r.complete) holders.push_back(r.node);
   if (failed_ || !checked(disk_->own->add_holders(wish.domain, wish.content.root.reference, holders))) return;
   if (const auto e = entries_.find(wish.domain); e != entries_.end() && holders.size() < wish.replicas)
     repair_soon(wish.domain, e->second);
@@ -347,7 +358,8 @@ void block_shell::remove(std::uint64_t token) {
     return;
   }
   for (auto& [owner, tokens] : owned_) tokens.erase(token);
-  if (auto g = gets_.extract(token); g && g.mapped().get && !g.mapped().failed) g.mapped().get->cancel();
+  if (auto g = gets_.extract(token); g && g.mapped().get && !g.mapped().failed)
+    std::visit([](auto& get) { get.cancel(); }, *g.mapped().get);
   if (const auto s = spreads_.extract(token)) end_copies(s.mapped());
   if (const auto begun = puts_.extract(token); begun && !failed_ && checked(disk_->own->abandon(begun.mapped(), now())))
     settle_commits();

@@ -81,18 +81,23 @@ const std::vector<const char*> block_statements{
     "SELECT ifnull(max(id), 0) FROM bytes",
 };
 
-/// Reads a domain, and the member behind it if there is one.
-expected<lease_holder> read_holder(byte_view name) {
+using query = sqlite_file::query;
+
+} // namespace
+
+bytes encode(const lease_holder& holder) {
+  auto name = to_bytes(holder.domain.wire());
+  if (holder.member) append(name, holder.member.wire());
+  return name;
+}
+
+expected<lease_holder> decode_lease_holder(byte_view name) {
   const auto split = std::min(name.size(), identity::size_bytes);
   HANSE_TRY(const auto domain, identity::decode_unchecked(name.first(split)));
   if (split == name.size()) return lease_holder{domain};
   HANSE_TRY(const auto member, identity::decode_unchecked(name.subspan(split)));
   return lease_holder{domain, member};
 }
-
-using query = sqlite_file::query;
-
-} // namespace
 
 block_database::block_database(sqlite_file file) : file_(std::move(file)) {}
 
@@ -115,7 +120,7 @@ expected<std::unique_ptr<block_database>> block_database::open(const std::filesy
   for (;;) {
     HANSE_TRY(const auto more, q.step());
     if (!more) return db;
-    const auto holder = read_holder(q.blob_at(1));
+    const auto holder = decode_lease_holder(q.blob_at(1));
     if (!holder) return db->file_.fail("damaged: a domain");
     db->note_holder(*holder, static_cast<std::int64_t>(q.number_at(0)));
   }
@@ -142,8 +147,7 @@ void block_database::note_holder(const lease_holder& holder, std::int64_t number
 
 expected<std::int64_t> block_database::number_of(const lease_holder& holder) {
   if (const auto known = holders_.find(holder); known != holders_.end()) return known->second;
-  auto name = to_bytes(holder.domain.wire());
-  if (holder.member) append(name, holder.member.wire());
+  const auto name = encode(holder);
   HANSE_CHECK(query(file_, add_holder).blob(1, name).run());
   const auto number = file_.last_row();
   note_holder(holder, number);

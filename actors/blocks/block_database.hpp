@@ -6,6 +6,10 @@
 
 namespace hanse {
 
+/// A holder is stored as its domain, and its member behind that if it has one.
+bytes encode(const lease_holder& holder);
+expected<lease_holder> decode_lease_holder(byte_view name);
+
 class block_database final : public block_table {
 public:
   /// Opens or creates. Errors: those of sqlite_file::open.

@@ -114,17 +114,14 @@ bool block_shell::repair(const identity& domain, entry& e, const put_ledger::sho
     note_shortfall(e, s, s.holders.size());
     return false;
   }
-  const auto list = [this, put = s.of](const digest& after, std::size_t count) {
-    return disk_->own->claims_after(put, after, count);
-  };
   const auto token = ++last_token_;
   auto& spread = spreads_[token];
   spread.domain = domain;
   spread.put_domain = s.of.domain;
   spread.root = s.root;
   spread.machine =
-      std::make_unique<content_replication>(*e.machine, s.root, list, s.wanted - s.holders.size(), s.until);
-  spread.machine->choose({}, std::move(excluded));
+      std::make_unique<content_replication>(*e.machine, s.root, blocks_of(s.of), s.wanted - s.holders.size(), s.until);
+  spread.machine->exclude(std::move(excluded));
   spread.then = [this, domain, s](const spread_state& state) { end_repair(domain, s, state); };
   go_on(domain, {});
   return true;

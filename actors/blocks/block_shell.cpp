@@ -68,7 +68,9 @@ block_actor::behavior_type block_shell::make_behavior() {
         if (failed_) return to_caf(*failed_);
         auto block = checked(store().get(name));
         if (!block) return to_caf(block.error());
-        return *block ? std::vector<bytes>{std::move(**block)} : std::vector<bytes>{};
+        std::vector<bytes> found;
+        if (*block) found.push_back(std::move(**block));
+        return found;
       },
       [this](put_atom, const block_batch& b) { return put(b); },
       [this](put_atom, const identity& domain, std::uint64_t until) { return answer_of(begin_put(domain, until)); },
@@ -227,10 +229,10 @@ void block_shell::perform(const identity& domain, entry& e, block_effects effect
       send(domain, e.protocol.id, std::move(*m));
     } else if (auto* a = std::get_if<block_arrived>(&effect)) {
       for (auto& [token, g] : gets_)
-        if (g.domain == domain) g.get->on(*a);
+        if (g.domain == domain) std::visit([a](auto& get) { get.on(*a); }, *g.get);
     } else if (auto* gone = std::get_if<block_missing>(&effect)) {
       for (auto& [token, g] : gets_)
-        if (g.domain == domain) g.get->on(*gone);
+        if (g.domain == domain) std::visit([gone](auto& get) { get.on(*gone); }, *g.get);
     } else if (auto* p = std::get_if<block_pushed>(&effect)) {
       for (auto& [token, s] : spreads_) {
         if (s.domain != domain || !s.machine->on(*p)) continue;

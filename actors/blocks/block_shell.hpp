@@ -6,6 +6,7 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/blocks/internal/own_content.hpp"
+#include "hanse/domains/content/folder_get.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -14,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <variant>
 
 namespace hanse {
 
@@ -108,7 +110,7 @@ private:
   /// Content that is being fetched. One of the two promises is set while a caller waits.
   struct get_under_way {
     identity domain;
-    std::unique_ptr<content_get> get;
+    std::unique_ptr<std::variant<content_get, folder_get>> get;
     std::optional<eris_capability> kept; ///< set if the node keeps the content afterwards
     identity taken_from;                 ///< see get_request
     bytes ready;
@@ -116,6 +118,10 @@ private:
     std::optional<caf::typed_response_promise<content_part>> waiting;
     std::optional<caf::typed_response_promise<std::vector<bytes>>> whole;
     std::uint64_t round = 0;
+
+    bool is_done() const {
+      return std::visit([](const auto& machine) { return machine.done(); }, *get);
+    }
   };
 
   /// Content that is being copied to other members.
@@ -216,6 +222,7 @@ private:
   void pump(get_under_way& g, block_effects& out);
   expected<unit> keep(const get_under_way& g, block_effects& out);
   void answer(std::uint64_t token, bool waited_enough);
+  content_replication::block_list blocks_of(const own_content::put& put);
   expected<std::uint64_t> spread(const replicate_request& wish);
   caf::result<spread_state> spread_progress(std::uint64_t token, std::uint32_t wait_ms);
   void note_holders(const replicate_request& wish, const spread_state& state);

@@ -116,7 +116,7 @@ expected<unit> own_content::walk(const eris_capability& content,
 /// A holder without a lease on the root block has its leases for other content, so they stay.
 expected<std::uint64_t> own_content::release_unrecorded(const std::vector<identity>& domains,
                                                         const eris_capability& content, time_ms now) {
-  HANSE_TRY(const auto root_leases, store_.leases_of(content.root.reference));
+  std::vector<block_lease> root_leases; // of the present part
   const auto is_for_content = [&](const block_lease& lease) {
     return is_in(domains, lease) && std::ranges::any_of(root_leases, [&](const block_lease& root) {
              return is_in(domains, root) && root.holder.member == lease.holder.member;
@@ -142,7 +142,10 @@ expected<std::uint64_t> own_content::release_unrecorded(const std::vector<identi
     released += has_ended ? 1 : 0;
     return ok();
   };
-  const auto done = walk(content, release);
+  const auto done = visit_parts(content, [&](const eris_capability& part) -> expected<unit> {
+    HANSE_TRY(root_leases, store_.leases_of(part.root.reference));
+    return walk(part, release);
+  });
   HANSE_CHECK(ledger_->note_removal(walked, domains.front(), now));
   for (bool has_claims = true; has_claims;) {
     HANSE_TRY(const auto blocks, ledger_->take_claims(walked));
@@ -177,8 +180,7 @@ expected<std::vector<manifest_entry>> own_content::entries_of(const eris_capabil
   for (eris_decoder decoder{content}; !decoder.done();) {
     const auto name = *decoder.next();
     HANSE_TRY(const auto block, store_.get(name));
-    if (!block) return error{errc::not_found, "block"};
-    HANSE_CHECK(decoder.provide(name, *block, append, block_check::trusted));
+    if (!block || !decoder.provide(name, *block, append, block_check::trusted)) return std::vector<manifest_entry>{};
     if (wire.size() > manifest_size_max || (!wire.empty() && !begins_like_manifest(wire)))
       return std::vector<manifest_entry>{};
   }
@@ -186,25 +188,39 @@ expected<std::vector<manifest_entry>> own_content::entries_of(const eris_capabil
   return manifest ? std::move(manifest->entries) : std::vector<manifest_entry>{};
 }
 
-/// Visits equal entries once, because a few manifests can list millions of copies.
+/// Visits content and all that its manifests list, each manifest after it was read. It visits equal entries once,
+/// because a few manifests can list millions of copies.
+expected<unit> own_content::visit_parts(const eris_capability& root,
+                                        const std::function<expected<unit>(const eris_capability&)>& visit) {
+  std::set<std::pair<digest, manifest_kind>> seen;
+  for (std::vector directories{root}; !directories.empty();) {
+    HANSE_TRY(const auto entries, entries_of(directories.back()));
+    HANSE_CHECK(visit(directories.back()));
+    directories.pop_back();
+    for (const auto& e : entries) {
+      if (!seen.emplace(e.content.root.reference, e.kind).second) continue;
+      if (e.kind == manifest_kind::directory)
+        directories.push_back(e.content);
+      else
+        HANSE_CHECK(visit(e.content));
+    }
+  }
+  return ok();
+}
+
 expected<unit> own_content::claim_tree(const put& p, const eris_capability& root, time_ms now) {
   const auto claim_block = [&](const digest& name) -> expected<unit> {
     HANSE_CHECK(ledger_->claim(p, name));
     HANSE_CHECK(store_.extend(p.domain, name, lease_forever, now));
     return ok();
   };
-  HANSE_CHECK(walk(root, claim_block));
-  std::set<std::pair<digest, manifest_kind>> seen;
-  for (std::vector directories{root}; !directories.empty();) {
-    HANSE_TRY(const auto entries, entries_of(directories.back()));
-    directories.pop_back();
-    for (const auto& e : entries) {
-      if (!seen.emplace(e.content.root.reference, e.kind).second) continue;
-      HANSE_CHECK(walk(e.content, claim_block));
-      if (e.kind == manifest_kind::directory) directories.push_back(e.content);
-    }
-  }
-  return ok();
+  return visit_parts(root, [&](const eris_capability& part) { return walk(part, claim_block); });
+}
+
+expected<std::optional<own_content::put>> own_content::put_of_folder(const identity& domain,
+                                                                     const eris_capability& content) {
+  HANSE_TRY(const auto entries, entries_of(content));
+  return entries.empty() || !ledger_ ? std::optional<put>{} : ledger_->find(domain, content.root.reference);
 }
 
 expected<unit> own_content::keep(const identity& domain, const eris_capability& content, time_ms now) {

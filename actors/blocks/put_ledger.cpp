@@ -48,6 +48,7 @@ enum ledger_statement : std::size_t {
   ledger_unreplicated,
   ledger_drop_domain_requests,
   ledger_drop_domain_puts,
+  ledger_find_put,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -160,7 +161,8 @@ sqlite_format ledger_format() {
        ("SELECT root FROM put WHERE root > x'' AND domain = ?1 AND until > ?2"
         " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = put.root) ORDER BY root LIMIT ?3"),
        "DELETE FROM wish WHERE domain = ?1",
-       "DELETE FROM put WHERE domain = ?1"},
+       "DELETE FROM put WHERE domain = ?1",
+       "SELECT id FROM put WHERE root = ?2 AND domain = ?1"},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -189,6 +191,12 @@ expected<unit> put_ledger::finish(const put& p, const digest& root) {
   for (const auto step : {ledger_take_over_claims, ledger_set_root, ledger_drop_twin})
     HANSE_CHECK(sqlite_file::query(file_, step).number(1, p.id).blob(2, p.domain.wire()).blob(3, root.view()).run());
   return sqlite_file::query(file_, ledger_revoke_removal).number(1, p.id).run();
+}
+
+expected<std::optional<put_ledger::put>> put_ledger::find(const identity& domain, const digest& root) {
+  sqlite_file::query q{file_, ledger_find_put};
+  HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, root.view()).step());
+  return found ? std::optional{put{q.number_at(0), domain}} : std::nullopt;
 }
 
 expected<std::optional<put_ledger::put>> put_ledger::withdraw(const identity& domain, const digest& root) {

@@ -4,6 +4,7 @@
 #include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
+#include "hanse/domains/content/folder_stream.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse {
@@ -100,12 +101,23 @@ put_request request_of(const identity& domain, const put_options& options) {
   return {domain, options.is_private, options.lease_ms, options.replicas, options.is_shared};
 }
 
-void fetch_whole(const operation& op, const get_request& request, const finish<bytes>& done) {
+void fetch_whole(const operation& op, const get_request& request, bool is_raw, const finish<bytes>& done) {
   unless_missing(op, newcomer_ms, errc::not_found, [=] {
-    fetch_whole(op, request, done);
-  }).ask<std::vector<bytes>>(op.actors().blocks, std::tuple{load_atom_v, request}, [done](std::vector<bytes>& whole) {
+    fetch_whole(op, request, is_raw, done);
+  }).ask<std::vector<bytes>>(op.actors().blocks, std::tuple{load_atom_v, request}, [=](std::vector<bytes>& whole) {
+    if (!is_raw && begins_like_manifest(whole.at(0))) return op.fail(content_is_folder());
     done(std::move(whole.at(0)));
   });
+}
+
+/// A node that has just joined may not know the member that has the content yet.
+expected<unit> retry_as_newcomer(const node_core& core, const std::function<expected<unit>()>& get) {
+  const auto until = core.services->now_ms() + newcomer_ms;
+  for (;;) {
+    auto got = get();
+    if (got.code() != errc::not_found || core.services->now_ms() >= until) return got;
+    (void)core.changes->wait(*core.services, newcomer_ms / 10, [] { return false; });
+  }
 }
 
 template <class T>
@@ -279,10 +291,10 @@ auto basic_domain<Mode>::put(bytes content, const put_options& options) const ->
 }
 
 template <class Mode>
-auto basic_domain<Mode>::get(const eris_capability& content) const -> result<bytes> {
-  return perform<bytes>(mode_, state_->parts, [domain = id(), content](const operation& op, const finish<bytes>& done) {
-    in_present_domain(op, domain, [op, content, done](const identity& present) {
-      fetch_whole(op, get_request{present, content}, done);
+auto basic_domain<Mode>::get(const eris_capability& content, const get_options& options) const -> result<bytes> {
+  return perform<bytes>(mode_, state_->parts, [=, domain = id()](const operation& op, const finish<bytes>& done) {
+    in_present_domain(op, domain, [=](const identity& present) {
+      fetch_whole(op, get_request{present, content}, options.is_raw, done);
     });
   });
 }
@@ -299,19 +311,36 @@ auto basic_domain<Mode>::put_file(std::filesystem::path file, const put_options&
 }
 
 template <class Mode>
-auto basic_domain<Mode>::get_file(const eris_capability& content, std::filesystem::path file) const -> result<unit> {
-  return with_blocks<unit>(
-      mode_, state_->parts, id(),
-      [parts = state_->parts, content, file = std::move(file)](node_blocks& blocks, const identity& domain) {
-        const get_request request{domain, content};
-        auto& services = *parts->core().services;
-        const auto until = services.now_ms() + newcomer_ms;
-        for (;;) {
-          auto got = internal::get_file(blocks, request, file, services.random());
-          if (got.code() != errc::not_found || services.now_ms() >= until) return got;
-          (void)parts->core().changes->wait(services, newcomer_ms / 10, [] { return false; });
-        }
+auto basic_domain<Mode>::get_file(const eris_capability& content, std::filesystem::path file,
+                                  const get_options& options) const -> result<unit> {
+  return with_blocks<unit>(mode_, state_->parts, id(),
+                           [=, parts = state_->parts](node_blocks& blocks, const identity& domain) {
+                             auto& random = parts->core().services->random();
+                             return retry_as_newcomer(parts->core(), [&] {
+                               return internal::get_file(blocks, {domain, content}, file, options.is_raw, random);
+                             });
+                           });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::put_folder(std::filesystem::path folder, const put_options& options) const
+    -> result<eris_capability> {
+  return with_blocks<eris_capability>(
+      mode_, state_->parts, id(), [=](node_blocks& blocks, const identity& domain) -> expected<eris_capability> {
+        HANSE_TRY(const auto kept, internal::put_folder(blocks, request_of(domain, options), folder));
+        return kept.content;
       });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::get_folder(const eris_capability& content, std::filesystem::path folder) const
+    -> result<unit> {
+  return with_blocks<unit>(mode_, state_->parts, id(),
+                           [=, parts = state_->parts](node_blocks& blocks, const identity& domain) {
+                             return retry_as_newcomer(parts->core(), [&] {
+                               return internal::get_folder(blocks, {domain, content}, folder);
+                             });
+                           });
 }
 
 template class basic_domain<blocking>;

@@ -9,6 +9,7 @@
 #include "hanse/control/control_server.hpp"
 #include "hanse/control/descriptor_limit.hpp"
 #include "hanse/control/engine_move.hpp"
+#include "hanse/control/requests/content.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/stop_signals.hpp"
@@ -297,29 +298,29 @@ struct backup_options {
 };
 
 /// Writes the pieces that the node sends, so that the user's rights and view of the file system count.
-control_result fetch_backup(const fs::path& socket, const fs::path& directory) {
-  json answer;
-  HANSE_CHECK(write_backup(directory, [&](const auto& take) -> expected<unit> {
+expected<backup_request::reply> fetch_backup(const fs::path& socket, const fs::path& directory) {
+  backup_request::reply answer{directory};
+  HANSE_CHECK(write_backup(directory, [&](const piece_taker& take) -> expected<unit> {
     stop_event failure;
     auto written = ok();
-    const auto write = [&](const json& piece) {
-      if (written) written = take(piece);
+    const auto write = [&](const json& line) {
+      if (!written) return;
+      const auto piece = read_reply<backup_piece>(line);
+      written = piece ? take(*piece) : piece.error();
       if (!written) failure.set();
     };
-    const auto sent = ask_node(socket, {{"command", "backup"}, {"send", true}}, backup_timeout, &failure, -1, write);
-    if (sent) answer = *sent;
+    const auto sent = ask_node(socket, backup_request{.is_sent = true}, backup_timeout, &failure, -1, write);
+    if (sent) answer.damaged_blocks = sent->damaged_blocks;
     return written && !sent ? sent.error() : written;
   }));
-  answer["directory"] = directory.string();
   return answer;
 }
 
 /// Whether a node has stored files that it leaves out of its backups, as releases up to 0.9 do.
-bool leaves_out_content(const fs::path& socket, const json& answer) {
-  if (answer.contains("damaged_blocks")) return false;
-  const auto stat = ask_node(socket, {{"command", "block_stat"}}, backup_timeout);
-  const auto has_blocks = [](const json& domain) { return domain.value("blocks", std::uint64_t{0}) != 0; };
-  return !stat || std::ranges::any_of(stat->value("domains", json::array()), has_blocks);
+bool leaves_out_content(const fs::path& socket, const backup_request::reply& answer) {
+  if (answer.damaged_blocks) return false;
+  const auto stat = ask_node(socket, block_stat_request{}, backup_timeout);
+  return !stat || std::ranges::any_of(stat->domains, [](const auto& domain) { return domain.blocks != 0; });
 }
 
 void node_backup(command_context& c, const backup_options& o) {
@@ -332,16 +333,15 @@ void node_backup(command_context& c, const backup_options& o) {
   }
   const bool is_direct = split_node_address(c.socket()).second.empty();
   const auto done =
-      is_direct ? fetch_backup(c.socket(), directory)
-                : ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
+      is_direct ? fetch_backup(c.socket(), directory) : ask_node(c.socket(), backup_request{directory}, backup_timeout);
   if (!done) return c.fail_to_ask("make a backup", done.error());
   if (leaves_out_content(c.socket(), *done))
     return c.fail("make a whole backup",
                   {errc::unsupported_version, directory.string() +
                                                   " lacks the node's stored files, because the node "
                                                   "runs an earlier release; stop it, and use --stopped DIR"});
-  c.print(*done, [&] { print_members(c, {{"directory", field(*done, "directory")}}); });
-  if (const auto damaged = done->value("damaged_blocks", std::uint64_t{0}); damaged != 0)
+  c.print(*done, [&] { print_members(c, {{"directory", done->directory.string()}}); });
+  if (const auto damaged = done->damaged_blocks.value_or(0); damaged != 0)
     c.err << "hanse: the backup lacks " << damaged
           << " blocks that are damaged at the node; see `hanse block verify`\n";
 }

@@ -138,8 +138,7 @@ content_replication::content_replication(storage_protocol& exchange, const diges
   capability_.root.reference = root;
 }
 
-void content_replication::choose(std::vector<identity> preferred, std::set<identity> excluded) {
-  preferred_ = std::move(preferred);
+void content_replication::exclude(std::set<identity> excluded) {
   tried_ = std::move(excluded);
 }
 
@@ -180,14 +179,26 @@ bool content_replication::on(const block_pushed& e) {
 /// Returns the next names that fit into one message. The root comes alone, after all other blocks are acknowledged.
 expected<std::vector<digest>> content_replication::gather(target& t, std::size_t bytes) {
   std::vector<digest> names;
-  const auto fits = std::min(message_blocks_max, std::min(bytes, message_bytes_max) / bytes_of(capability_.block_size));
+  auto room = std::min(bytes, message_bytes_max);
+  const auto fits = std::min(message_blocks_max, room / bytes_of(capability_.block_size));
   if (fits == 0) return names;
-  for (; names.size() < fits && !t.again.empty(); t.again.pop_back()) names.push_back(t.again.back());
-  while (list_ && names.size() < fits) {
-    HANSE_TRY(const auto more, list_(t.listed, fits - names.size()));
-    if (more.empty()) break;
-    std::ranges::remove_copy(more, std::back_inserter(names), capability_.root.reference);
-    t.listed = more.back();
+  while (!list_ && names.size() < fits && !t.again.empty()) {
+    names.push_back(t.again.back());
+    t.again.pop_back();
+  }
+  while (list_ && names.size() < message_blocks_max) { // the blocks of a folder have both sizes
+    if (t.again.empty()) {
+      HANSE_TRY(t.again, list_(t.listed, message_blocks_max));
+      if (t.again.empty()) break;
+      t.listed = t.again.back();
+      std::erase(t.again, capability_.root.reference);
+      continue;
+    }
+    HANSE_TRY(const auto size, exchange_.store().size_of(t.again.back()));
+    if (size > room) break;
+    room -= size;
+    names.push_back(t.again.back());
+    t.again.pop_back();
   }
   while (!list_ && names.size() < fits && t.walk.current()) {
     const auto node = *t.walk.current();
@@ -237,10 +248,7 @@ expected<unit> content_replication::pump(time_ms now, block_effects& out) {
       }
     if (alive() >= wanted_ || nobody_left_) return ok();
     nobody_left_ = true;
-    auto candidates = exchange_.candidates(now);
-    std::stable_partition(candidates.begin(), candidates.end(),
-                          [this](const identity& node) { return std::ranges::count(preferred_, node) != 0; });
-    for (const auto& node : candidates) {
+    for (const auto& node : exchange_.candidates(now)) {
       if (alive() >= wanted_) break;
       if (!tried_.insert(node).second) continue;
       nobody_left_ = false;

@@ -110,8 +110,8 @@ public:
   content_replication(storage_protocol& exchange, const digest& root, block_list list, std::size_t replicas,
                       time_ms until);
 
-  /// Tries the `preferred` members first, and never the `excluded` ones. Call it before `pump`.
-  void choose(std::vector<identity> preferred, std::set<identity> excluded);
+  /// Never tries these members. Call it before `pump`.
+  void exclude(std::set<identity> excluded);
 
   /// Sends more blocks. Call it at the start and after each burst of effects that brought a block_pushed.
   /// An error ends the replication: `not_found` (a block is not here), `io_error`, and those of eris_walk::enter.
@@ -144,7 +144,6 @@ private:
   std::vector<content_replica> replicas_; // same indices as targets_
   std::vector<target> targets_;
   block_list list_; ///< empty: the capability leads to the blocks
-  std::vector<identity> preferred_;
   std::set<identity> tried_;
   std::optional<error> last_refusal_;
   bool nobody_left_ = false;

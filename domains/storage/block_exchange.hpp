@@ -29,7 +29,7 @@ struct block_exchange_config {
   std::uint64_t fetch_lease_ms = 24 * 3600 * 1000; ///< lease on fetched blocks, kept for others and for resuming
   std::size_t wants_max = 8192;                    ///< blocks wanted at once
   std::uint32_t window_initial = 2;    ///< blocks requested from a member and not answered: 64 KiB, 0.3 s at 2 Mbit/s
-  std::uint32_t window_max = 256;      ///< 8 MiB
+  std::uint32_t window_max = 256;      ///< 8 MiB; of blocks that are known to be small, twice as many
   std::size_t ask_width = 4;           ///< members that are asked at once whether they have a block
   std::size_t walks = 2;               ///< random walks per search
   std::size_t search_trees = 8;        ///< trees per search, drawn at random
@@ -80,6 +80,8 @@ public:
   void set_tree(const identity& topic, std::vector<identity> neighbours) override;
   expected<unit> want(std::span<const digest> names, std::span<const identity> providers, time_ms now,
                       block_effects& out) override;
+  expected<unit> want_small(std::span<const digest> names, std::span<const identity> providers, time_ms now,
+                            block_effects& out) override;
   void unwant(const digest& name) override;
   std::optional<bytes> take_recent(const digest& name) override;
   expected<unit> push(const identity& to, std::uint64_t token, std::vector<digest> names, time_ms until, time_ms now,
@@ -99,6 +101,7 @@ private:
   struct flight {
     time_ms sent = 0;
     std::uint64_t ahead = 0; ///< units under way when it was sent, including itself
+    bool is_small = false;
   };
   struct push_under_way {
     std::uint64_t token = 0;
@@ -147,6 +150,7 @@ private:
     std::set<identity> denied;    ///< the `sources_` that have said that they lack it, in any round
     time_ms gives_up_at = 0;      ///< set while all sources deny it
     bool timed_out = false;       ///< a request timed out, so an answer may belong to an earlier request
+    bool is_small = false;
     std::uint32_t round = 0;
     time_ms round_ends = 0;
   };
@@ -175,6 +179,9 @@ private:
   void hear_early(time_ms now, block_effects& out);
 
   // block_fetch.cpp
+  expected<unit> add_wants(std::span<const digest> names, bool are_small, std::span<const identity> providers,
+                           time_ms now, block_effects& out);
+  static std::uint64_t load_of(const member& m);
   void forget(const digest& name);
   expected<unit> on(const identity& from, const blocks_answer& m, time_ms now, block_effects& out);
   expected<unit> on(const identity& from, const blocks_presence& m, time_ms now, block_effects& out);

@@ -1,6 +1,8 @@
 // The fetching half of blocks/1: which member to ask, for how much at once, and what to do when nobody answers.
 #include "hanse/domains/storage/block_exchange.hpp"
 
+#include "hanse/crypto/internal/hash_lanes.hpp"
+
 #include <algorithm>
 
 namespace hanse {
@@ -18,11 +20,26 @@ constexpr std::size_t has_max = 16;          // members that are remembered to h
 constexpr std::size_t lacks_told_max = 64;   // members that are remembered to lack it without having been asked
 constexpr std::size_t sources_max = 64;      // in a larger domain, asking all members would open too many links
 constexpr std::size_t sources_in_round = 16; // that have not answered and are asked in each round after the first
+constexpr std::uint64_t small_per_block = 32; // small blocks that take the room of one large block in a window
+
+std::uint64_t in_large_blocks(std::uint64_t small_blocks) {
+  return (small_blocks + small_per_block - 1) / small_per_block;
+}
 
 } // namespace
 
 expected<unit> block_exchange::want(std::span<const digest> names, std::span<const identity> providers, time_ms now,
                                     block_effects& out) {
+  return add_wants(names, false, providers, now, out);
+}
+
+expected<unit> block_exchange::want_small(std::span<const digest> names, std::span<const identity> providers,
+                                          time_ms now, block_effects& out) {
+  return add_wants(names, true, providers, now, out);
+}
+
+expected<unit> block_exchange::add_wants(std::span<const digest> names, bool are_small,
+                                         std::span<const identity> providers, time_ms now, block_effects& out) {
   if (failed_) return errc::io_error;
   if (wants_.size() + names.size() > config_.wants_max) return error{errc::queue_full, "wanted blocks"};
   for (const auto& name : names) {
@@ -41,6 +58,7 @@ expected<unit> block_exchange::want(std::span<const digest> names, std::span<con
       ++at->second.wishes;
       continue;
     }
+    at->second.is_small = are_small;
     at->second.order = next_order_++;
     open_.emplace(at->second.order, name);
   }
@@ -121,13 +139,17 @@ std::optional<bytes> block_exchange::take_recent(const digest& name) {
 
 expected<unit> block_exchange::on(const identity& from, const blocks_answer& m, time_ms now, block_effects& out) {
   auto& who = members_.at(from);
-  for (const auto& b : m.blocks) {
+  std::vector<byte_view> to_hash; // a block that is late, or was never requested, is not worth a hash
+  for (const auto& b : m.blocks) to_hash.push_back(wants_.contains(b.name) ? b.bytes : byte_view{});
+  const auto hashes = internal::blake2b_256_of_each(to_hash);
+  for (std::size_t i = 0; i < m.blocks.size(); ++i) {
+    const auto& b = m.blocks[i];
     const auto wanted = wants_.find(b.name);
-    if (wanted == wants_.end()) { // late, or never requested: not worth a hash
+    if (wanted == wants_.end()) {
       ++stats_.unasked;
       continue;
     }
-    if (blake2b_256(b.bytes) != b.name) {
+    if (hashes[i] != b.name) {
       misbehaved(from, error{errc::bad_checksum, "bytes of another block"}, now, out);
       pump(now, out);
       return errc::bad_checksum;
@@ -214,13 +236,24 @@ void block_exchange::time_out(time_ms now, block_effects&) {
   }
 }
 
+/// Returns how much is under way to a member, in small blocks.
+std::uint64_t block_exchange::load_of(const member& m) {
+  std::uint64_t load = 0;
+  for (const auto& [name, f] : m.flights) load += f.is_small ? 1 : small_per_block;
+  return load;
+}
+
 /// Requests blocks from one member, up to its window. Returns true if it sent a request.
 bool block_exchange::fill(const identity& who, member& m, time_ms now, block_effects& out) {
   blocks_get get;
   std::size_t scanned = 0;
+  const auto load_before = load_of(m);
+  auto load = load_before;
   for (auto i = open_.begin(); i != open_.end() && scanned < scan_max; ++scanned) {
-    if (m.flights.size() >= m.window.size() || get.names.size() == names_in_get_max) break;
     auto& w = wants_.at(i->second);
+    const auto more = load + (w.is_small ? 1 : small_per_block);
+    if (in_large_blocks(more) > m.window.size() || m.flights.size() >= 2 * config_.window_max) break;
+    if (in_large_blocks(more - load_before) > names_in_get_max || get.names.size() == block_names_max) break;
     if (w.lacks.contains(who) || (!m.gives && !w.has.contains(who))) {
       ++i;
       continue;
@@ -228,11 +261,12 @@ bool block_exchange::fill(const identity& who, member& m, time_ms now, block_eff
     w.from = who;
     if (w.has.contains(who)) w.round_ends = 0;
     get.names.push_back(i->second);
-    m.flights[i->second] = {now, 0};
+    m.flights[i->second] = {now, 0, w.is_small};
+    load = more;
     i = open_.erase(i);
   }
   if (get.names.empty()) return false;
-  for (const auto& name : get.names) m.flights.at(name).ahead = m.flights.size();
+  for (const auto& name : get.names) m.flights.at(name).ahead = in_large_blocks(load);
   if (m.flights.size() == get.names.size()) m.heard = now; // nothing was under way before
   m.asked = now;
   send(who, get, out);
@@ -245,9 +279,13 @@ void block_exchange::pump(time_ms now, block_effects& out) {
     more = false;
     for (auto& [who, m] : members_) {
       if (open_.empty()) return;
+      if (!usable(m, now)) continue;
       // no small requests while much is under way: each answer should fill a message
-      const auto room = m.window.size() > m.flights.size() ? m.window.size() - m.flights.size() : 0;
-      if (!usable(m, now) || room == 0 || (m.flights.size() > 2 * room && open_.size() > room)) continue;
+      const auto load = load_of(m), window = m.window.size() * small_per_block;
+      const auto next_size = wants_.at(open_.begin()->second).is_small ? 1 : small_per_block;
+      const auto room = std::min<std::uint64_t>((window - std::min(window, load)) / next_size,
+                                                2 * config_.window_max - m.flights.size());
+      if (room == 0 || (m.flights.size() > 2 * room && open_.size() > room)) continue;
       const auto count = std::min<std::uint64_t>(room, open_.size());
       if (count < names_in_get_few && m.flights.size() > 2 * count && now < m.asked + gather_ms) continue;
       more |= fill(who, m, now, out);

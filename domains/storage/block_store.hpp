@@ -94,8 +94,14 @@ public:
   /// Returns the block, hashed again. Returns nothing if it is not here or damaged; take_lost reports damaged blocks.
   expected<std::optional<bytes>> get(const digest& name);
 
+  /// The same for several blocks, which it hashes together.
+  expected<std::vector<std::optional<bytes>>> get_each(std::span<const digest> names);
+
   /// Whether the block is here and not known to be damaged. Does not read it.
   expected<bool> has(const digest& name);
+
+  /// Returns the bytes of a block without reading it, or 0 if it is not here.
+  expected<std::size_t> size_of(const digest& name);
 
   /// The number of the current batch. A write is durable once `committed()` has reached the number that `batch()` had
   /// after the write.

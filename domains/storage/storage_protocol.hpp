@@ -129,6 +129,12 @@ public:
 
   virtual const storage_stats& stats() const noexcept = 0;
 
+  /// The same as `want` for blocks of 1 KiB, of which many more may be under way at once.
+  virtual expected<unit> want_small(std::span<const digest> names, std::span<const identity> providers, time_ms now,
+                                    block_effects& out) {
+    return want(names, providers, now, out);
+  }
+
   /// A token for `push` that this machine returns only once.
   std::uint64_t new_token() noexcept { return next_token_++; }
   block_store& store() noexcept { return *store_; }

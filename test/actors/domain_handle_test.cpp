@@ -428,6 +428,26 @@ TEST_CASE_FIXTURE(
   CHECK(fs::status(files / "out").permissions() == fs::perms::owner_all);
 }
 
+TEST_CASE("a member fetches a folder as a folder, and the bytes of its listing only if it asks for them") {
+  const test::temporary_directory files;
+  fs::create_directories(files / "tree/below/empty");
+  files.write("tree/below/film", "a film");
+  test::world w{1};
+  const auto lab = must(w.start("a").create_domain("lab"));
+  const auto joined = must(w.start("b").join(lab.ticket()));
+  const auto folder = must(lab.put_folder(files / "tree"));
+  must(joined.get_folder(folder, files / "copy"));
+  CHECK(fs::file_size(files / "copy/below/film") == 6);
+  CHECK(fs::is_directory(files / "copy/below/empty"));
+  CHECK(joined.get_folder(folder, files / "copy").code() == errc::already_exists);
+  CHECK(joined.get_folder(must(lab.put(to_bytes("a file"))), files / "other").code() == errc::bad_type);
+  CHECK(joined.get_file(folder, files / "other").code() == errc::bad_type);
+  CHECK(joined.get(folder).code() == errc::bad_type);
+  CHECK_FALSE(fs::exists(files / "other"));
+  must(joined.get_file(folder, files / "other", {.is_raw = true}));
+  CHECK(fs::file_size(files / "other") == must(joined.get(folder, {.is_raw = true})).size());
+}
+
 TEST_CASE("nodes join the domain of a signed draft, and a later draft changes that domain") {
   test::world w{1};
   for (const auto* name : {"a", "b", "c"}) w.start(name);

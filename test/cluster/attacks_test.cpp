@@ -7,7 +7,6 @@
 
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/cli/content/content_tree.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 
@@ -24,6 +23,7 @@
 #include <fcntl.h>
 #include <fstream>
 #include <netdb.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <thread>
 
@@ -150,9 +150,9 @@ struct node_pair : test::node_process {
     bytes content(100'000);
     random.fill(content);
     const auto urn = to_urn(member.blocks->put({domain}, content)->content);
-    const auto file = app::memory_file({});
-    ask("content_get", {{"content", urn}}, file->get());
-    return text_of("/proc/self/fd/" + std::to_string(file->get())) == as_text(content);
+    const app::unique_fd file{::memfd_create("content", MFD_CLOEXEC)};
+    ask("content_get", {{"content", urn}}, file.get());
+    return text_of("/proc/self/fd/" + std::to_string(file.get())) == as_text(content);
   }
 
   /// Publishes at a steady pace, and returns the share of the events that the process has delivered.

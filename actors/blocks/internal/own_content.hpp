@@ -39,7 +39,7 @@ public:
 
   /// The same for the finished put of `content`. `domains` are a domain and its predecessors. Error: `not_found` if
   /// there is no such put, unless `force` is set. `force` also releases the blocks of `content` that were stored
-  /// without a record, or for other members.
+  /// without a record, or for other members. For a folder, these include the blocks of all that is below it.
   expected<std::uint64_t> remove(const std::vector<identity>& domains, const eris_capability& content, bool force,
                                  time_ms now);
 
@@ -65,6 +65,9 @@ public:
   /// Releases the replicas of blocks that a member has removed, and the downloads of them that end by `until`.
   expected<unit> follow_removal(const std::vector<identity>& domains, const identity& member,
                                 const put_ledger::removed_blocks& removed, time_ms until, time_ms now);
+
+  /// Returns the finished put of `content`, or nothing if there is none or the content is no folder.
+  expected<std::optional<put>> put_of_folder(const identity& domain, const eris_capability& content);
 
   bool has_ledger() const noexcept { return ledger_.has_value(); } ///< otherwise this node has never put anything
 
@@ -103,6 +106,8 @@ private:
   expected<bool> shorten_lease(const identity& domain, const digest& block, time_ms now);
   expected<unit> walk(const eris_capability& content, const std::function<expected<unit>(const digest&)>& visit);
   expected<std::vector<manifest_entry>> entries_of(const eris_capability& content);
+  expected<unit> visit_parts(const eris_capability& root,
+                             const std::function<expected<unit>(const eris_capability&)>& visit);
   expected<unit> claim_tree(const put& p, const eris_capability& root, time_ms now);
   expected<bool> drop_download(const block_lease& lease, time_ms until, time_ms now);
   expected<std::uint64_t> release_unrecorded(const std::vector<identity>& domains, const eris_capability& content,

@@ -32,6 +32,9 @@ public:
   /// Gives a put its root block. It merges with an earlier put of the same content.
   expected<unit> finish(const put& p, const digest& root);
 
+  /// Returns the finished put with this root, or nothing if there is none.
+  expected<std::optional<put>> find(const identity& domain, const digest& root);
+
   /// Makes the put with this root unfinished again and returns it, or nothing if there is none.
   expected<std::optional<put>> withdraw(const identity& domain, const digest& root);
   expected<std::vector<put>> unfinished();

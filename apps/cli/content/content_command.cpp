@@ -1,9 +1,10 @@
 // hanse put, hanse get: content in and out of a domain, from files, directories and pipes. hanse block …, hanse spool
 // ls: what a node stores of it.
-#include "hanse/cli/content/content_tree.hpp"
+#include "hanse/cli/content/content_client.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/requests/routes.hpp"
 #include "hanse/control/stop_signals.hpp"
+#include "hanse/text/json/json_document.hpp"
 #include "hanse/text/json/units.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
@@ -12,6 +13,7 @@
 #include <cmath>
 #include <cstdio>
 #include <iostream>
+#include <mutex>
 
 namespace hanse::app {
 namespace {
@@ -19,30 +21,18 @@ namespace {
 namespace fs = std::filesystem;
 using nlohmann::json;
 
-constexpr std::uint32_t page_size = 1024;     // entries in one answer
-constexpr std::size_t bar_width = 30;         // columns
-constexpr std::uint64_t lease_max_days = 400; // as in block_store_config
-constexpr double smoothing = 0.3; // weight of the newest rate; larger means that the shown rate changes faster
+constexpr std::uint32_t page_size = 1024; // entries in one answer
+constexpr std::size_t bar_width = 30;     // columns
+constexpr double smoothing = 0.3;         // weight of the newest rate; larger means that the shown rate changes faster
 
 struct put_options {
-  std::string what, domain, lease;
-  std::optional<std::uint32_t> replicas;
-  bool is_private = false, is_shared = false;
+  std::string what, lease;
+  content_put_request request;
 };
 
 struct get_options {
-  std::string content, domain, output, from;
-  bool is_raw = false, is_kept = false;
-};
-
-struct remove_options {
-  std::string content, domain;
-  bool force = false;
-};
-
-struct erase_options {
-  std::string domain, member;
-  bool force = false;
+  std::string output;
+  content_get_request request;
 };
 
 /// Shows the progress of a transfer in one line of a terminal: a bar if the size is known, the rate, the sources. The
@@ -98,30 +88,42 @@ private:
 
 /// Runs a transfer: Ctrl-C cancels it cleanly, and a terminal shows its progress.
 struct transfer {
-  transfer(command_context& c, const std::string& domain) : meter(std::cerr, !c.json && ::isatty(STDERR_FILENO) == 1) {
+  explicit transfer(command_context& c) : meter(std::cerr, !c.json && ::isatty(STDERR_FILENO) == 1) {
     client.socket = c.socket();
-    client.domain = domain;
     client.cancel = &interrupts.abort;
-    client.on_progress = [this](const json& line) {
-      const auto sources = line.value("sources", std::uint64_t{0});
-      std::string more;
-      if (sources != 0) more = "from " + std::to_string(sources) + (sources == 1 ? " node" : " nodes");
-      if (line.value("spread_blocks", std::uint64_t{0}) != 0)
-        more = "replicated: " + std::to_string(line["spread_blocks"].get<std::uint64_t>()) + " blocks, " +
-               std::to_string(line.value("replicas", std::uint64_t{0})) + " complete";
-      if (done.files_in_all != 0) {
-        meter.expect(done.bytes_in_all);
-        more = std::to_string(done.files) + " of " + std::to_string(done.files_in_all) + " files  " + more;
-      }
-      meter.show(done.bytes + line.value("bytes", std::uint64_t{0}), more);
+  }
+
+  /// Shows the progress lines of a Request with the text that `describe` makes of them.
+  template <request_type Request>
+  void follow(std::string (*describe)(const typename Request::progress&)) {
+    client.on_progress = [this, describe](const json& line) {
+      const auto progress = read_reply<typename Request::progress>(line);
+      const std::lock_guard lock{mutex};
+      if (progress) meter.show(progress->bytes, files + describe(*progress));
     };
   }
 
+  void count_files(const std::string& count, std::uint64_t bytes_in_all) {
+    const std::lock_guard lock{mutex};
+    files = count + " files  ";
+    meter.expect(bytes_in_all);
+  }
+
   interrupt_watch interrupts;
+  std::mutex mutex; ///< guards the next two while a folder is under way
   transfer_meter meter;
-  tree_summary done; ///< files of a directory that are complete
+  std::string files;
   content_client client;
 };
+
+std::string describe_put(const content_put_request::progress& p) {
+  if (p.spread_blocks == 0) return {};
+  return "replicated: " + std::to_string(p.spread_blocks) + " blocks, " + std::to_string(p.replicas) + " complete";
+}
+
+std::string describe_get(const content_get_request::progress& p) {
+  return p.sources == 0 ? "" : "from " + std::to_string(p.sources) + (p.sources == 1 ? " node" : " nodes");
+}
 
 std::string_view advice_for_refusal(const std::string& refusal) {
   if (refusal.find("table_full") != std::string::npos)
@@ -139,36 +141,39 @@ void fail_to_put(command_context& c, const put_options& o, const error& why) {
   c.fail("put " + o.what, {why.code, why.detail + "\n       " + std::string{advice_for_refusal(why.detail)}});
 }
 
-void put_directory(command_context& c, const put_options& o, transfer& t) {
-  const auto& done = t.done;
-  auto content = put_tree(t.client, o.what, t.done);
+void put_directory(command_context& c, const put_options& o, const content_put_request& request, transfer& t) {
+  internal::folder_reader folder;
+  const auto& all = folder.all();
+  const auto count = [&] {
+    t.count_files(std::to_string(folder.files_read()) + " of " + std::to_string(all.files), all.bytes);
+  };
+  const auto opened = folder.open(o.what, [&t] { return t.interrupts.abort.is_set(); });
+  count();
+  const auto put = opened ? t.client.put_folder(request, folder, count) : opened.error();
   t.meter.clear();
-  if (!content) return fail_to_put(c, o, content.error());
-  for (const auto& path : done.left_out)
+  if (!put) return fail_to_put(c, o, put.error());
+  for (const auto& path : folder.left_out())
     c.err << "hanse: left out " << printable(path) << ": neither a file nor a directory\n";
-  json answer{{"content", *content},       {"bytes", done.bytes},
-              {"files", done.files},       {"directories", done.directories},
-              {"left_out", done.left_out}, {"replicas_least", done.replicas}};
-  c.print(answer, [&] { c.out << *content << std::endl; });
+  const json answer{
+      {"content", put->content},    {"bytes", put->bytes},           {"files", all.files},
+      {"directories", all.folders}, {"left_out", folder.left_out()}, {"replicas_least", put->replicas.size()}};
+  c.print(answer, [&] { c.out << put->content << std::endl; });
 }
 
 void put(command_context& c, const put_options& o) {
-  std::uint64_t lease_ms = 0;
+  auto request = o.request;
   if (!o.lease.empty()) {
     const auto span = parse_quantity(o.lease, number_unit::milliseconds);
     if (!span || *span == 0) return c.usage_error("--lease takes a time with its unit, such as 7d or 1h30m");
-    if (*span > lease_max_days * 86'400'000)
-      return c.usage_error("a lease has at most " + std::to_string(lease_max_days) +
+    if (*span > content_lease_max_ms)
+      return c.usage_error("a lease has at most " + std::to_string(content_lease_max_ms / 86'400'000) +
                            " days; without --lease this node keeps the content for ever");
-    lease_ms = *span;
+    request.lease_ms = *span;
   }
-  transfer t{c, o.domain};
-  t.client.is_private = o.is_private;
-  t.client.is_shared = o.is_shared;
-  t.client.lease_ms = lease_ms;
-  t.client.replicas = o.replicas;
+  transfer t{c};
+  t.follow<content_put_request>(describe_put);
   std::error_code ignored;
-  if (o.what != "-" && fs::is_directory(o.what, ignored)) return put_directory(c, o, t);
+  if (o.what != "-" && fs::is_directory(o.what, ignored)) return put_directory(c, o, request, t);
   unique_fd opened;
   if (o.what != "-") {
     auto file = open_file(o.what);
@@ -176,103 +181,67 @@ void put(command_context& c, const put_options& o) {
     opened = std::move(*file);
     if (const auto size = fs::file_size(o.what, ignored); !ignored) t.meter.expect(size);
   }
-  auto answer = t.client.put(opened ? opened.get() : STDIN_FILENO);
+  const auto answer = t.client.ask(request, opened ? opened.get() : STDIN_FILENO);
   t.meter.clear();
   if (!answer) return fail_to_put(c, o, answer.error());
-  c.print(*answer, [&] { c.out << field(*answer, "content") << std::endl; });
+  c.print(*answer, [&] { c.out << answer->content << std::endl; });
 }
 
 void get_directory(command_context& c, const get_options& o, transfer& t) {
-  const auto& done = t.done;
-  auto got = get_tree(t.client, o.content, o.output, t.done);
+  internal::folder_writer folder;
+  const auto& done = folder.written();
+  const auto count = [&] { t.count_files(std::to_string(done.files), folder.bytes_in_all()); };
+  auto got = folder.open(o.output);
+  if (got) got = t.client.get_folder(o.request, folder, count);
   t.meter.clear();
+  if (!got && got.error().detail.ends_with("raw bytes")) got = error{got.code(), got.error().detail + " with --raw"};
   if (!got) return c.fail_to_ask("get the directory", got.error());
-  c.print({{"files", done.files}, {"directories", done.directories}, {"bytes", done.bytes}},
-          [&] { c.err << done.files << " files, " << done.directories << " directories in " << o.output << '\n'; });
+  c.print({{"files", done.files}, {"directories", done.folders}, {"bytes", done.bytes}},
+          [&] { c.err << done.files << " files, " << done.folders << " directories in " << o.output << '\n'; });
 }
 
-/// Gives a file its name, unless another file has got it meanwhile.
-expected<unit> rename_without_replacing(const fs::path& from, const fs::path& to) {
-  if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0) return ok();
-  if (errno != EINVAL && errno != ENOSYS) return io_failure(to, errno);
-  std::error_code ignored; // some file systems, such as NFS, lack that flag
-  if (fs::exists(fs::symlink_status(to, ignored))) return io_failure(to, EEXIST);
-  if (::rename(from.c_str(), to.c_str()) != 0) return io_failure(to, errno);
-  return ok();
-}
-
-bool is_unwanted_manifest(const get_options& o, const json& answer) {
-  return !o.is_raw && answer.value("directory", false);
-}
-
-/// Writes the file under another name until it is complete. Leaves no file if the content is a directory. A single
-/// file has no stored mode, so only its owner may read it.
-expected<json> get_file(const get_options& o, transfer& t) {
-  const fs::path file = o.output, part = temporary_name_beside(file);
-  std::error_code ignored;
-  if (fs::exists(fs::symlink_status(file, ignored)))
-    return error{errc::already_exists, file.string() + " already exists"};
-  const unique_fd fd{::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
-  if (!fd) return io_failure(file, errno);
-  auto answer = t.client.get(o.content, fd.get());
-  if (answer && !is_unwanted_manifest(o, *answer)) {
-    const auto named = ::fsync(fd.get()) == 0 ? rename_without_replacing(part, file) : io_failure(file, errno);
-    if (named) return answer;
-    answer = named.error();
-  }
-  fs::remove(part, ignored);
-  return answer;
-}
-
-void get_and_keep(command_context& c, const get_options& o) {
-  transfer t{c, o.domain};
-  const auto answer = keep_content(t.client, o.content, o.from);
+void get_and_keep(command_context& c, const get_options& o, transfer& t) {
+  const auto nowhere = open_file("/dev/null", O_WRONLY); // a node of 0.9 needs a descriptor
+  const auto answer = nowhere ? t.client.ask(o.request, nowhere->get()) : nowhere.error();
   t.meter.clear();
   if (!answer) return c.fail_to_ask("keep the content", answer.error());
-  c.print({{"content", answer->at("content")}, {"domain", answer->at("domain")}},
-          [&] { c.out << field(*answer, "content") << std::endl; });
+  c.print({{"content", answer->content}, {"domain", to_string(answer->domain)}},
+          [&] { c.out << answer->content << std::endl; });
 }
 
 void get(command_context& c, const get_options& o) {
-  if (o.is_kept) return get_and_keep(c, o);
-  if (o.output.empty()) return c.usage_error("--output is required, unless you give --keep");
+  if (o.output.empty() && !o.request.is_kept) return c.usage_error("--output is required, unless you give --keep");
   if (o.output == "-" && c.json)
     return c.usage_error("with --json give a file to -o, since the answer goes to standard output");
-  transfer t{c, o.domain};
+  transfer t{c};
+  t.follow<content_get_request>(describe_get);
+  if (o.request.is_kept) return get_and_keep(c, o, t);
   std::error_code ignored;
-  if (o.output != "-" && !o.is_raw && (o.output.ends_with('/') || fs::is_directory(o.output, ignored)))
+  if (o.output != "-" && !o.request.is_raw && (o.output.ends_with('/') || fs::is_directory(o.output, ignored)))
     return get_directory(c, o, t);
-  auto answer = o.output == "-" ? t.client.get(o.content, STDOUT_FILENO) : get_file(o, t);
+  const auto answer = o.output == "-" ? t.client.get(o.request, STDOUT_FILENO) : t.client.get_file(o.request, o.output);
   t.meter.clear();
-  if (!answer) return c.fail_to_ask("get the content", answer.error());
-  if (is_unwanted_manifest(o, *answer)) {
+  if (answer.code() == errc::bad_type) {
     if (o.output != "-") return get_directory(c, o, t);
-    return c.fail("get the content", {errc::bad_type, "it is a directory, and only its manifest was written; "
-                                                      "get it with -o DIR, or accept these bytes with --raw"});
+    return c.fail("get the content",
+                  {errc::bad_type, "it is a directory; get it with -o DIR, or the bytes of its listing with --raw"});
   }
+  if (!answer) return c.fail_to_ask("get the content", answer.error());
   if (c.json) return c.print(*answer, [] {});
   if (::isatty(STDERR_FILENO) != 1) return;
-  c.err << answer->at("bytes") << " bytes, " << answer->at("blocks_fetched") << " blocks fetched from "
-        << answer->at("sources").size() << " nodes\n";
+  c.err << answer->bytes << " bytes, " << answer->blocks_fetched << " blocks fetched from " << answer->sources.size()
+        << " nodes\n";
 }
 
-void remove_content(command_context& c, const remove_options& o) {
-  transfer t{c, o.domain};
-  const auto parts = o.force ? parts_of(t.client, o.content) : std::vector{o.content};
-  t.meter.clear();
-  if (!parts) return c.fail_to_ask("remove the content", parts.error());
-  std::uint64_t blocks = 0;
-  for (const auto& part : *parts) {
-    const json request{{"command", "content_remove"}, {"domain", o.domain}, {"content", part}, {"force", o.force}};
-    auto answer = ask_node(t.client.socket, request, std::chrono::hours{1}, t.client.cancel);
-    if (!answer && answer.error().detail.starts_with("this node has no record"))
-      answer = error{errc::not_found, answer.error().detail +
-                                          "; a file in a directory goes with the directory, and "
-                                          "a download, a replica or content of release 0.2 needs --force"};
-    if (!answer) return c.fail_to_ask("remove the content", answer.error());
-    blocks += answer->at("blocks").get<std::uint64_t>();
-  }
-  c.print({{"blocks", blocks}}, [&] { c.out << "removed " << blocks << " blocks that no other content needs\n"; });
+void remove_content(command_context& c, const content_remove_request& request) {
+  auto answer = ask_node(c.socket(), request, std::chrono::hours{1});
+  if (!answer && answer.error().detail.starts_with("this node has no record"))
+    answer =
+        error{errc::not_found, answer.error().detail + "; a file in a directory goes with the directory, and "
+                                                       "a download, a replica or content of release 0.2 needs --force"};
+  if (!answer) return c.fail_to_ask("remove the content", answer.error());
+  c.print({{"blocks", answer->blocks}},
+          [&] { c.out << "removed " << answer->blocks << " blocks that no other content needs\n"; });
 }
 
 std::string size_of(const json& object, const char* key) {
@@ -280,23 +249,23 @@ std::string size_of(const json& object, const char* key) {
 }
 
 /// How much of the quota is used, in percent.
-std::string used(const json& domain) {
-  const auto data = domain.at("bytes").get<double>(), quota = domain.at("quota_bytes").get<double>();
-  if (quota == 0) return data == 0 ? "" : "over";
-  return std::to_string(static_cast<int>(std::ceil(std::min(data / quota, 9.99) * 100))) + " %";
+std::string used(const block_stat_request::domain_blocks& d) {
+  if (d.quota_bytes == 0) return d.bytes == 0 ? "" : "over";
+  const auto part = static_cast<double>(d.bytes) / static_cast<double>(d.quota_bytes);
+  return std::to_string(static_cast<int>(std::ceil(std::min(part, 9.99) * 100))) + " %";
 }
 
-void print_blocks(command_context& c, const json& answer) {
+void print_blocks(command_context& c, const block_stat_request::reply& answer) {
   text_table table{
       {"domain", "protocol", ">blocks", ">stored", ">quota", ">used", ">members", ">fetched", ">served", "why not"}};
-  for (const auto& d : answer.at("domains"))
-    table.add({field(d, "name", field(d, "domain")), field(d, "protocol"), field(d, "blocks"), size_of(d, "bytes"),
-               size_of(d, "quota_bytes"), used(d), field(d, "members"), field(d, "fetched"), field(d, "served"),
-               field(d, "why")});
+  for (const auto& d : answer.domains)
+    table.add({d.name.empty() ? to_string(d.domain) : printable(d.name), printable(d.protocol),
+               std::to_string(d.blocks), size_text(d.bytes), size_text(d.quota_bytes), used(d),
+               std::to_string(d.members), std::to_string(d.fetched), std::to_string(d.served),
+               d.why ? printable(d.why->code + ": " + d.why->detail) : ""});
   table.print(c.out);
-  c.out << "damaged " << answer.at("corrupt") << ", checked " << answer.at("scrubbed") << ", leases ended "
-        << answer.at("expired") << ", under way: " << answer.at("gets_under_way") << " gets, "
-        << answer.at("puts_under_way") << " puts\n";
+  c.out << "damaged " << answer.corrupt << ", checked " << answer.scrubbed << ", leases ended " << answer.expired
+        << ", under way: " << answer.gets_under_way << " gets, " << answer.puts_under_way << " puts\n";
 }
 
 /// Asks page by page, so that any number of entries can be listed, and calls `use` for each page. A page starts after
@@ -314,18 +283,22 @@ bool ask_pages(command_context& c, const char* doing, const char* command, const
 }
 
 void list_blocks(command_context& c) {
-  ask_pages(c, "list the blocks", "block_list", "blocks", "block", [&](const json& answer) {
-    for (const auto& b : answer.at("blocks")) {
+  for (block_list_request request{.count = page_size}; c.out;) {
+    const auto page = c.ask("list the blocks", request);
+    if (!page) return;
+    for (const auto& b : page->blocks) {
       if (c.json) {
-        c.out << b.dump() << '\n';
+        c.out << to_line(message_of(b)) << '\n';
         continue;
       }
-      c.out << field(b, "block") << ' ' << b.at("size") << (b.at("damaged") == true ? " damaged" : "");
-      for (const auto& l : b.at("leases"))
-        c.out << ' ' << field(l, "domain") << (l.at("until_ms").is_null() ? "" : " until " + field(l, "until_ms"));
+      c.out << to_hex(b.block) << ' ' << b.size << (b.is_damaged ? " damaged" : "");
+      for (const auto& l : b.leases)
+        c.out << ' ' << to_string(l.domain) << (l.until_ms ? " until " + std::to_string(*l.until_ms) : "");
       c.out << '\n';
     }
-  });
+    if (page->blocks.size() < page_size) return;
+    request.after = page->blocks.back().block;
+  }
 }
 
 void list_spool(command_context& c) {
@@ -353,27 +326,26 @@ void list_spool(command_context& c) {
 }
 
 void collect_blocks(command_context& c) {
-  const auto answer = c.ask("collect", {{"command", "block_gc"}}, std::chrono::minutes{2});
-  if (answer) c.print(*answer, [&] { c.out << "leases ended: " << answer->at("ended") << '\n'; });
+  const auto answer = c.ask("collect", block_gc_request{}, std::chrono::minutes{2});
+  if (answer) c.print(*answer, [&] { c.out << "leases ended: " << answer->ended << '\n'; });
 }
 
-void erase_blocks(command_context& c, const erase_options& o) {
-  const json request{{"command", "block_erase"}, {"domain", o.domain}, {"member", o.member}, {"force", o.force}};
+void erase_blocks(command_context& c, const block_erase_request& request) {
   const auto answer = c.ask("erase the content", request, std::chrono::hours{1});
-  if (answer) c.print(*answer, [&] { c.out << "erased " << answer->at("blocks") << " blocks\n"; });
+  if (answer) c.print(*answer, [&] { c.out << "erased " << answer->blocks << " blocks\n"; });
 }
 
 void verify_blocks(command_context& c) {
-  transfer t{c, ""};
-  const auto answer = ask_node(
-      c.socket(), {{"command", "block_verify"}}, transfer_silence, &t.interrupts.abort, -1, [&t](const json& line) {
-        t.meter.show(0, field(line, "checked") + " blocks, " + field(line, "corrupt") + " damaged");
-      });
+  transfer t{c};
+  t.client.on_progress = [&t](const json& line) {
+    if (const auto p = read_reply<block_verify_request::progress>(line))
+      t.meter.show(0, std::to_string(p->checked) + " blocks, " + std::to_string(p->corrupt) + " damaged");
+  };
+  const auto answer = t.client.ask(block_verify_request{});
   t.meter.clear();
   if (!answer) return c.fail_to_ask("verify the blocks", answer.error());
-  c.print(*answer,
-          [&] { c.out << answer->at("checked") << " blocks checked, " << answer->at("corrupt") << " damaged\n"; });
-  if (answer->at("corrupt") == 0) return;
+  c.print(*answer, [&] { c.out << answer->checked << " blocks checked, " << answer->corrupt << " damaged\n"; });
+  if (answer->corrupt == 0) return;
   c.exit_code = exit_failed;
   c.err << "hanse: damaged blocks are no longer served, and are fetched again from other members\n"
            "       Check the disk, which is the usual cause.\n";
@@ -387,13 +359,14 @@ void add_content_commands(CLI::App& program, command_context& context) {
       "Everybody who has the capability can read the content, and nobody else can.\n\n"
       "Example:\n  hanse put report.pdf --replicas 3\n  tar c photos | hanse put - --domain lab --lease 4w");
   p.add_option("WHAT", put_to.what, "A file, a directory, or - for standard input")->required();
-  p.add_option("--domain", put_to.domain, "The domain to store it in; needed only if the node is in several");
-  p.add_option("--replicas", put_to.replicas,
+  p.add_option("--domain", put_to.request.domain, "The domain to store it in; needed only if the node is in several");
+  p.add_option("--replicas", put_to.request.replicas,
                "How many other members must store it, too; by default none, or one at a temporary node")
       ->check(CLI::Range(0, 64));
   p.add_option("--lease", put_to.lease, "How long to keep it, such as 7d; by default for ever");
-  auto* alone = p.add_flag("--private", put_to.is_private, "Share no block even with this node's other content");
-  p.add_flag("--shared", put_to.is_shared,
+  auto* alone =
+      p.add_flag("--private", put_to.request.is_private, "Share no block even with this node's other content");
+  p.add_flag("--shared", put_to.request.is_shared,
              "Share blocks with equal content of other members, who can then confirm a guess of it")
       ->excludes(alone);
 
@@ -401,15 +374,16 @@ void add_content_commands(CLI::App& program, command_context& context) {
       add_command(program, context, "get", "Fetch content by its capability, from several members at once", get,
                   "An interrupted get continues where it stopped, because the node keeps fetched blocks for a day.\n\n"
                   "Example:\n  hanse get urn:eris:… -o report.pdf\n  hanse get urn:eris:… -o photos/");
-  g.add_option("CAPABILITY", get_from.content, "The capability that hanse put printed: urn:eris:…")->required();
+  g.add_option("CAPABILITY", get_from.request.content, "The capability that hanse put printed: urn:eris:…")->required();
   auto* output =
       g.add_option("-o,--output", get_from.output, "A new file, a new or empty directory, or - for standard output");
-  g.add_option("--domain", get_from.domain, "The domain to fetch it from; needed only if the node is in several");
-  auto* raw = g.add_flag("--raw", get_from.is_raw, "Write the bytes of the content, even if they describe a directory");
-  auto* keep =
-      g.add_flag("--keep", get_from.is_kept, "Write no file, but store it at this node under the same capability");
-  keep->excludes(output)->excludes(raw);
-  g.add_option("--from", get_from.from, "The member to tell that it no longer has the last copy")->needs(keep);
+  g.add_option("--domain", get_from.request.domain,
+               "The domain to fetch it from; needed only if the node is in several");
+  g.add_flag("--raw", get_from.request.is_raw, "Write the bytes of the content, even if they describe a directory");
+  auto* keep = g.add_flag("--keep", get_from.request.is_kept,
+                          "Write no file, but store it at this node under the same capability");
+  keep->excludes(output);
+  g.add_option("--from", get_from.request.from, "The member to tell that it no longer has the last copy")->needs(keep);
 
   auto [r, unwanted] = add_command(
       program, context, "remove", "Remove content that was put at this node, and its replicas", remove_content,
@@ -425,8 +399,8 @@ void add_content_commands(CLI::App& program, command_context& context) {
 void add_block_commands(CLI::App& program, command_context& context) {
   auto& b =
       add_group(program, "block", "Count, list, clean up and verify the blocks that a node stores", "hanse block stat");
-  request_command(b, context, "stat", "Show blocks, bytes, quota and traffic of each domain", "hanse block stat --json",
-                  "ask for the blocks", {{"command", "block_stat"}}, print_blocks);
+  add_question<block_stat_request>(b, context, "stat", "Show blocks, bytes, quota and traffic of each domain",
+                                   "hanse block stat --json", "ask for the blocks", print_blocks);
   add_command(b, context, "ls", "List every block with its size and leases", list_blocks, "Example:\n  hanse block ls");
   add_command(b, context, "gc", "Remove blocks whose leases have ended; the node also does this by itself",
               collect_blocks, "Example:\n  hanse block gc");

@@ -1,5 +1,4 @@
 // hanse domain export, import: a domain's changes in a sync file, for a site without a connection.
-#include "hanse/cli/content/content_tree.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/text/text_table.hpp"
@@ -26,11 +25,7 @@ void export_sync_file(command_context& c, const sync_file_options& o) {
   if (o.out == "-") return c.usage_error("--out: expected a file, because the node writes it");
   domain_export_request request{o.domain, whole_path(o.out)};
   if (!o.answers.empty()) request.answers = whole_path(o.answers);
-  for (const auto& content : o.contents) {
-    const auto parts = parts_of({.socket = c.socket(), .domain = o.domain}, content);
-    if (!parts) return c.fail_to_ask("get the content", parts.error());
-    request.contents.push_back({*parts});
-  }
+  request.contents = o.contents;
   const auto answer = c.ask("write " + o.out, request, sync_file_timeout);
   if (!answer) return;
   c.print(*answer, [&] {

@@ -2,6 +2,7 @@
 // links refer to the time of the node's measurement, because the time of the answer would make them fluctuate.
 #include "hanse/cli/watch/observer.hpp"
 
+#include "hanse/control/requests/content.hpp"
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/nodes.hpp"
@@ -70,7 +71,7 @@ expected<node_answers> query_node(const fs::path& socket, milliseconds wait, con
   engines_request engines;
   if (answers.status.engines > watched_engines_max) engines.count = watched_engines_max;
   if (auto known = ask(engines)) answers.engines = std::move(known->engines);
-  if (auto stored = ask(json{{"command", "block_stat"}})) answers.blocks = *std::move(stored);
+  if (auto stored = ask(request_message(block_stat_request{}))) answers.blocks = *std::move(stored);
   if (auto found = ask(findings_request{static_cast<std::uint32_t>(left().count() / 4)}))
     answers.findings = std::move(found->findings);
   std::size_t asked = 0;

@@ -480,24 +480,18 @@ struct domain_replace_request : member_to_remove {
   using reply = removed_member;
 };
 
-struct exported_content {
-  std::vector<std::string> parts = {};
-
-  void fields(field_list& f) { f("parts", parts, "capabilities"); }
-};
-
 struct domain_export_request {
   static constexpr request_info info{"domain_export", audience::hanse,
                                      "Writes a domain's changes to a sync file on the node's machine."};
   std::string domain = {};
   std::filesystem::path file = {}, answers = {};
-  std::vector<exported_content> contents = {};
+  std::vector<std::string> contents = {};
 
   void fields(field_list& f) {
     f("domain", domain).required();
     f("file", file).required();
     f("answers", answers, "the other site's last file");
-    f("contents", contents);
+    f("contents", contents, "the capabilities of files and folders to include");
   }
 
   struct reply {

@@ -1,6 +1,7 @@
 // The steps that put content, and get it while nodes with replicas are killed.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/content.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/text_file.hpp"
@@ -11,7 +12,6 @@
 
 namespace hanse::app {
 
-using nlohmann::json;
 namespace fs = std::filesystem;
 
 namespace {
@@ -51,13 +51,13 @@ step_action content_put(step_reader& r) {
     HANSE_TRY(const auto hash, hash_file(file));
     HANSE_TRY(const auto domain, w.nodes.domains.get(domain_name));
     HANSE_TRY(const auto opened, open_file(file));
-    const json request{{"command", "content_put"}, {"domain", domain.identity}, {"replicas", replicas}};
+    const content_put_request request{.domain = domain.identity, .replicas = replicas};
     const auto start = steady_now();
     HANSE_TRY(const auto answer, w.nodes.ask(node, request, w.scope, opened.get()));
-    kept_content c{answer.at("content"), domain.identity, node, hash.hash, hash.size, {}};
-    for (const auto& replica : answer.at("replicas"))
+    kept_content c{answer.content, domain.identity, node, hash.hash, hash.size, {}};
+    for (const auto& replica : answer.replicas)
       for (const auto& n : w.nodes.nodes())
-        if (replica.at("node") == n.identity) c.keepers.push_back(n.name);
+        if (to_string(replica.node) == n.identity) c.keepers.push_back(n.name);
     const auto also = c.keepers.empty() ? "" : ", also at " + joined(c.keepers);
     w.nodes.contents.put(content, std::move(c));
     return step_outcome{1, rate_text(hash.size, start) + also};
@@ -106,9 +106,9 @@ step_action content_get(step_reader& r) {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return io_failure("a pipe", errno);
     unique_fd from{ends[0]}, to{ends[1]};
-    const json request{{"command", "content_get"}, {"domain", c.domain}, {"content", c.capability}};
+    const content_get_request request{c.capability, c.domain};
     const auto start = steady_now();
-    control_result answer = errc::internal;
+    expected<content_get_request::reply> answer = errc::internal;
     std::optional<task> getter{[&] {
       answer = w.nodes.ask(node, request, w.scope, to.get());
       to.reset(); // ends the data
@@ -126,7 +126,7 @@ step_action content_get(step_reader& r) {
     HANSE_TRY(const auto hash, hash_file(file));
     if (hash.hash != c.hash) return error{errc::bad_checksum, "other bytes came out at " + node + " than were put"};
     return step_outcome{1, rate_text(hash.size, start) + " at " + node + ", from " +
-                               std::to_string(answer->at("sources").size()) + " nodes" +
+                               std::to_string(answer->sources.size()) + " nodes" +
                                (victims.empty() ? "" : "; killed meanwhile: " + joined(victims)) + "; same hash"};
   };
 }

@@ -33,30 +33,36 @@ expected<std::vector<fs::path>> files_below(const fs::path& folder) {
   return files;
 }
 
-expected<unit> write_backup_piece(const fs::path& folder, std::optional<database>& db, const json& piece) try {
-  if (piece.contains("records")) {
+/// A line of JSON has the bytes of a record in hexadecimal, and a frame has them as they are.
+expected<record> record_in_piece(const json& given) {
+  const error malformed{errc::bad_value, "the node has sent a malformed record"};
+  if (!given.is_array() || given.size() != 3 || !given[0].is_string()) return malformed;
+  bytes key, value;
+  if (!read_reply_into(given[1], &key, form_of<bytes>()) || !read_reply_into(given[2], &value, form_of<bytes>()))
+    return malformed;
+  return record{given[0].get<std::string>(), std::move(key), std::move(value)};
+}
+
+expected<unit> write_backup_piece(const fs::path& folder, std::optional<database>& db, const backup_piece& piece) {
+  if (piece.records && piece.format) {
     std::vector<record> records;
-    for (const auto& r : piece.at("records")) {
-      HANSE_TRY(auto key, from_hex(r.at(1).get<std::string>()));
-      HANSE_TRY(auto value, from_hex(r.at(2).get<std::string>()));
-      records.push_back({r.at(0).get<std::string>(), std::move(key), std::move(value)});
+    for (const auto& given : *piece.records) {
+      HANSE_TRY(records.emplace_back(), record_in_piece(given));
     }
     if (!db) {
-      HANSE_TRY(db, database::open_as(folder / "node.db", piece.at("format").get<int>()));
+      HANSE_TRY(db, database::open_as(folder / "node.db", static_cast<int>(*piece.format)));
     }
     return db->write(records);
   }
-  const fs::path name = piece.at("file").get<std::string>();
+  if (!piece.file || !piece.content) return error{errc::bad_value, "the node has sent an unknown piece of a backup"};
+  const auto& name = *piece.file;
   auto place = folder;
   for (const auto& part : name) {
     if (part == ".." || part.is_absolute()) return error{errc::bad_value, "the node names the file " + name.string()};
     HANSE_CHECK(make_private_directory(place));
     place /= part;
   }
-  HANSE_TRY(const auto content, from_hex(piece.at("hex").get<std::string>()));
-  return write_new_file(place, as_text(content));
-} catch (const json::exception& x) {
-  return error{errc::bad_value, x.what()};
+  return write_new_file(place, as_text(*piece.content));
 }
 
 /// Writes the files of a backup to a folder, and returns its database.
@@ -272,14 +278,10 @@ expected<unit> make_backup(const fs::path& folder, const std::string& origin, co
 
 } // namespace
 
-json backup_piece(const fs::path& name, byte_view content) {
-  return {{"file", name.string()}, {"hex", to_hex(content)}};
-}
-
-json backup_piece(const std::vector<record>& records, const fs::path& config_file) {
-  auto list = json::array();
-  for (const auto& r : records) list.push_back(json::array({r.table, to_hex(r.key), to_hex(r.value)}));
-  return {{"records", std::move(list)}, {"format", database::version}, {"origin", fs::absolute(config_file).string()}};
+backup_piece piece_of_records(const std::vector<record>& records, const fs::path& config_file) {
+  std::vector<json> list;
+  for (const auto& r : records) list.push_back(json::array({r.table, binary_of(r.key), binary_of(r.value)}));
+  return {.records = std::move(list), .format = database::version, .origin = fs::absolute(config_file)};
 }
 
 expected<unit> write_backup(const fs::path& folder, const backup_source& source) {
@@ -287,8 +289,8 @@ expected<unit> write_backup(const fs::path& folder, const backup_source& source)
   return make_backup(folder, origin, [&](const fs::path& to) -> expected<database> {
     std::optional<database> db;
     content_writer content{to};
-    HANSE_CHECK(source([&](const json& piece) {
-      if (origin.empty()) origin = text_member(piece, "origin");
+    HANSE_CHECK(source([&](const backup_piece& piece) {
+      if (piece.origin) origin = piece.origin->string();
       return content_writer::takes(piece) ? content.write(piece) : write_backup_piece(to, db, piece);
     }));
     HANSE_CHECK(content.finish());

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/store/database.hpp"
 #include "hanse/control/engine_move.hpp"
+#include "hanse/control/requests/backups.hpp"
 
 namespace hanse::app {
 
@@ -12,13 +13,14 @@ inline constexpr const char* what_may_repeat =
     "What an engine has done since then is forgotten, also if it has answered. Its timers fire again, and its unsent "
     "messages are sent again. A message that it handles again may pay or send a second time.";
 
-/// The pieces in which a node sends a backup: a whole file, or some records of its database. The backup notes the
-/// node's `config_file`, so that a restore finds the node's later bans.
-nlohmann::json backup_piece(const std::filesystem::path& name, byte_view content);
-nlohmann::json backup_piece(const std::vector<record>& records, const std::filesystem::path& config_file);
+/// Returns the piece with some records of a node's database. The backup notes the node's `config_file`, so that a
+/// restore finds the node's later bans.
+backup_piece piece_of_records(const std::vector<record>& records, const std::filesystem::path& config_file);
+
+using piece_taker = std::function<expected<unit>(const backup_piece&)>;
 
 /// Calls `take` for each piece of a backup, until that fails.
-using backup_source = std::function<expected<unit>(const std::function<expected<unit>(const nlohmann::json&)>& take)>;
+using backup_source = std::function<expected<unit>(const piece_taker& take)>;
 
 /// Writes a backup to a new folder, which gets its name when it is complete and durable. Errors: `already_exists`,
 /// `io_error`, those of `source`.

@@ -1,5 +1,3 @@
-// A piece is {"blocks": [[name, size, bytes, [[domain, member, until], …]], …]} or {"puts": bytes}, with names and
-// bytes in hexadecimal. The member of the node's own lease is empty, and so are the bytes of a damaged block.
 #include "hanse/node/backup/backup_content.hpp"
 
 #include "hanse/crypto/keys/private_file.hpp"
@@ -13,48 +11,36 @@ namespace hanse::app {
 namespace {
 
 namespace fs = std::filesystem;
-using nlohmann::json;
 
 /// Larger: a commit may stall the backup for so long that the node gives up. Smaller: it waits for the disk more often.
 constexpr std::size_t content_commit_bytes = 16 << 20;
 
 } // namespace
 
-expected<unit> content_writer::write(const json& piece) try {
-  if (piece.contains("puts")) {
-    HANSE_TRY(const auto part, from_hex(piece.at("puts").get<std::string>()));
-    return write_ledger(part);
-  }
+expected<unit> content_writer::write(const backup_piece& piece) {
+  if (piece.puts) return write_ledger(*piece.puts);
   if (!blocks_) {
     HANSE_TRY(blocks_, block_database::open(folder_ / "blocks.db"));
   }
-  for (const auto& block : piece.at("blocks")) HANSE_CHECK(write_block(block));
+  for (const auto& block : *piece.blocks) HANSE_CHECK(write_block(block));
   if (uncommitted_bytes_ < content_commit_bytes) return ok();
   uncommitted_bytes_ = 0;
   return blocks_->commit();
-} catch (const json::exception& x) {
-  return error{errc::bad_value, x.what()};
 }
 
 /// A damaged block keeps its size and its leases, so that the restored node fetches it from other members.
-expected<unit> content_writer::write_block(const json& block) {
-  HANSE_TRY(const auto given, from_hex(block.at(0).get<std::string>()));
-  HANSE_TRY(auto data, from_hex(block.at(2).get<std::string>()));
-  const auto size = block.at(1).get<std::size_t>();
-  if (given.size() != digest::size_bytes || size > stored_block_size_max)
+expected<unit> content_writer::write_block(const backup_piece::block& block) {
+  const bool is_damaged = block.data.size() != block.size;
+  if (block.name.size() != digest::size_bytes || block.size > stored_block_size_max)
     return error{errc::bad_value, "the node has sent a malformed block"};
   digest name;
-  std::ranges::copy(given, name.bytes.begin());
-  const bool is_damaged = data.empty();
-  data.resize(size);
-  HANSE_CHECK(blocks_->put(name, data));
+  std::ranges::copy(block.name, name.bytes.begin());
+  HANSE_CHECK(is_damaged ? blocks_->put(name, bytes(block.size)) : blocks_->put(name, block.data));
   if (is_damaged) HANSE_CHECK(blocks_->mark_bad(name));
-  uncommitted_bytes_ += size;
-  for (const auto& lease : block.at(3)) {
-    const auto who = lease.at(1).get<std::string>();
-    HANSE_TRY(const auto domain, identity::parse(lease.at(0).get<std::string>()));
-    HANSE_TRY(const auto member, who.empty() ? identity{} : identity::parse(who));
-    HANSE_CHECK(blocks_->lease({name, {domain, member}, lease.at(2).get<time_ms>()}));
+  uncommitted_bytes_ += block.size;
+  for (const auto& lease : block.leases) {
+    HANSE_TRY(const auto holder, decode_lease_holder(lease.holder));
+    HANSE_CHECK(blocks_->lease({name, holder, lease.until_ms}));
   }
   return ok();
 }

@@ -4,8 +4,7 @@
 #pragma once
 
 #include "hanse/actors/blocks/block_database.hpp"
-
-#include <nlohmann/json.hpp>
+#include "hanse/control/requests/backups.hpp"
 
 #include <fstream>
 
@@ -16,16 +15,16 @@ class content_writer {
 public:
   explicit content_writer(std::filesystem::path folder) : folder_(std::move(folder)) {}
 
-  static bool takes(const nlohmann::json& piece) { return piece.contains("blocks") || piece.contains("puts"); }
+  static bool takes(const backup_piece& piece) { return piece.blocks || piece.puts; }
 
   /// Errors: `bad_value` (a malformed piece), `io_error`.
-  expected<unit> write(const nlohmann::json& piece);
+  expected<unit> write(const backup_piece& piece);
 
   /// Closes the files. The caller syncs them.
   expected<unit> finish();
 
 private:
-  expected<unit> write_block(const nlohmann::json& block);
+  expected<unit> write_block(const backup_piece::block& block);
   expected<unit> write_ledger(byte_view part);
 
   std::filesystem::path folder_;

@@ -1,6 +1,7 @@
 // See content_pieces.hpp.
 #include "hanse/node/commands/content_pieces.hpp"
 
+#include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <fstream>
@@ -9,31 +10,28 @@ namespace hanse::app {
 namespace {
 
 namespace fs = std::filesystem;
-using nlohmann::json;
 
 constexpr std::size_t content_piece_bytes = 256 << 10;
 
-json backup_form_of(const block_entry& block, byte_view data) {
-  auto leases = json::array();
-  for (const auto& [name, holder, until] : block.leases)
-    leases.push_back(json::array({to_string(holder.domain), holder.member ? to_string(holder.member) : "", until}));
-  return json::array({to_hex(block.info.name.view()), block.info.size, to_hex(data), std::move(leases)});
+backup_piece::block backup_form_of(const block_entry& block, byte_view data) {
+  backup_piece::block form{to_bytes(block.info.name.view()), block.info.size, to_bytes(data)};
+  for (const auto& lease : block.leases) form.leases.push_back({encode(lease.holder), lease.until});
+  return form;
 }
 
-expected<unit> read_ledger_copy(std::ifstream& in, const std::function<expected<unit>(const json&)>& take) {
+expected<unit> read_ledger_copy(std::ifstream& in, const piece_taker& take) {
   for (std::string part(content_piece_bytes, '\0');;) {
     in.read(part.data(), static_cast<std::streamsize>(part.size()));
     const auto size = static_cast<std::size_t>(in.gcount());
     if (in.bad() || !in.is_open()) return error{errc::io_error, "cannot read the copy of puts.db"};
     if (size == 0) return ok();
-    HANSE_CHECK(take({{"puts", to_hex(as_byte_view(part).first(size))}}));
+    HANSE_CHECK(take({.puts = to_bytes(as_byte_view(part).first(size))}));
   }
 }
 
 } // namespace
 
-expected<std::uint64_t> read_content(node_blocks& blocks, const fs::path& data_dir,
-                                     const std::function<expected<unit>(const json&)>& take) {
+expected<std::uint64_t> read_content(node_blocks& blocks, const fs::path& data_dir, const piece_taker& take) {
   const auto copy = fs::absolute(temporary_name_beside(data_dir / "puts.db"));
   std::ifstream ledger;
   // The copy loses its name as soon as it is whole, so that a crash during a long backup leaves nothing behind.
@@ -43,11 +41,11 @@ expected<std::uint64_t> read_content(node_blocks& blocks, const fs::path& data_d
     fs::remove(copy, ignored);
   };
   std::uint64_t damaged = 0;
-  auto piece = json::array();
+  std::vector<backup_piece::block> piece;
   std::size_t piece_bytes = 0;
   const auto send = [&] {
     piece_bytes = 0;
-    return take({{"blocks", std::exchange(piece, json::array())}});
+    return take({.blocks = std::exchange(piece, {})});
   };
   const auto read = blocks.read_all(copy, [&](const block_entry& block, byte_view data) {
     if (!ledger.is_open()) unlink_copy();

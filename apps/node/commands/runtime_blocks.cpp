@@ -1,10 +1,9 @@
 // The blocks of the program's node, for `hanse put`, `hanse get` and `hanse block …`. The client passes an open file
-// for the content. So the content is not encoded as JSON, the node opens no path that a client names, and files, pipes
-// and terminals all work.
+// for the content, or a socket for the stream of a folder. So the node opens no path that a client names, and files,
+// pipes and terminals all work.
 #include "hanse/control/line_channel.hpp"
-#include "hanse/control/part_stream.hpp"
-#include "hanse/crypto/bytes.hpp"
-#include "hanse/domains/content/directory_manifest.hpp"
+#include "hanse/control/requests/content.hpp"
+#include "hanse/domains/content/folder_stream.hpp"
 #include "hanse/node/commands/await_domain.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -13,11 +12,10 @@
 #include <cerrno>
 #include <limits.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 
 namespace hanse::app {
-
-using nlohmann::json;
 
 namespace {
 
@@ -32,7 +30,7 @@ auto make_teller(const control_request& request, const node_life& life) {
     if (life.is_ending()) return false;
     if (steady_now() < next) return true;
     next = steady_now() + progress_interval;
-    return request.progress(line());
+    return request.progress(message_of(line()));
   };
 }
 
@@ -56,11 +54,13 @@ expected<std::size_t> read_file(int file, std::span<std::byte> into, const std::
   }
 }
 
-/// A pipe that poll calls writable takes PIPE_BUF bytes without waiting (pipe(7)).
-expected<unit> write_file(int file, byte_view data, std::size_t step, const std::function<bool()>& tell) {
+/// Writes without blocking for long: a pipe that poll calls writable takes PIPE_BUF bytes at once (pipe(7)).
+expected<unit> write_file(int file, mode_t kind, byte_view data, const std::function<bool()>& tell) {
   while (!data.empty()) {
     HANSE_CHECK(await_file(file, POLLOUT, tell));
-    const auto n = ::write(file, data.data(), std::min(data.size(), step));
+    const auto size = std::min(data.size(), S_ISREG(kind) ? file_write_max : PIPE_BUF);
+    const auto n = S_ISSOCK(kind) ? ::send(file, data.data(), data.size(), MSG_DONTWAIT | MSG_NOSIGNAL)
+                                  : ::write(file, data.data(), size);
     if (n >= 0) {
       data = data.subspan(static_cast<std::size_t>(n));
       continue;
@@ -71,19 +71,29 @@ expected<unit> write_file(int file, byte_view data, std::size_t step, const std:
   return ok();
 }
 
-json json_of(const block_domain_report& d, const std::string& name) {
-  auto j = HANSE_MEMBERS(d, domain, protocol, why, members, quota_bytes, trees);
-  j.update(HANSE_MEMBERS(d.usage, blocks, bytes));
-  j.update(HANSE_MEMBERS(d.stats, fetched, served, kept, refused, liars, searches));
-  j["name"] = name;
-  j["replicas"] = json::array();
-  for (const auto& [member, held] : d.replicas) j["replicas"].push_back({{"member", member}, {"bytes", held.bytes}});
-  return j;
+block_stat_request::domain_blocks domain_blocks_of(const block_domain_report& d, const std::string& name) {
+  block_stat_request::domain_blocks made{.domain = d.domain,
+                                         .name = name,
+                                         .protocol = d.protocol,
+                                         .members = d.members,
+                                         .quota_bytes = d.quota_bytes,
+                                         .trees = d.trees,
+                                         .blocks = d.usage.blocks,
+                                         .bytes = d.usage.bytes,
+                                         .fetched = d.stats.fetched,
+                                         .served = d.stats.served,
+                                         .kept = d.stats.kept,
+                                         .refused = d.stats.refused,
+                                         .liars = d.stats.liars,
+                                         .searches = d.stats.searches};
+  if (d.why != errc::none) made.why = block_stat_request::failure{std::string{to_string(d.why.code)}, d.why.detail};
+  for (const auto& [member, held] : d.replicas) made.replicas.push_back({member, held.bytes});
+  return made;
 }
 
-/// The end of a lease in milliseconds since 1970, or null if it has no end.
-json until_json(std::uint64_t ms) {
-  return ms == lease_forever ? json{} : json(ms);
+/// The end of a lease in milliseconds since 1970, or nothing if it has no end.
+std::optional<std::uint64_t> lease_end_of(std::uint64_t ms) {
+  return ms == lease_forever ? std::nullopt : std::optional{ms};
 }
 
 /// The domain that `text` names, or the successor that has inherited it. If `text` is empty, the only domain that this
@@ -114,73 +124,57 @@ expected<identity> domain_with_content(const node_parts& n, const std::string& t
   return error{errc::bad_value, "this node has left several domains; choose one of `hanse block stat` with --domain"};
 }
 
-/// Reads the domain of a transfer, and checks all arguments.
-expected<identity> read_transfer(const node_parts& n, control_request& r) {
-  const auto domain = r.in.text("domain");
-  if (r.file < 0) r.in.problem("command", "this command needs an open file, sent with SCM_RIGHTS");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto own, own_domain(n, domain));
+expected<identity> domain_of_transfer(const node_parts& n, const std::string& text) {
+  HANSE_TRY(const auto own, own_domain(n, text));
   await_domain(n, own); // if the node is no member, the transfer says so
   return own;
 }
 
+expected<unit> check_has_file(const control_request& client) {
+  if (client.file >= 0) return ok();
+  return error{errc::bad_value, "command: this command needs an open file, sent with SCM_RIGHTS"};
+}
+
+expected<eris_capability> parse_capability(const std::string& text) {
+  if (const auto capability = parse_eris_urn(text)) return capability;
+  return error{errc::bad_value,
+               "content: this is no capability; one begins with urn:eris: and has 106 more characters"};
+}
+
 /// Stores the rest of the client's file.
-control_result content_put(const node_parts& n, const node_life& life, control_request& r) {
-  constexpr std::uint64_t lease_max_ms = 400ull * 24 * 3600 * 1000; // block_store_config
-  put_request wish;
-  wish.is_private = r.in.flag("private");
-  wish.is_shared = r.in.flag("shared");
-  wish.lease_ms = r.in.number("lease_ms", 0, lease_max_ms, 0);
-  wish.replicas = r.in.has("replicas") ? std::optional{r.in.count("replicas", 0, 64, 0)} : std::nullopt;
-  const auto has_parts = r.in.flag("parts");
-  HANSE_TRY(wish.domain, read_transfer(n, r));
-  auto tell = make_teller(r, life);
+expected<content_put_request::reply> content_put(const node_parts& n, const node_life& life,
+                                                 const content_put_request& r, control_request& client) {
+  HANSE_CHECK(check_has_file(client));
+  HANSE_TRY(const auto domain, domain_of_transfer(n, r.domain));
+  const put_request wish{domain, r.is_private, r.lease_ms, r.replicas, r.is_shared};
+  auto tell = make_teller(client, life);
   put_progress latest;
   const auto watch = [&](const put_progress& p) {
     latest = p;
     return tell([&p] {
-      std::uint64_t spread = 0, complete = 0;
-      for (const auto& replica : p.replicas) spread += replica.blocks, complete += replica.complete;
-      return json{{"bytes", p.bytes}, {"spread_blocks", spread}, {"replicas", complete}};
+      content_put_request::progress line{p.bytes};
+      for (const auto& replica : p.replicas) line.spread_blocks += replica.blocks, line.replicas += replica.complete;
+      return line;
     });
   };
   const auto waiting = [&] { return watch(put_progress{latest}); };
-  const content_source read = [&](std::span<std::byte> into) { return read_file(r.file, into, waiting); };
-  const auto read_parts = [&](const part_writer& add) {
-    return receive_parts(
-        read, [&](byte_view answer) { return write_file(r.file, answer, PIPE_BUF, waiting); }, add);
-  };
-  HANSE_TRY(const auto kept,
-            has_parts ? n.blocks->put_parts(wish, read_parts, watch) : n.blocks->put(wish, read, watch));
-  auto replicas = json::array();
-  for (const auto& replica : kept.replicas)
-    replicas.push_back({{"node", replica.node},
-                        {"name", name_of(n, replica.node)},
-                        {"until_ms", replica.root ? json(replica.root->until) : json{}},
-                        {"receipt", replica.root ? json(to_hex(encode(*replica.root))) : json{}}});
-  return json{{"content", to_urn(kept.content)},
-              {"domain", wish.domain},
-              {"bytes", kept.bytes},
-              {"until_ms", until_json(kept.until)},
-              {"replicas", replicas}};
+  const content_source read = [&](std::span<std::byte> into) { return read_file(client.file, into, waiting); };
+  HANSE_TRY(const auto kept, r.is_folder ? n.blocks->put_folder(wish, read, watch) : n.blocks->put(wish, read, watch));
+  content_put_request::reply reply{to_urn(kept.content), domain, kept.bytes, lease_end_of(kept.until)};
+  for (const auto& replica : kept.replicas) {
+    reply.replicas.push_back({replica.node, name_of(n, replica.node)});
+    if (!replica.root) continue;
+    reply.replicas.back().until_ms = replica.root->until;
+    reply.replicas.back().receipt = encode(*replica.root);
+  }
+  return reply;
 }
 
-/// Reads the argument "content". Adds a problem if it is no capability.
-eris_capability read_capability(control_request& r) {
-  const auto capability = parse_eris_urn(r.in.required_text("content"));
-  if (capability) return *capability;
-  r.in.problem("content", "this is no capability; one begins with urn:eris: and has 106 more characters");
-  return {};
-}
-
-control_result content_remove(const node_parts& n, control_request& r) {
-  const auto content = read_capability(r);
-  const auto name = r.in.text("domain");
-  const auto force = r.in.flag("force");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, domain_with_content(n, name));
-  HANSE_TRY(const auto blocks, n.blocks->remove(domain, content, force));
-  return json{{"domain", domain}, {"blocks", blocks}};
+expected<freed_blocks> content_remove(const node_parts& n, const content_remove_request& r) {
+  HANSE_TRY(const auto content, parse_capability(r.content));
+  HANSE_TRY(const auto domain, domain_with_content(n, r.domain));
+  HANSE_TRY(const auto blocks, n.blocks->remove(domain, content, r.force));
+  return freed_blocks{domain, blocks};
 }
 
 /// Refuses to erase what this node or another member still uses: all of a domain that this node is in, or the replicas
@@ -200,105 +194,102 @@ expected<unit> check_is_given_up(const node_parts& n, const identity& domain, co
   return ok();
 }
 
-control_result block_erase(const node_parts& n, control_request& r) {
-  const auto name = r.in.required_text("domain"), who = r.in.text("member");
-  const auto force = r.in.flag("force");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, domain_with_content(n, name));
-  HANSE_TRY(const auto member, who.empty() ? identity{} : resolve_member(n, domain, who));
+expected<freed_blocks> block_erase(const node_parts& n, const block_erase_request& r) {
+  HANSE_TRY(const auto domain, domain_with_content(n, r.domain));
+  HANSE_TRY(const auto member, r.member.empty() ? identity{} : resolve_member(n, domain, r.member));
   HANSE_CHECK(check_is_given_up(n, domain, member));
-  if (!force)
+  if (!r.force)
     return error{errc::bad_value, "this node may have the last copy of these files; add --force to erase them"};
   HANSE_TRY(const auto blocks, n.blocks->erase(domain, member));
-  return json{{"domain", domain}, {"blocks", blocks}};
+  return freed_blocks{domain, blocks};
+}
+
+/// Fetches the first bytes of content, which tell a folder from a file.
+expected<bool> is_stored_folder(const node_parts& n, const get_request& request, const get_watch& watch) {
+  std::optional<bool> is_folder;
+  const auto look = [&is_folder](byte_view part) -> expected<unit> {
+    is_folder = begins_like_manifest(part);
+    return errc::cancelled;
+  };
+  const auto got = n.blocks->get({request.domain, request.content}, look, watch);
+  if (!got && !is_folder) return got.error();
+  return is_folder.value_or(false);
 }
 
 /// Writes content to the client's file.
-control_result content_get(const node_parts& n, const node_life& life, control_request& r) {
-  constexpr std::uint64_t size_max = 1ull << 40;
-  get_request wish;
-  wish.content = read_capability(r);
-  wish.size_max = r.in.number("size_max", 0, size_max, size_max);
-  wish.is_kept = r.in.flag("keep");
-  const auto from = r.in.text("from");
-  if (!from.empty() && !wish.is_kept) r.in.problem("from", "this argument needs `keep`");
-  HANSE_TRY(wish.domain, read_transfer(n, r));
-  HANSE_TRY(wish.taken_from, from.empty() ? identity{} : resolve_member(n, wish.domain, from));
-  if (wish.taken_from == n.node->id()) return error{errc::bad_value, from + " is this node; name another member"};
-  struct stat kind {};
-  const auto regular = ::fstat(r.file, &kind) == 0 && S_ISREG(kind.st_mode);
-  const std::size_t step = regular ? file_write_max : PIPE_BUF;
-  auto tell = make_teller(r, life);
-  content_progress latest;
-  std::uint64_t written = 0;
-  bool is_directory = false;
-  const auto say = [&] {
-    return json{{"bytes", written}, {"blocks_fetched", latest.blocks_fetched}, {"sources", latest.sources.size()}};
+expected<content_get_request::reply> content_get(const node_parts& n, const node_life& life,
+                                                 const content_get_request& r, control_request& client) {
+  HANSE_TRY(const auto content, parse_capability(r.content));
+  if (!r.from.empty() && !r.is_kept) return error{errc::bad_value, "from: this argument needs `keep`"};
+  if (r.is_raw && r.is_folder) return error{errc::bad_value, "raw: this argument excludes `folder`"};
+  if (!r.is_kept) HANSE_CHECK(check_has_file(client));
+  HANSE_TRY(const auto domain, domain_of_transfer(n, r.domain));
+  get_request wish{.domain = domain, .content = content, .size_max = r.size_max, .is_kept = r.is_kept};
+  HANSE_TRY(wish.taken_from, r.from.empty() ? identity{} : resolve_member(n, domain, r.from));
+  if (wish.taken_from == n.node->id()) return error{errc::bad_value, r.from + " is this node; name another member"};
+  auto tell = make_teller(client, life);
+  content_get_request::progress latest;
+  const auto keep_waiting = [&] { return tell([&latest] { return latest; }); };
+  const get_watch watch = [&](const content_progress& p) {
+    latest = {p.bytes, p.blocks_fetched, p.sources.size()};
+    return keep_waiting();
   };
+  HANSE_TRY(wish.is_folder, r.is_kept && !r.is_folder && !r.is_raw ? is_stored_folder(n, wish, watch) : r.is_folder);
+  struct stat is {};
+  const bool is_written = client.file >= 0 && wish.is_folder == r.is_folder;
+  if (is_written && ::fstat(client.file, &is) != 0) return failure_of("write", errno);
+  std::optional<bool> is_listing;
   const auto sink = [&](byte_view part) -> expected<unit> {
-    HANSE_CHECK(write_file(r.file, part, step, [&] { return tell(say); }));
-    if (written == 0) is_directory = begins_like_manifest(part);
-    written += part.size();
-    return ok();
+    if (!is_listing) is_listing = begins_like_manifest(part);
+    if (*is_listing && !r.is_raw) return content_is_folder();
+    return is_written ? write_file(client.file, is.st_mode, part, keep_waiting) : ok();
   };
-  HANSE_TRY(const auto done, n.blocks->get(wish, sink, [&](const content_progress& p) {
-    latest = p;
-    return tell(say);
-  }));
-  auto sources = json::array();
+  HANSE_TRY(const auto done, n.blocks->get(wish, sink, watch));
+  content_get_request::reply reply{to_urn(content),     domain,
+                                   done.bytes,          done.blocks_local,
+                                   done.blocks_fetched, wish.is_folder || is_listing.value_or(false)};
   for (const auto& [node, blocks] : done.sources)
-    if (node != n.node->id()) sources.push_back({{"node", node}, {"name", name_of(n, node)}, {"blocks", blocks}});
-  auto answer = HANSE_MEMBERS(done, bytes, blocks_local, blocks_fetched);
-  answer.update(
-      {{"content", to_urn(wish.content)}, {"domain", wish.domain}, {"sources", sources}, {"directory", is_directory}});
-  return answer;
+    if (node != n.node->id()) reply.sources.push_back({node, name_of(n, node), blocks});
+  return reply;
 }
 
-control_result block_stat(const node_parts& n) {
+expected<block_stat_request::reply> block_stat(const node_parts& n, const block_stat_request&) {
   HANSE_TRY(const auto report, n.blocks->report());
-  auto answer = HANSE_MEMBERS(report.store, puts, gets, corrupt, scrubbed, scrub_passes, expired, removed, commits);
-  answer["gets_under_way"] = report.gets;
-  answer["puts_under_way"] = report.spreads;
-  answer["domains"] = json::array();
+  const auto& s = report.store;
+  block_stat_request::reply reply{s.puts,    s.gets,    s.corrupt, s.scrubbed,  s.scrub_passes,
+                                  s.expired, s.removed, s.commits, report.gets, report.spreads};
   for (const auto& d : report.domains) {
     const auto known = n.domains->report(d.domain);
-    answer["domains"].push_back(json_of(d, known ? known->name : ""));
+    reply.domains.push_back(domain_blocks_of(d, known ? known->name : ""));
   }
-  return answer;
+  return reply;
 }
 
-control_result block_list(const node_parts& n, control_request& r) {
-  const auto name = from_hex(r.in.text("after"));
-  const auto count = r.in.count("count", 1, 1024, 256);
+expected<block_list_request::reply> block_list(const node_parts& n, const block_list_request& r) {
+  if (!r.after.empty() && r.after.size() != digest::size_bytes)
+    return error{errc::bad_value, "after: expected the name of a block: 64 hexadecimal digits"};
   digest after; // zeros: from the first
-  if (!name || (!name->empty() && name->size() != digest::size_bytes))
-    r.in.problem("after", "expected the name of a block: 64 hexadecimal digits");
-  else
-    std::ranges::copy(*name, after.bytes.begin());
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto entries, n.blocks->list(after, count));
-  auto list = json::array();
+  std::ranges::copy(r.after, after.bytes.begin());
+  HANSE_TRY(const auto entries, n.blocks->list(after, r.count));
+  block_list_request::reply reply;
   for (const auto& e : entries) {
-    auto leases = json::array();
-    for (const auto& l : e.leases)
-      leases.push_back({{"domain", l.holder.domain},
-                        {"member", l.holder.member ? json(l.holder.member) : json(nullptr)},
-                        {"until_ms", until_json(l.until)}});
-    list.push_back(
-        {{"block", to_hex(e.info.name.view())}, {"size", e.info.size}, {"damaged", e.info.bad}, {"leases", leases}});
+    reply.blocks.push_back({to_bytes(e.info.name.view()), e.info.size, e.info.bad});
+    for (const auto& [block, holder, until] : e.leases)
+      reply.blocks.back().leases.push_back(
+          {holder.domain, holder.member ? std::optional{holder.member} : std::nullopt, lease_end_of(until)});
   }
-  return json{{"blocks", list}};
+  return reply;
 }
 
-control_result block_gc(const node_parts& n) {
+expected<block_gc_request::reply> block_gc(const node_parts& n, const block_gc_request&) {
   HANSE_TRY(const auto ended, n.blocks->collect());
-  return json{{"ended", ended}};
+  return block_gc_request::reply{ended};
 }
 
-control_result block_verify(const node_parts& n, const node_life& life, control_request& r) {
-  HANSE_CHECK(r.check());
-  auto tell = make_teller(r, life);
-  const auto say = [](const verify_result& v) { return HANSE_MEMBERS(v, checked, corrupt); };
+expected<block_verify_request::reply> block_verify(const node_parts& n, const node_life& life,
+                                                   const block_verify_request&, control_request& client) {
+  auto tell = make_teller(client, life);
+  const auto say = [](const verify_result& v) { return block_verify_request::reply{v.checked, v.corrupt}; };
   HANSE_TRY(const auto result,
             n.blocks->verify([&](const verify_result& so_far) { return tell([&] { return say(so_far); }); }));
   return say(result);
@@ -307,10 +298,10 @@ control_result block_verify(const node_parts& n, const node_life& life, control_
 } // namespace
 
 command_table block_commands(const node_parts& n, const node_life& life) {
-  return {{"content_put", command_of(content_put, n, life)},   {"content_get", command_of(content_get, n, life)},
-          {"content_remove", command_of(content_remove, n)},   {"block_stat", command_of(block_stat, n)},
-          {"block_list", command_of(block_list, n)},           {"block_gc", command_of(block_gc, n)},
-          {"block_verify", command_of(block_verify, n, life)}, {"block_erase", command_of(block_erase, n)}};
+  return {serve<content_put_request>(content_put, n, life),   serve<content_get_request>(content_get, n, life),
+          serve<content_remove_request>(content_remove, n),   serve<block_stat_request>(block_stat, n),
+          serve<block_list_request>(block_list, n),           serve<block_gc_request>(block_gc, n),
+          serve<block_verify_request>(block_verify, n, life), serve<block_erase_request>(block_erase, n)};
 }
 
 } // namespace hanse::app

@@ -1,5 +1,6 @@
 // The control commands behind `hanse domain export` and `hanse domain import`.
 #include "hanse/actors/domain_news.hpp"
+#include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
@@ -28,15 +29,12 @@ expected<domain_export_request::reply> domain_export(const node_parts& n, const 
                                                      const domain_export_request& r) {
   const auto& path = r.file.native();
   news_request request;
-  for (const auto& content : r.contents) {
-    auto& pieces = request.contents.emplace_back();
-    for (const auto& urn : content.parts) {
-      const auto piece = parse_eris_urn(urn);
-      if (!piece) return error{errc::bad_value, "parts: expected capabilities, urn:eris:…"};
-      pieces.push_back(*piece);
-    }
-  }
   HANSE_TRY(request.domain, resolve_domain(n, r.domain));
+  for (const auto& urn : r.contents) {
+    const auto content = parse_eris_urn(urn);
+    if (!content) return error{errc::bad_value, "contents: expected capabilities, urn:eris:…"};
+    HANSE_TRY(request.contents.emplace_back(), internal::parts_of_content(*n.blocks, request.domain, *content));
+  }
   HANSE_TRY(request.answers, r.answers.empty() ? content_source{} : open_sync_file(r.answers, life));
   if (::access(path.c_str(), F_OK) == 0) return io_failure(path, EEXIST);
   const auto unfinished = path + ".unfinished";

@@ -134,13 +134,40 @@ class Domain:
                     known[key] = value
                 yield key, value
 
-    async def put_file(self, path: str | os.PathLike[str], *, replicas: int | None = None, shared: bool = False) -> str:
-        """Stores a file, with copies at `replicas` other members. Returns its capability. `shared` is as for `Node.put`."""
-        return await content.put_file(self._node._link, path, content.put_options(self.identity, replicas, shared))
+    async def put_file(self, path: str | os.PathLike[str], *, replicas: int | None = None, shared: bool = False,
+                       private: bool = False, lease: float | None = None, progress: content.Progress = None) -> str:
+        """Stores a file, and returns its capability. The options are those of `Node.put`."""
+        options = content.put_options(self.identity, replicas, shared, private, lease)
+        return await content.put_file(self._node._link, path, options, progress)
 
-    async def get_file(self, capability: str, path: str | os.PathLike[str]) -> None:
-        """Fetches content from the members, and creates or replaces the file at `path`."""
-        await content.get_file(self._node._link, path, {"domain": self.identity, "content": capability})
+    async def get_file(self, capability: str, path: str | os.PathLike[str], *, raw: bool = False,
+                       progress: content.Progress = None) -> None:
+        """Fetches a file from the members, and creates or replaces `path` when all of it is durable. The options are those
+        of `Node.get`."""
+        await content.get_file(self._node._link, path, content.get_options(self.identity, capability, raw), progress)
+
+    async def put_folder(self, path: str | os.PathLike[str], *, replicas: int | None = None, shared: bool = False,
+                         private: bool = False, lease: float | None = None, progress: content.Progress = None) -> str:
+        """Stores a folder with all that is below it, and returns its capability. It leaves out links and devices, and logs
+        their names. The options are those of `Node.put`."""
+        options = content.put_options(self.identity, replicas, shared, private, lease)
+        return await content.put_folder(self._node._link, path, options, progress)
+
+    async def get_folder(self, capability: str, path: str | os.PathLike[str], *, progress: content.Progress = None) -> None:
+        """Fetches a folder into `path`, which must be new or empty. The files appear there when all are durable. A file's
+        capability raises the error `bad_type`."""
+        await content.get_folder(self._node._link, path, content.get_options(self.identity, capability), progress)
+
+    async def keep_content(self, capability: str, *, taken_from: str = "", raw: bool = False,
+                           progress: content.Progress = None) -> None:
+        """Fetches a file or a folder, and keeps it like a put of this node. The member `taken_from` is told of this copy."""
+        options = content.get_options(self.identity, capability, raw) | {"from": taken_from}
+        await content.keep(self._node._link, options, progress)
+
+    async def remove_content(self, capability: str, *, force: bool = False) -> int:
+        """Removes a file or a folder that was put at this node, and its replicas. With `force`, it also removes a download or
+        a replica. Returns how many blocks that frees."""
+        return await content.remove(self._node._link, content.get_options(self.identity, capability) | {"force": force})
 
 
 def _bytes_in(item: Line) -> bytes | None:

@@ -214,15 +214,20 @@ class Node(Administration):
         finally:
             subscription.close()
 
-    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int | None = None, shared: bool = False) -> str:
+    async def put(self, content: transfers.Content, *, domain: str = "", replicas: int | None = None, shared: bool = False,
+                  private: bool = False, lease: float | None = None, progress: transfers.Progress = None) -> str:
         """Stores bytes, or what a file object reads, in a domain, with copies at `replicas` other members. Returns its
-        capability. With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it.
-        By default, only a temporary node asks for a copy. Too few copies raise the error `threshold_not_met`."""
-        return await transfers.put(self._link, content, transfers.put_options(domain, replicas, shared))
+        capability. By default, only a temporary node asks for a copy. Too few copies raise the error `threshold_not_met`.
 
-    async def get(self, capability: str, *, domain: str = "") -> bytes:
-        """Fetches content from the members of a domain."""
-        return await transfers.get(self._link, {"content": capability, "domain": domain})
+        With `shared`, equal content of all members shares its blocks, so each member can confirm a guess of it. With
+        `private`, it shares blocks with no other put. The nodes keep it for `lease` seconds, or by default for ever.
+        `progress` is called with the number of bytes so far, several times a second."""
+        return await transfers.put(self._link, content, transfers.put_options(domain, replicas, shared, private, lease), progress)
+
+    async def get(self, capability: str, *, domain: str = "", raw: bool = False, progress: transfers.Progress = None) -> bytes:
+        """Fetches a file from the members of a domain. A folder raises the error `bad_type`, unless `raw` asks for the bytes
+        of its listing. `progress` is as for `put`."""
+        return await transfers.get(self._link, transfers.get_options(domain, capability, raw), progress)
 
     def watch(self, domain: str, every: float = 1.0) -> AsyncGenerator[list[dict[str, Any]], None]:
         """Yields the members of a domain now and after each change of members, levels or values. Polls `every` seconds."""

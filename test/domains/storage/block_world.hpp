@@ -3,7 +3,7 @@
 #pragma once
 
 #include "domains/storage/faulty_block_table.hpp"
-#include "hanse/domains/content/content_transfer.hpp"
+#include "hanse/domains/content/folder_get.hpp"
 #include "hanse/domains/storage/block_exchange.hpp"
 #include "hanse/sim/test_kit.hpp"
 
@@ -83,8 +83,8 @@ public:
 
   static time_ms now(const sim::port& p) { return wall_start + p.now(); }
 
-  eris_capability put(byte_view content, time_ms at = 0) {
-    content_put put{*store, test_domain(), eris_block_size::large, eris_null_secret, lease_forever};
+  eris_capability put(byte_view content, time_ms at = 0, eris_block_size size = eris_block_size::large) {
+    content_put put{*store, test_domain(), size, eris_null_secret, lease_forever};
     REQUIRE(put.feed(content, wall_start + at));
     auto c = put.finish(wall_start + at);
     REQUIRE(c);
@@ -103,6 +103,7 @@ public:
   std::optional<block_store> store;
   std::optional<block_exchange> exchange;
   std::optional<content_get> get;
+  std::optional<folder_get> folder;
   std::optional<content_replication> replication;
   bytes content;
   std::optional<error> get_failed;
@@ -117,6 +118,11 @@ private:
       for (auto& e : now_out) std::visit([&](auto& effect) { on(p, effect); }, e);
       if (get && !get->done() && !get_failed) {
         const auto pumped = get->pump(
+            now(p), UINT64_MAX, [this](byte_view part) { append(content, part); }, out);
+        if (!pumped) get_failed = pumped.error();
+      }
+      if (folder && !get_failed) {
+        const auto pumped = folder->pump(
             now(p), UINT64_MAX, [this](byte_view part) { append(content, part); }, out);
         if (!pumped) get_failed = pumped.error();
       }
@@ -135,9 +141,11 @@ private:
   }
   void on(sim::port&, const block_arrived& e) {
     if (get) get->on(e);
+    if (folder) folder->on(e);
   }
   void on(sim::port&, const block_missing& e) {
     if (get) get->on(e);
+    if (folder) folder->on(e);
   }
   void on(sim::port&, const block_pushed& e) {
     if (replication) replication->on(e);

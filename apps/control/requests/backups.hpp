@@ -1,0 +1,79 @@
+// The request for a backup of a running node.
+#pragma once
+
+#include "hanse/control/requests/request.hpp"
+
+namespace hanse::app {
+
+/// A part of a backup: some records of the database, a whole file, some blocks, or some bytes of puts.db.
+struct backup_piece {
+  struct lease {
+    bytes holder = {};
+    std::uint64_t until_ms = 0;
+
+    void fields(field_list& f) {
+      f("holder", holder, "the domain's identity, and behind it that of the member whose replica it is");
+      f("until_ms", until_ms);
+    }
+  };
+
+  struct block {
+    bytes name = {};
+    std::uint32_t size = 0;
+    bytes data = {};
+    std::vector<lease> leases = {};
+
+    void fields(field_list& f) {
+      f("name", name);
+      f("size", size);
+      f("data", data, "empty if the block is damaged");
+      f("leases", leases);
+    }
+  };
+
+  std::optional<std::vector<nlohmann::json>> records = {};
+  std::optional<std::uint32_t> format = {};
+  std::optional<std::filesystem::path> origin = {}, file = {};
+  std::optional<bytes> content = {};
+  std::optional<std::vector<block>> blocks = {};
+  std::optional<bytes> puts = {};
+
+  void fields(field_list& f) {
+    f("records", records, "each a list of its table, and the bytes of its key and its value");
+    f("format", format, "of the records");
+    f("origin", origin, "the node's configuration, with which a restore finds later bans");
+    f("file", file, "a name within the backup");
+    f("hex", content, "all of that file");
+    f("blocks", blocks);
+    f("puts", puts, "the next part of the record of the node's puts");
+  }
+};
+
+struct backup_request {
+  static constexpr request_info info{"backup", audience::hanse,
+                                     "Writes a backup of the running node, or sends it in progress lines. It fails if "
+                                     "the disk to which you write it stalls for ten seconds."};
+  std::filesystem::path directory = {};
+  bool is_sent = false;
+
+  void fields(field_list& f) {
+    f("directory", directory, "a new one on the node's machine");
+    f("send", is_sent, "in place of `directory`");
+  }
+
+  using progress = backup_piece;
+
+  struct reply {
+    std::filesystem::path directory = {};
+    std::optional<std::uint64_t> damaged_blocks = {};
+
+    void fields(field_list& f) {
+      f("directory", directory);
+      f("damaged_blocks", damaged_blocks, "missing if the node leaves out its stored files, as 0.9 does");
+    }
+  };
+};
+
+using backup_requests = request_list<backup_request>;
+
+} // namespace hanse::app
