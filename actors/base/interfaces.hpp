@@ -224,6 +224,7 @@ using router_actor = caf::typed_actor<
     caf::result<void>(take_over_atom),                                // from the incarnation that has fenced this one
     caf::result<void>(retire_atom),                                   // advertises that all engines here end
     caf::result<bool>(wind_down_atom), // ahead of a stop; returns whether messages or answers are still being delivered
+    caf::result<bool>(wind_down_atom, identity), // see router::wind_down for an engine
     caf::result<void>(stop_atom),
 
     // --- questions, from anybody ---

@@ -255,6 +255,11 @@ router_actor::behavior_type router_shell::make_behavior() {
         });
         return router_.is_delivering();
       },
+      [this](wind_down_atom, const identity& engine) {
+        const bool is_busy = run([&] { return router_.wind_down(engine); });
+        run([this] { take_queue(); }); // its last answers must leave while it is here to sign them
+        return is_busy;
+      },
       [this](stop_atom) { run([this] { begin_stop(); }); },
 
       // questions

@@ -36,4 +36,8 @@ target_compile_definitions(apps_cluster_test PRIVATE
   HANSE_FAKE_PROGRAM="$<TARGET_FILE:hanse_fake>")
 add_dependencies(apps_cluster_test hanse_fake)
 
+add_test(NAME apps_replaced_engine COMMAND hanse_program sim run ${CMAKE_CURRENT_SOURCE_DIR}/replaced_engine.json --seed 1
+                                           --set plugin=$<TARGET_FILE:jobs_plugin>)
+set_tests_properties(apps_replaced_engine PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+
 add_subdirectory(plugins)

@@ -19,6 +19,7 @@ void engine_table::add(engine_entry e) {
 std::optional<engine_entry> engine_table::take(const identity& engine) {
   auto node = engines_.extract(engine);
   if (!node) return std::nullopt;
+  leaving_.erase(engine);
   set_serving(node.mapped(), false);
   return std::move(node.mapped());
 }

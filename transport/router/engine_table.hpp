@@ -4,6 +4,7 @@
 #include "hanse/protocols/routing/local_messages.hpp"
 
 #include <map>
+#include <set>
 #include <unordered_map>
 
 namespace hanse {
@@ -17,6 +18,10 @@ public:
   void add(engine_entry e);
   std::optional<engine_entry> take(const identity& engine);
   std::vector<engine_entry> all() const; ///< ordered by identity
+
+  /// Marks an engine that is about to be taken. Precondition: `contains(engine)`.
+  void set_leaving(const identity& engine) { leaving_.insert(engine); }
+  bool is_leaving(const identity& engine) const { return leaving_.contains(engine); }
 
   /// Returns the next engine, in turn, that serves `domain` and speaks `protocol`. Errors: `engine_down` (none serves
   /// it), `unsupported_protocol`, `unsupported_version`, and the error of `admits` if that refuses all of them.
@@ -36,6 +41,7 @@ private:
   std::unordered_map<identity, engine_entry> engines_;
   std::map<identity, std::vector<identity>> serving_; ///< domain -> engines, the next one first
   std::map<identity, identity> heirs_;                ///< `serving_` has a domain under its heir
+  std::set<identity> leaving_;
 };
 
 } // namespace hanse

@@ -293,9 +293,11 @@ static void to_engine(router_parts& r, inbound&& in) {
   if (is_window_barrier(m, call)) return take_barrier(r, {{target}}, in, call);
   // A stop finishes the calls that have arrived, so it takes no more. A group then asks its next member. The caller of
   // a durable engine tries again after `wrong_recipient`, and so waits for the engine's return.
-  if (r.is_stopping() && m.kind == message_kind::ask && !m.stream && in.peer != r.self() && call &&
-      call->header.kind == call_kind::call)
-    return reject(r, in, {engine->is_durable ? errc::wrong_recipient : errc::engine_down, "its node is stopping"});
+  if ((r.is_stopping() || r.engines.is_leaving(target)) && m.kind == message_kind::ask && !m.stream &&
+      in.peer != r.self() && call && call->header.kind == call_kind::call)
+    return reject(r, in,
+                  {engine->is_durable ? errc::wrong_recipient : errc::engine_down,
+                   r.is_stopping() ? "its node is stopping" : "the engine is stopping"});
   const bool is_for_actors = m.protocol.name == actors_protocol().name;
   const auto room = is_for_actors ? charge_actors_message(r, target, in, call)
                                   : charge(r, {target}, in, call && call->has_deadline());

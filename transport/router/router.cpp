@@ -484,6 +484,13 @@ void router::wind_down() {
   internal::sending::send_held(r, r.flow.take({}, r.now()));
 }
 
+bool router::wind_down(const identity& engine) {
+  auto& r = *parts_;
+  if (!r.engines.contains(engine)) return false;
+  r.engines.set_leaving(engine);
+  return r.backlogs.of(engine, r.now()).outcomes != 0;
+}
+
 bool router::may_stop(bool posts_wait) const {
   const auto& r = *parts_;
   if (!r.is_stopping()) return false;

@@ -176,6 +176,8 @@ public:
   /// From now on, engines get no more reliable messages or requests to a domain, but may finish those that they have.
   /// It begins the stop unless that has begun.
   void wind_down();
+  /// From now on, this engine gets no more calls of other nodes. Returns whether it has calls to finish.
+  bool wind_down(const identity& engine);
   /// Whether they have finished and nothing is undelivered, or the stop's deadline has passed. `posts_wait`: the caller
   /// has more for `posted`.
   bool may_stop(bool posts_wait = false) const;

@@ -56,6 +56,14 @@ inline steady_time steady_now() {
   return virtual_time::current() ? virtual_time::current()->now() : std::chrono::steady_clock::now();
 }
 
+/// Waits in the time of this thread.
+inline void sleep_for(std::chrono::milliseconds pause) {
+  if (auto* time = virtual_time::current())
+    time->wait([] { return false; }, time->now() + pause);
+  else
+    std::this_thread::sleep_for(pause);
+}
+
 /// Works beside its creator: as a thread, or in virtual time as a fiber. The destructor waits for its end.
 class task {
 public:

@@ -121,7 +121,7 @@ expected<started_engine> spawn_engine(const node_parts& n, guarded_engines& engi
   const bool was_running = h->is_running(e.id);
   if (was_running && settings_of(wanted) == settings_of(before)) return h->describe_running(e);
   HANSE_CHECK(h->records().save(e)); // before the engine can store anything
-  if (was_running) HANSE_CHECK(h->node().release(e.id, true));
+  if (was_running) HANSE_CHECK(h->release_when_idle(e.id, true));
   const auto started = h->run(e);
   if (started) return h->describe_running(e);
   HANSE_CHECK(before.type.empty() ? h->records().remove(e.id) : h->records().save(before));
@@ -143,7 +143,7 @@ expected<named_engine> stop_engine(guarded_engines& engines, const stop_engine_r
     HANSE_CHECK(h->records().save(*e));
   }
   // Senders keep their messages for a durable engine, as during a move.
-  HANSE_TRY(const auto released, h->node().release(entry.id, entry.is_durable));
+  HANSE_TRY(const auto released, h->release_when_idle(entry.id, entry.is_durable));
   return named_engine{released.id, released.name};
 }
 

@@ -3,8 +3,11 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/internal/engine_catalog.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/control/tasks/tasks.hpp"
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/node/engines/interfaces.hpp"
+#include "hanse/transport/router/router.hpp"
 
 namespace hanse::app {
 
@@ -72,6 +75,18 @@ access_rules engine_host::keep_rules(const identity& engine, const engine_config
         {{"engine", config.name},
          {"reason", "it was started without rules that it had before; {\"anybody\": true} ends a rule"}});
   return rules;
+}
+
+expected<engine_entry> engine_host::release_when_idle(const identity& engine, bool moves) {
+  const auto& core = *node_->core();
+  const auto is_busy = [&] {
+    const auto said = internal::ask<bool>(core, core.router, wind_down_atom_v, engine);
+    return said && *said;
+  };
+  if (!core.durable->find(engine)) // the callers of a durable one repeat their calls
+    for (const auto end = steady_now() + std::chrono::milliseconds{stop_patience_ms}; is_busy() && steady_now() < end;)
+      sleep_for(std::chrono::milliseconds{internal::backlog_poll_ms});
+  return node_->release(engine, moves);
 }
 
 bool engine_host::is_running(const identity& engine) const {

@@ -41,6 +41,10 @@ public:
 
   bool is_running(const identity& engine) const;
 
+  /// Like node::release, but first lets a plain engine answer the calls that it has, for as long as a stop of the node
+  /// would. So an engine can be replaced under load.
+  expected<engine_entry> release_when_idle(const identity& engine, bool moves);
+
   /// Remembers how an engine's start has ended. `run` does that by itself.
   void note_start(const identity& engine, const expected<unit>& started);
   error failed_start_of(const identity& engine) const; ///< none if its last start has not failed
