@@ -68,21 +68,26 @@ bool runs_by_itself(caf::actor_system& system) {
   return before <= told && told <= caf::actor_clock::clock_type::now();
 }
 
-/// Sends a message from outside of any actor.
+/// Sends a message from outside of any actor. If the caller is a fiber, the answer also wakes it.
 std::future<answer> post_to(const node_core& core, post p) {
   auto promise = std::make_shared<std::promise<answer>>();
   auto future = promise->get_future();
-  auto sink = core.system.spawn([promise](caf::event_based_actor* self) -> caf::behavior {
-    return {[promise, self](std::vector<answer>& answers) {
-      promise->set_value(std::move(answers.front()));
+  const auto* fibers = internal::fibers_of_thread;
+  const auto settle = [promise, wake = fibers ? fibers->waker() : nullptr](answer outcome) {
+    promise->set_value(std::move(outcome));
+    if (wake) wake();
+  };
+  auto sink = core.system.spawn([settle](caf::event_based_actor* self) -> caf::behavior {
+    return {[settle, self](std::vector<answer>& answers) {
+      settle(std::move(answers.front()));
       self->quit();
     }};
   });
-  compat::on_termination(sink, [promise](const caf::error& unanswered) { // for example, because the router has ended
+  compat::on_termination(sink, [settle](const caf::error& unanswered) { // for example, because the router has ended
     if (!unanswered) return;
     answer none;
     none.fault = fault_body{errc::cancelled, "the node has let go of the message without an answer", 0, {}};
-    promise->set_value(std::move(none));
+    settle(std::move(none));
   });
   p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(sink);
   compat::anon_send(core.router, std::vector<post>{std::move(p)});

@@ -1,6 +1,6 @@
 // The commands that a node answers at its control socket. Each has a function that reads the arguments and acts.
 // apps/node adds the commands of a real node, and tests add fake ones. docs/reference/control.md lists them,
-// and describes the lines of JSON that go over the socket:
+// and describes the messages that go over the socket, here as lines of JSON:
 //
 //   request   {"command": "ping", "destination": "echo"}
 //   reply     {"done": true, "ok": true, "result": {…}}   or   {"done": true, "ok": false, "error": {code, detail}}
@@ -43,13 +43,16 @@ struct control_request {
   expected<unit> check();
 };
 
-/// Commands may run in several threads at once. They may block for their timeout, or 5 s if they have none. They never
-/// throw because of what a peer or a user did.
+/// Commands may run in several threads and fibers at once. They may block for their timeout, or 5 s if they have none.
+/// They never throw because of what a peer or a user did.
 class control_backend {
 public:
   struct command {
     std::function<control_result(control_request&)> answer;
     bool for_programs = false; ///< programs at the client socket may use it, too
+    /// False if it waits only in ways that let other fibers run (see tasks/fiber_loop.hpp), and so holds no thread.
+    bool needs_thread = true;
+    bool client_may_pause = false; ///< after this command, the client may be silent or not read for any time
   };
   std::map<std::string, command, std::less<>> commands; ///< complete before the first request
   std::size_t memory_bytes = 0; ///< the node's bound, which limits the lines of clients; 0: none

@@ -1,16 +1,16 @@
-// Serves one client of a control socket. A plain request is answered before the next line is read. A request with a
-// "channel" runs in a thread of its own, so one connection carries many requests and engines at once.
+// Serves one client of a control socket, as a fiber of the socket's loop. A plain request is answered before the next
+// message is read. A request with a "channel" runs beside the others, so one connection carries many requests and
+// engines at once. It is a fiber, too, unless its command may block: then it borrows a thread.
 #pragma once
 
 #include "hanse/control/control_backend.hpp"
 #include "hanse/control/message_channel.hpp"
+#include "hanse/control/message_outbox.hpp"
 
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <map>
 #include <mutex>
-#include <thread>
 
 namespace hanse::app {
 
@@ -19,6 +19,7 @@ struct control_service {
   control_backend& backend;
   const bool for_programs;       ///< clients may use only the commands for programs
   const std::size_t clients_max; ///< they may have four times as many channels together
+  const std::unique_ptr<fiber_loop> loop;
   stop_event stop = {};
   std::atomic<std::size_t> channels = 0;
 };
@@ -29,44 +30,42 @@ error too_many_clients(const control_service& service);
 class control_connection {
 public:
   control_connection(unique_fd socket, control_service& service);
-
-  /// Cancels the requests under way, and waits for them.
   ~control_connection();
 
-  /// Answers requests until the client disconnects or the service stops.
-  void serve();
-
-  /// Answers one plain request, which must come at once, and refuses the next one.
-  void serve_once();
+  /// Answers requests until the client disconnects or the service stops. Then it cancels the requests under way, and
+  /// waits for them. A client in the reserve gets one plain request answered, which must come at once.
+  /// Error: `table_full` if it cannot begin.
+  expected<unit> serve(bool is_in_reserve);
 
 private:
-  /// A request that runs in a thread of its own. `mutex_` guards it.
+  /// A request that runs beside others. `mutex_` guards it.
   struct channel {
-    std::thread thread;
-    std::condition_variable changed;
-    std::deque<nlohmann::json> input; ///< lines that the request has not taken yet
+    task_condition changed;
+    std::deque<nlohmann::json> input; ///< messages that the request has not taken yet
     error cancelled;                  ///< why the request should end, if it should
-    bool is_finished = false;
   };
 
+  void answer_all();
+  void answer_one();
   expected<received_message> read(steady_time deadline);
-  bool write(const nlohmann::json& message);
-  bool switch_to_frames();
+  void switch_to_frames();
+  bool prepare_for(const nlohmann::json& request);
   control_result answer(received_message request, std::function<bool(nlohmann::json)> progress, request_input input);
-  bool answer_in_order(received_message request);
+  bool answer_in_order(received_message request, request_input input);
   expected<unit> open_channel(std::uint64_t number, received_message request);
   void run_channel(std::uint64_t number, channel& c, received_message request);
-  void pass_to_channel(std::uint64_t number, nlohmann::json line);
+  void pass_to_channel(std::uint64_t number, nlohmann::json message);
   expected<nlohmann::json> take_input(channel& c, steady_time deadline);
 
   control_service& service_;
   message_channel messages_;
-  std::atomic<bool> has_engine_ = false;
-  std::atomic<bool> has_subscribed_ = false;                     ///< its reader may be busy for any time
+  message_outbox outbox_;
+  bool may_idle_ = false;
   const std::shared_ptr<void> alive_ = std::make_shared<unit>(); ///< see control_request::connection
-  std::mutex write_mutex_;
-  std::mutex mutex_;
-  std::map<std::uint64_t, channel> channels_; ///< only the thread that reads adds and removes entries
+  std::mutex mutex_;                                             ///< guards the members below
+  std::map<std::uint64_t, channel> channels_;
+  std::size_t running_ = 0; ///< requests on channels, until their replies are in the outbox
+  task_condition input_taken_, request_ended_;
 };
 
 } // namespace hanse::app

@@ -1,10 +1,9 @@
-// Serves a control socket. One thread accepts clients, and each client gets a thread of its own, so that a request that
-// waits does not hold up others. Clients, line lengths and idle time are bounded.
+// Serves a control socket. One thread runs a fiber for each client, so that a request that waits does not hold up
+// others. Clients, the sizes of messages and idle time are bounded.
 #pragma once
 
 #include "hanse/control/control_connection.hpp"
 
-#include <list>
 #include <thread>
 #include <vector>
 
@@ -28,31 +27,25 @@ public:
   expected<unit> link_into(const std::filesystem::path& directory);
 
   /// Stops taking requests, without waiting. Requests under way are still answered.
-  void stop() noexcept { service_.stop.set(); }
+  void stop();
 
   /// Stops, waits for the requests under way and removes the socket.
   ~control_server();
 
 private:
-  struct client {
-    std::thread thread;
-    std::atomic<bool> finished = false;
-    bool is_in_reserve = false;
-  };
-
-  control_server(control_backend& backend, bool for_programs, std::size_t clients_max)
-      : service_{backend, for_programs, clients_max} {}
+  control_server(control_backend& backend, bool for_programs, std::size_t clients_max, std::unique_ptr<fiber_loop> loop)
+      : service_{backend, for_programs, clients_max, std::move(loop)} {}
 
   void accept_clients();
   void accept_one();
-  void report(const char* what, int failure);
-  void serve(unique_fd socket, bool is_in_reserve);
+  void report(const error& why);
+  void back_off(const error& why);
 
   control_service service_;
   std::vector<std::filesystem::path> paths_; ///< the socket, and links to it
   unique_fd listener_;
-  std::list<client> clients_; ///< touched by the accepting thread only
-  std::thread acceptor_;
+  std::size_t clients_ = 0, clients_in_reserve_ = 0; ///< only the loop's fibers touch these
+  std::thread thread_;                               ///< runs the loop
 };
 
 } // namespace hanse::app

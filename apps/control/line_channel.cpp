@@ -1,6 +1,7 @@
 // Non-blocking local sockets. Each wait also ends when the stop event is set.
 #include "hanse/control/line_channel.hpp"
 
+#include "hanse/control/tasks/fiber_loop.hpp"
 #include "hanse/text/text_file.hpp"
 
 #include <algorithm>
@@ -150,6 +151,10 @@ line_channel::line_channel(unique_fd socket, std::size_t line_max, const stop_ev
     : socket_(std::move(socket)), line_max_(line_max), stop_(stop) {}
 
 expected<unit> await_socket(int socket, short events, const stop_event* stop, steady_time deadline) {
+  if (auto* loop = fiber_loop::current(); loop && steady_now() < deadline) {
+    if (!stop || !stop->is_set()) HANSE_CHECK(loop->pause_for(socket, events, deadline));
+    return stop && stop->is_set() ? error{errc::cancelled} : ok();
+  }
   pollfd entries[2] = {{socket, events, 0}, {stop ? stop->fd() : -1, POLLIN, 0}};
   while (true) {
     auto n = ::poll(entries, 2, poll_timeout(deadline));

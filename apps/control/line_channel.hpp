@@ -46,7 +46,8 @@ private:
   std::atomic<bool> set_ = false; ///< orders memory accesses, which a file descriptor alone does not
 };
 
-/// Waits in real time for `events` of poll(2). `stop` may be null. Errors: `timed_out`, `cancelled`, `io_error`.
+/// Waits in real time until `socket` may have `events`, which is POLLIN or POLLOUT. `stop` may be null. A fiber of a
+/// loop notices `stop` only when it is woken. Errors: `timed_out`, `cancelled`, `io_error`.
 expected<unit> await_socket(int socket, short events, const stop_event* stop, steady_time deadline);
 
 /// Reads and writes lines on a socket. One thread may read while another one writes.

@@ -4,6 +4,15 @@
 
 namespace hanse::app {
 
+expected<unit> send_all(int socket, byte_view data, const stop_event* stop, steady_time deadline, int file) {
+  for (auto rest = data;;) {
+    HANSE_TRY(const auto sent, send_some(socket, rest, rest.size() == data.size() ? file : -1));
+    rest = rest.subspan(sent);
+    if (rest.empty()) return ok();
+    HANSE_CHECK(await_socket(socket, POLLOUT, stop, deadline));
+  }
+}
+
 expected<received_message> message_channel::read(steady_time deadline) {
   while (true) {
     HANSE_TRY(auto next, reader_.next());
@@ -20,12 +29,7 @@ expected<unit> message_channel::write(const nlohmann::json& message, steady_time
   if (encoded.size() > size_max)
     return error{errc::too_long,
                  "the request is over " + std::to_string(size_max >> 20) + " MiB; send larger data as content"};
-  for (byte_view rest = encoded;;) {
-    HANSE_TRY(const auto sent, send_some(socket_.get(), rest, rest.size() == encoded.size() ? file : -1));
-    rest = rest.subspan(sent);
-    if (rest.empty()) return ok();
-    HANSE_CHECK(await_socket(socket_.get(), POLLOUT, stop_, deadline));
-  }
+  return send_all(socket_.get(), encoded, stop_, deadline, file);
 }
 
 } // namespace hanse::app

@@ -6,7 +6,9 @@
 
 namespace hanse::app {
 
-/// One thread may read while another one writes.
+/// Writes all of `data`, with `file` unless that is -1. Errors: `timed_out`, `link_closed`, `cancelled`, `io_error`.
+expected<unit> send_all(int socket, byte_view data, const stop_event* stop, steady_time deadline, int file = -1);
+
 class message_channel {
 public:
   /// `stop` may be null; it must outlive the channel.

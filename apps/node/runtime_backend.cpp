@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/node/commands/command_waits.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/node/commands/runtime_remote.hpp"
 #include "hanse/node/engines/interfaces.hpp"
@@ -91,6 +92,7 @@ void runtime_backend::add_commands() {
        serve<shutdown_request>(&runtime_backend::shut_down, *this),
        {remote_request::info.command, command_of(ask_remote, parts_, life_)}});
   for (const auto* name : for_programs) commands.at(name).for_programs = true;
+  declare_waits(*this);
 }
 
 expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,

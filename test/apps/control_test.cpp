@@ -9,6 +9,7 @@
 #include <doctest/doctest.h>
 #include <future>
 #include <list>
+#include <set>
 #include <sys/stat.h>
 
 namespace control_test {
@@ -48,6 +49,13 @@ struct scripted_backend final : control_backend {
         r.progress(std::move(line));
       }
     }};
+    commands["repeat_as_fiber"] = {.answer = commands["repeat"].answer, .needs_thread = false};
+    commands["thread"] = {[](control_request&) { return json{{"id", ::gettid()}}; }};
+    commands["flood"] = {.answer = [this](control_request& r) -> control_result {
+                           while (flooded < 1000 && r.progress({{"text", std::string(10'000, 'x')}})) ++flooded;
+                           return json::object();
+                         },
+                         .needs_thread = false};
     commands["read"] = {[](control_request& r) -> control_result {
       HANSE_TRY(const auto text, read_rest(r.file, 100, "file"));
       return json{{"text", text}};
@@ -75,6 +83,7 @@ struct scripted_backend final : control_backend {
   std::condition_variable changed;
   int waiting = 0;
   bool released = false;
+  std::atomic<int> flooded = 0;
 };
 
 struct served {
@@ -92,6 +101,10 @@ struct served {
 
   control_result ask(const json& request) { return ask_node(socket, request, 30s); }
 };
+
+std::ptrdiff_t count_threads() {
+  return std::distance(std::filesystem::directory_iterator{"/proc/self/task"}, {});
+}
 
 const json wait{{"command", "wait"}};
 
@@ -230,6 +243,42 @@ TEST_CASE("requests on the channels of one connection run at once, take input an
   CHECK(client.ask({{"channel", 2}, {"cancel", true}})["error"]["code"] == "cancelled");
   s.backend.release();
   CHECK(client.hear()["channel"] == 1);
+}
+
+TEST_CASE("a hundred clients and a thousand waiting requests take no thread") {
+  served s{false, 256};
+  const auto threads = count_threads();
+  std::list<lasting_client> clients;
+  for (int i = 0; i < 100; ++i) {
+    auto& client = clients.emplace_back(s);
+    for (int channel = 1; channel <= 10; ++channel) {
+      client.say({{"command", "repeat_as_fiber"}, {"channel", channel}});
+      REQUIRE(client.ask({{"channel", channel}, {"word", i}})["word"] == i);
+    }
+  }
+  CHECK(count_threads() <= threads);
+  s.server->stop();
+  for (auto& client : clients)
+    for (int i = 0; i < 10; ++i) REQUIRE(client.hear()["error"]["detail"] == "the node is stopping");
+}
+
+TEST_CASE("requests that block use the same threads again") {
+  served s;
+  lasting_client client{s};
+  std::set<int> threads;
+  for (int i = 0; i < 200; ++i) threads.insert(client.ask({{"command", "thread"}})["result"]["id"].get<int>());
+  CHECK(threads.size() < 100); // the next request may come before the last one's thread is free
+}
+
+TEST_CASE("a client that does not read holds up only its own requests, and then gets every message") {
+  served s;
+  lasting_client slow{s};
+  slow.say({{"command", "flood"}, {"channel", 1}});
+  while (s.backend.flooded == 0) REQUIRE(s.ask({{"command", "status"}}));
+  CHECK(s.ask({{"command", "large"}}));
+  CHECK(s.backend.flooded < 1000);
+  for (int i = 0; i < 1000; ++i) REQUIRE(slow.hear()["done"] == false);
+  CHECK(slow.hear()["ok"] == true);
 }
 
 TEST_CASE("the channels of all clients are limited together") {

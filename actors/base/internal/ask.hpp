@@ -30,6 +30,19 @@ inline expected<unit> check_may_wait() {
                "an actor"};
 }
 
+/// How code waits that shares its thread with other fibers.
+struct fiber_waits {
+  std::function<void()> (*waker)(); ///< returns a function by which any thread ends a pause of the calling fiber
+  void (*pause)();                  ///< may return before the fiber is woken
+};
+
+/// Set in a thread that runs such fibers. `ask` then lets the other fibers run while it waits.
+inline thread_local const fiber_waits* fibers_of_thread = nullptr;
+
+/// Sends a request, and pauses the calling fiber until the response has come. Errors: those of the receiver.
+expected<caf::message> ask_from_fiber(const node_core& core, const caf::strong_actor_ptr& receiver,
+                                      caf::message request);
+
 /// Waits for the answer to a request of `self`.
 template <class Result, class Response>
 expected<Result> receive(const node_core& core, caf::scoped_actor& self, Response response) {
@@ -51,6 +64,16 @@ expected<Result> receive(const node_core& core, caf::scoped_actor& self, Respons
 template <class Result, class Handle, class... Ts>
 expected<Result> ask(const node_core& core, const Handle& handle, Ts&&... xs) {
   HANSE_CHECK(check_may_wait());
+  if (fibers_of_thread) {
+    HANSE_TRY(auto response, ask_from_fiber(core, caf::actor_cast<caf::strong_actor_ptr>(handle),
+                                            caf::make_message(std::forward<Ts>(xs)...)));
+    if constexpr (std::is_same_v<Result, unit>) {
+      return ok();
+    } else {
+      if (!response.template match_elements<Result>()) return to_hanse(caf::make_error(caf::sec::unexpected_response));
+      return std::move(response.template get_mutable_as<Result>(0));
+    }
+  }
   caf::scoped_actor self{core.system};
   // A limit would also count the time for which the process was suspended. A simulation needs one, or it would not end.
   const auto timeout = core.services->is_simulated() ? caf::timespan{answer_timeout} : caf::timespan{caf::infinite};

@@ -29,6 +29,7 @@ std::shared_ptr<void> take_stack() {
     auto* memory =
         ::mmap(nullptr, fiber_stack_size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
     if (memory == MAP_FAILED || ::mprotect(memory, fiber_guard_size, PROT_NONE) != 0) throw std::bad_alloc{};
+    ::madvise(memory, fiber_stack_size, MADV_NOHUGEPAGE); // or each of thousands of fibers could take 2 MiB
     return {memory, [](void* mapped) { ::munmap(mapped, fiber_stack_size); }};
   }
   auto stack = std::move(spare_stacks.back());
@@ -56,6 +57,10 @@ fiber::~fiber() {
   if (__tsan_destroy_fiber) __tsan_destroy_fiber(tsan_fiber_);
   if (__asan_unpoison_memory_region) __asan_unpoison_memory_region(bottom_, size_);
   spare_stacks.push_back(std::move(stack_));
+}
+
+void fiber::trim_spare_stacks(std::size_t kept) {
+  if (spare_stacks.size() > kept) spare_stacks.resize(kept);
 }
 
 void fiber::enter() noexcept {

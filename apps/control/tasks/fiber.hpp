@@ -1,5 +1,6 @@
 // A stack on which a function can stop and go on later, in the same thread. The tasks of a simulation take turns
 // anyway, and with a thread for each, a run spends a quarter of its time on waking them and on cold caches.
+// The requests of a socket mostly wait, and there may be thousands of them.
 #pragma once
 
 #include <functional>
@@ -19,6 +20,9 @@ public:
   ~fiber(); ///< precondition: `work` has returned
   fiber(const fiber&) = delete;
   fiber& operator=(const fiber&) = delete;
+
+  /// Frees the stacks that this thread keeps for later fibers, except for `kept` of them.
+  static void trim_spare_stacks(std::size_t kept);
 
   /// Lets `next` run until some fiber switches back.
   /// Precondition: the caller runs on this fiber, outside of any `catch`.

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/hanse.hpp"
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/control/tasks/fiber_loop.hpp"
 
 #include <algorithm>
 
@@ -12,7 +13,9 @@ namespace hanse::app {
 inline bool await_domain(const node_parts& parts, const identity& domain) {
   const auto all = parts.domains->summaries();
   const auto is_wanted = [&](const domain_report& r) { return r.domain == domain && r.role == domain_role::member; };
-  return all && std::ranges::any_of(*all, is_wanted) && parts.node->domain(to_string(domain));
+  if (!all || std::ranges::none_of(*all, is_wanted)) return false;
+  bool is_known = false;
+  return run_blocking([&] { is_known = parts.node->domain(to_string(domain)).has_value(); }) && is_known;
 }
 
 } // namespace hanse::app

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/engine/body.hpp"
+#include "hanse/control/tasks/fiber_loop.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse::app {
@@ -29,8 +30,10 @@ expected<answer> wait_for_answer_or_fault(node& n, const node_life& life, post p
     const auto is_ready = [&](milliseconds within = {}) {
       return future.wait_for(within) == std::future_status::ready;
     };
-    auto* time = virtual_time::current();
-    return time ? time->wait(is_ready, by) : is_ready(std::chrono::ceil<milliseconds>(by - steady_now()));
+    if (auto* time = virtual_time::current()) return time->wait(is_ready, by);
+    auto* loop = fiber_loop::current();
+    if (loop && !is_ready()) loop->pause(by); // the answer wakes it
+    return is_ready(loop ? milliseconds{} : std::chrono::ceil<milliseconds>(by - steady_now()));
   };
   while (!await(std::min(deadline, steady_now() + look_every))) {
     if (life.is_ending()) return error{may_be_handled ? errc::in_doubt : errc::cancelled, "the node stops"};

@@ -29,7 +29,7 @@ LENGTH = struct.Struct(">I")  # begins a frame
 # This package sends only commands and arguments that it knows, so a node that refuses one of them is older.
 UNKNOWN_TO_NODE = re.compile(r'\Aunknown command "(\w+)"|^(\w+): unknown key', re.MULTILINE)
 READ_BYTES = 1 << 18  # more than a local socket holds
-REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node; others wait here
+REQUESTS_MAX = 32  # under way at once, because all programs share the node's limit; others wait here
 RETRY_SECONDS = 0.1  # between attempts to connect
 
 _packers: list[Any] = []  # those that are not in use; any thread may encode, and so may a finalizer

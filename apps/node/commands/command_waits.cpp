@@ -1,0 +1,39 @@
+#include "hanse/node/commands/command_waits.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/control/tasks/fiber_loop.hpp"
+
+namespace hanse::app {
+namespace {
+
+/// These run as fibers on the one thread of their socket. Such a command may wait only in `internal::ask`, `wait_for`,
+/// `run_blocking` and the functions of its control_request, and must hold no mutex meanwhile. It must not use the disk.
+constexpr const char* commands_without_thread[] = {"send",       "ping",       "remote",       "topic_publish",
+                                                   "topic_events", "domain_set", "domain_put", "domain_erase",
+                                                   "domain_get", "domain_keys", "domain_watch"};
+
+/// A handler or a subscriber may keep its program from reading for any time.
+constexpr const char* commands_with_pauses[] = {"host_engine", "topic_subscribe"};
+
+constexpr internal::fiber_waits waits_of_loop{[] { return fiber_loop::current()->waker(); },
+                                              [] { fiber_loop::current()->pause(); }};
+
+} // namespace
+
+void declare_waits(control_backend& backend) {
+  for (auto& [name, command] : backend.commands) {
+    command.needs_thread = true;
+    command.client_may_pause = false;
+  }
+  for (const auto* name : commands_with_pauses) backend.commands.at(name).client_may_pause = true;
+  for (const auto* name : commands_without_thread) {
+    auto& command = backend.commands.at(name);
+    command.needs_thread = false;
+    command.answer = [run = std::move(command.answer)](control_request& request) {
+      if (fiber_loop::current()) internal::fibers_of_thread = &waits_of_loop;
+      return run(request);
+    };
+  }
+}
+
+} // namespace hanse::app
