@@ -16,10 +16,4 @@ nlohmann::json domain_done_json(control_request& r, const identity& domain) {
   return {{"domain", domain}, {"done", r.in.text("command").substr(std::strlen("domain_"))}};
 }
 
-std::string absolute_path(object_reader& in, const std::string& key, bool required) {
-  const auto path = in.file_name(key, required);
-  if (!path.empty() && path[0] != '/') in.problem(key, "expected an absolute path, found \"" + path + "\"");
-  return path;
-}
-
 } // namespace hanse::app

@@ -77,7 +77,4 @@ expected<identity> read_domain(const node_parts& n, control_request& r);
 /// Says that a command domain_… has done what its name says.
 nlohmann::json domain_done_json(control_request& r, const identity& domain);
 
-/// Reads a path, or "" if the client gave none. It must be absolute, because the node runs in another directory.
-std::string absolute_path(object_reader& in, const std::string& key, bool required = false);
-
 } // namespace hanse::app
