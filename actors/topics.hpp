@@ -71,7 +71,7 @@ public:
   expected<unit> keep(const identity& topic, const topic_retention& retention);
 
   /// Waits until subscribers here get everything that is published in the topic from now on, and this node can publish.
-  /// If no other node takes part, this lasts a second or two, because it waits for answers. Errors: `timed_out`, which
+  /// If no other node takes part and a member does not answer, this lasts a second or two. Errors: `timed_out`, which
   /// says what is missing.
   expected<unit> await_joined(const identity& topic, std::uint32_t timeout_ms = 20'000);
 

@@ -39,6 +39,12 @@ void causal_multicast::start(std::uint32_t history, time_ms now) {
   i.joining_.at = now;
 }
 
+void causal_multicast::confirm_peers(time_ms now) {
+  auto& joining = impl_->joining_;
+  joining.knows_all_members = true;
+  if (impl_->members_.empty()) joining.at = std::min(joining.at, now);
+}
+
 void causal_multicast::resume(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out) {
   impl_->joining_.started = true;
   impl_->settle(marks, now, out);
@@ -47,7 +53,7 @@ void causal_multicast::resume(const std::vector<chain_mark>& marks, time_ms now,
 void impl::tick_joining(time_ms now, multicast_effects& out) {
   if (!joining_.started || joined_ || joining_.at > now) return;
   if (members_.empty()) {
-    if (now - joining_.started_ms >= config_.join_alone_ms) return settle({}, now, out);
+    if (joining_.knows_all_members || now - joining_.started_ms >= config_.join_alone_ms) return settle({}, now, out);
     joining_.at = std::min(now + config_.join_timeout_ms, joining_.started_ms + config_.join_alone_ms);
     return;
   }

@@ -190,6 +190,8 @@ void causal_multicast::peers_changed(std::vector<identity> members, std::vector<
   std::erase_if(near, [&](const identity& n) { return !std::ranges::binary_search(members, n); });
   const bool grew =
       impl_->keeps_near_ ? !std::ranges::includes(impl_->near_, near) : members.size() > impl_->members_.size();
+  if (auto& joining = impl_->joining_; joining.tries == 0 && !members.empty())
+    joining.at = std::min(joining.at, now); // at last there is somebody to ask
   impl_->members_ = std::move(members);
   impl_->near_ = std::move(near);
   if (grew && impl_->joined_) impl_->news(now); // a new or returning member may lack something

@@ -54,7 +54,7 @@ struct multicast_config {
   std::uint32_t stranger_ms = 10'000;     ///< how long events wait for one of an unauthorised publisher
   std::uint32_t join_timeout_ms = 300;    ///< then the next member is asked
   std::uint32_t join_tries = 10;          ///< members asked without success; then the node starts alone
-  std::uint32_t join_alone_ms = 1000;     ///< how long a node without other members waits before it starts alone
+  std::uint32_t join_alone_ms = 1000;     ///< how long a node waits for members, unless `confirm_peers` is called
   std::uint64_t answer_bytes_per_second = 8 << 20; ///< to each peer, in answer to its wants and joins
   internal::capacity books = {}; ///< of the node; they note who holds the tables, whose sizes stand above
 };
@@ -152,6 +152,9 @@ public:
 
   /// Begins to join. `history`: how many events from before the join are wanted, at most join_history_max.
   void start(std::uint32_t history, time_ms now);
+
+  /// Says that `peers_changed` has named everybody who takes part. A node that is alone then joins without waiting.
+  void confirm_peers(time_ms now);
 
   /// Continues from marks that this node had before a restart, instead of `start`.
   void resume(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out);

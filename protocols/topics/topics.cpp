@@ -54,6 +54,7 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, time
   auto* i = made.get();
   instances_.emplace(topic, std::move(made));
   roster_changed(domain, now, out);
+  i->listed_in = d->second.version;
   refresh_members(*i, now, out);
   return i;
 }
@@ -105,13 +106,20 @@ void topics::impl::refresh_members(instance& i, time_ms now, topics_effects& out
   review(i, out);
 }
 
-// If we joined before hearing from other members, we would start a group of one.
+// If we joined before hearing from other members, we would start a group of one. A member that has acknowledged a
+// roster with the topic sends us its events from then on, and has told us before if it takes part. So once all members
+// have done that, waiting longer would find nobody else.
 void topics::impl::start_if_ready(instance& i, time_ms now) {
-  if (i.started) return;
-  if (const auto& d = domains_.at(i.domain); now < i.start_by && (!heard_all(d) || !knows_keepers(d, now))) return;
-  i.started = true;
+  if (i.multicast.joined()) return;
+  const auto& d = domains_.at(i.domain);
+  if (!i.started) {
+    if (now < i.start_by && (!heard_all(d) || !knows_keepers(d, now))) return;
+    i.started = true;
+    i.multicast.start(join_history_max, now); // all of it, because a later subscriber cannot ask any more
+  }
+  const auto has_answered = [&i](const auto& m) { return m.second.version && m.second.received >= i.listed_in; };
+  if (std::ranges::all_of(d.members, has_answered) && knows_keepers(d, now)) i.multicast.confirm_peers(now);
   touched_.insert(i.topic);
-  i.multicast.start(join_history_max, now); // all of it, because a later subscriber cannot ask any more
 }
 
 bool is_dissemination(byte_view body) noexcept {

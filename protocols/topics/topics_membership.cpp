@@ -244,6 +244,17 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   auto& m = d->members[from];
   const bool is_first = !m.version;
   m.heard_ms = now;
+  // The sender may take our acknowledgement to mean that we are not in its new topics. So if we are, it must get our
+  // roster first.
+  const auto is_news = [&](const identity& topic) {
+    const auto i = instances_.find(topic);
+    return i != instances_.end() && i->second->domain == domain && known < i->second->listed_in &&
+           !m.topics.contains(topic);
+  };
+  if (version > m.version.value_or(0) && std::ranges::any_of(listed, is_news)) {
+    m.version = version;
+    send_roster(domain, *d, from, now, out);
+  }
   out.emplace_back(peer_message{from, internal::encode_array(topics_kind::roster_ack, internal::topics_version, domain,
                                                              version, catalogue_of(domain))});
   compare_catalogue(domain, *d, from, catalogue, now, out);
@@ -274,6 +285,11 @@ expected<unit> topics::impl::receive_ack(const identity& from, msgpack_reader& i
   if (!d) return error{errc::permission_denied, "not a member of the domain"};
   compare_catalogue(domain, *d, from, catalogue, now, out);
   auto& m = d->members[from];
+  if (version > m.received && version <= d->version) {
+    m.received = version;
+    for (auto& [topic, i] : instances_)
+      if (i->domain == domain) start_if_ready(*i, now);
+  }
   if (version != d->version || m.acked == version || m.lacks_digests) return ok();
   m.acked = version;
   m.send_at = m.is_distant ? UINT64_MAX : now + config_.roster_refresh_ms;

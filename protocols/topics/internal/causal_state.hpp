@@ -211,6 +211,7 @@ public:
   bool joined_ = false;
   struct {
     bool started = false;
+    bool knows_all_members = false;
     std::uint32_t history = 0, tries = 0;
     time_ms started_ms = 0;
     time_ms at = 0;                                ///< of the next try

@@ -94,6 +94,7 @@ struct topic_instance final : payload_sink {
   std::set<subscriber_token> led_by_name;             ///< subscribers that came while a name or a tag led to the topic
   time_ms published_ms = 0;                           ///< of the last event from here
   time_ms start_by = 0;
+  std::uint64_t listed_in = 0;  ///< the first version of our roster that lists the topic
   time_ms due = 0;              ///< its place in `timers_`
   std::size_t stored_bytes = 0; ///< its part of `stored_bytes_`
   multicast_effects effects;    ///< collected during a call
@@ -114,6 +115,7 @@ struct roster_entry {
   // delivery of our roster to it
   std::uint64_t sent = 0;
   std::uint64_t acked = 0;
+  std::uint64_t received = 0; ///< the highest version that it has ever acknowledged
   bool lacks_digests = false; ///< they have changed since it was sent, although its version has not
   time_ms send_at = 0;
   time_ms sent_ms = 0;

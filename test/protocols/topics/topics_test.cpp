@@ -72,9 +72,11 @@ struct cluster : test::network_fixture {
     run(3000);
     publish(0, 50, "before");
   }
+  bool has_joined(int node, int topic) const { return nodes[node]->info(key_of(topic).identity())->joined; }
   void on_event(const sim_event& e) override {
     const auto to = std::stoul(e.host);
-    if (to < nodes.size()) static_cast<void>(nodes[to]->receive(ids[std::stoul(e.from)], e.bytes, now, out[to]));
+    if (to < nodes.size() && !deaf.contains(to))
+      static_cast<void>(nodes[to]->receive(ids[std::stoul(e.from)], e.bytes, now, out[to]));
   }
   time_ms next_timer() const override {
     time_ms next = UINT64_MAX;
@@ -109,7 +111,11 @@ struct cluster : test::network_fixture {
   std::vector<std::unique_ptr<topics>> nodes;
   std::vector<topics_effects> out;
   std::vector<texts> got;
+  std::set<std::size_t> deaf; ///< nodes that receive nothing
 };
+
+constexpr time_ms round_trip_ms = 100;
+const sim_path slow_path{.latency_min = round_trip_ms / 2, .latency_max = round_trip_ms / 2};
 
 } // namespace
 
@@ -128,6 +134,68 @@ TEST_CASE("topics: an advert reaches all nodes, and events reach all subscribers
   CHECK(c.got[0] == cluster::texts{"7:hello"});
   CHECK(c.got[1] == cluster::texts{"8:hello"});
   CHECK(c.got[2].empty());
+}
+
+TEST_CASE("topics: the first subscriber of a new topic has joined when all members have answered") {
+  cluster c{3, "full-mesh/1", slow_path};
+  c.advertise(0, advert_of(50), 50);
+  c.run(3000);
+  c.subscribe(0, 50);
+  c.run(round_trip_ms - 10);
+  CHECK(!c.has_joined(0, 50));
+  c.run(20);
+  CHECK(c.has_joined(0, 50));
+  REQUIRE(c.publishes(2, 50));
+  c.publish(2, 50, "at once");
+  c.run(round_trip_ms);
+  CHECK(c.got[0] == cluster::texts{"1:at once"});
+}
+
+TEST_CASE("topics: nodes that begin a topic together have joined after two round trips, and lose no event") {
+  for (const time_ms later_ms : {0, 10, 30, 60}) {
+    CAPTURE(later_ms);
+    cluster c{3, "full-mesh/1", slow_path};
+    c.advertise(0, advert_of(50), 50);
+    c.run(3000);
+    c.subscribe(0, 50);
+    c.run(later_ms);
+    c.subscribe(1, 50);
+    REQUIRE(c.publishes(1, 50));
+    c.publish(1, 50, "first");
+    c.run(2 * round_trip_ms);
+    CHECK(c.has_joined(0, 50));
+    CHECK(c.has_joined(1, 50));
+    CHECK(c.got[0] == cluster::texts{"1:first"});
+  }
+}
+
+TEST_CASE("topics: a subscriber waits for a member that does not answer") {
+  cluster c{3, "full-mesh/1", slow_path};
+  c.advertise(0, advert_of(50), 50);
+  c.run(3000);
+  c.deaf = {2};
+  c.subscribe(0, 50);
+  c.run(multicast_config{}.join_alone_ms - 10);
+  CHECK(!c.has_joined(0, 50));
+  c.run(20);
+  CHECK(c.has_joined(0, 50));
+}
+
+TEST_CASE("topics: a subscriber does not begin alone because a publisher's roster was lost") {
+  cluster c{2, "full-mesh/1", slow_path};
+  c.advertise(0, advert_of(50), 50);
+  c.run(3000);
+  c.deaf = {0};
+  REQUIRE(c.publishes(1, 50));
+  c.publish(1, 50, "before");
+  c.run(5000);
+  c.deaf.clear();
+  c.subscribe(0, 50);
+  c.run(2 * round_trip_ms + 10);
+  CHECK(c.has_joined(0, 50));
+  c.publish(1, 50, "after");
+  c.run(3000);
+  CHECK(c.got[0] == cluster::texts{"1:after"});
 }
 
 TEST_CASE("topics: events go only to nodes that take part in the topic") {
