@@ -76,6 +76,10 @@ public:
   /// Removes a key in the same way. It is no error if the key does not exist.
   result<unit> erase(std::string key) const;
 
+  /// Sets and erases many values, in their order and in few commits. It is no transaction: members may see the changes
+  /// one by one, and after an error some of the others may be written. Errors: those of `set`, with the key.
+  result<unit> update(std::vector<value_change> changes) const;
+
   /// Returns the value as this node knows it now. Error: `not_found`.
   result<std::string> get(std::string key) const;
 

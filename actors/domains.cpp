@@ -5,6 +5,7 @@
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
+#include "hanse/actors/domains/internal/value_batch.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/membership/internal/bounded_lattice.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
@@ -96,6 +97,23 @@ expected<unit> node_domains::put(const identity& domain, std::string key, bytes 
 expected<unit> node_domains::write(const identity& domain, value_change change, std::uint32_t wait_ms) {
   return ask<unit>(*core_, actor_, write_value_atom_v, domain, std::move(change),
                    std::min<std::uint32_t>(wait_ms, 20'000));
+}
+
+expected<unit> node_domains::write_all(const identity& domain, std::vector<value_change> changes,
+                                       std::uint32_t wait_ms) {
+  auto make_writer = [domains = actor_, domain, changes = std::move(changes),
+                      wait_ms](caf::event_based_actor* self) mutable -> caf::behavior {
+    return {[self, domains, domain, changes = std::move(changes), wait_ms](write_value_atom) mutable {
+      auto promise = self->make_response_promise<void>();
+      internal::write_values(self, domains, domain, std::move(changes), std::min<std::uint32_t>(wait_ms, 20'000),
+                             [promise](const expected<unit>& done) mutable {
+                               if (done) return promise.deliver();
+                               promise.deliver(to_caf(done.error()));
+                             });
+      return promise;
+    }};
+  };
+  return ask<unit>(*core_, core_->system.spawn(std::move(make_writer)), write_value_atom_v);
 }
 
 expected<std::string> node_domains::get(const identity& domain, std::string key) {

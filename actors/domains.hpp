@@ -47,8 +47,10 @@ public:
   expected<unit> assume_current(const identity& domain);
 
   /// The values of a domain, a page at a time. `write` waits up to `wait_ms` until this node may write, and returns
-  /// when the change is durable. Errors: `not_found`, and those of domain_node::put and value_index::changes.
+  /// when the change is durable. `write_all` does that like basic_domain::update. Errors: `not_found`, and those of
+  /// domain_node::put and value_index::changes.
   expected<unit> write(const identity& domain, value_change change, std::uint32_t wait_ms);
+  expected<unit> write_all(const identity& domain, std::vector<value_change> changes, std::uint32_t wait_ms);
   expected<std::string> get(const identity& domain, std::string key);
   expected<key_page> keys(key_query query);
   expected<change_page> changes(change_query query);

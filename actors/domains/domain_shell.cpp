@@ -40,6 +40,21 @@ expected<unit> change_member(const domain_node& node, const identity& domain, co
   return ok();
 }
 
+/// Joins the rows of values, which the machine writes one by one, so that the store gets few requests.
+void join_plain_writes(domain_effects& effects) {
+  constexpr std::size_t joined_rows_max = 1024;
+  domain_write* open = nullptr;
+  for (auto& effect : effects) {
+    auto* next = std::get_if<domain_write>(&effect);
+    if (next == nullptr) continue;
+    if (open && next->token == 0 && next->table == open->table &&
+        open->writes.size() + next->writes.size() <= joined_rows_max)
+      std::ranges::move(std::exchange(next->writes, {}), std::back_inserter(open->writes));
+    else
+      open = next->token == 0 ? next : nullptr;
+  }
+}
+
 } // namespace
 
 domain_shell::domain_shell(pointer self, std::shared_ptr<node_core> core, std::shared_ptr<domain_node> restored)
@@ -130,7 +145,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         node().ask_to_dial(member);
         schedule();
       },
-      [this](stop_atom) { self_->quit(); },
+      [this](stop_atom) {
+        perform_gathered();
+        self_->quit();
+      },
       [this](enter_atom, enrolment& e) {
         return act([&, domain = e.advert.value.domain](auto& out) {
           reread_keys(domain); // `enter` compares the node's keys with the given ones
@@ -408,6 +426,7 @@ void domain_shell::found(const identity& domain) {
 }
 
 void domain_shell::write(domain_write w) {
+  if (w.writes.empty() && w.token == 0) return; // its rows have joined an earlier write
   std::vector<record> records;
   for (auto& kv : w.writes)
     records.push_back({std::string{w.table}, std::move(kv.key), kv.value ? std::move(*kv.value) : bytes{}});
@@ -456,7 +475,13 @@ bool domain_shell::reread_keys(const identity& domain) {
 }
 
 void domain_shell::perform(domain_effects effects) {
+  effects.insert(effects.begin(), std::make_move_iterator(gathered_effects_.begin()),
+                 std::make_move_iterator(gathered_effects_.end()));
+  gathered_effects_.clear();
+  auto writers = std::exchange(gathered_writers_, {});
+  if (!writers.empty()) ++unstored_changes_;
   for (auto* observer : core_->services->observers()) observer->performs(node(), effects);
+  join_plain_writes(effects);
   std::vector<post> posts;
   for (auto& effect : effects) {
     if (auto* m = std::get_if<domain_message>(&effect)) {
@@ -492,6 +517,7 @@ void domain_shell::perform(domain_effects effects) {
     after_commit([this, posts = std::move(posts)] { compat::send(self_, core_->router, posts); });
   else if (!posts.empty())
     compat::send(self_, core_->router, std::move(posts));
+  if (!writers.empty()) answer_after_commit(std::move(writers)); // so a writer that stops the node finds its posts sent
   serve_values();
   schedule();
 }

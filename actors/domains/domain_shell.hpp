@@ -15,6 +15,10 @@ inline constexpr std::uint32_t domain_find_ms = 10'000; ///< after this time, a 
 inline constexpr std::size_t domain_listeners_max = 1024;
 inline constexpr std::size_t domain_waiting_max = 16'384; ///< writes, and watches, that wait in one domain
 
+/// So many writes of values share a commit at most. Larger: fewer commits, but the first write waits longer for the
+/// signatures of the others.
+inline constexpr std::size_t gathered_writes_max = 512;
+
 // How often, and how many times, the archive of a checkpoint is requested. Blocks start a moment after joining.
 inline constexpr std::uint32_t archive_again_ms = 500;
 inline constexpr std::uint32_t archive_tries_max = 20;
@@ -84,8 +88,11 @@ private:
   expected<std::string> get_value(const identity& domain, const std::string& key);
   expected<key_page> list_keys(const key_query& query);
   caf::result<void> write_value(const identity& domain, value_change change, std::uint32_t wait_ms);
+  expected<unit> apply_change(const identity& domain, const value_change& change, domain_effects& out);
   expected<unit> change_value(const identity& domain, const value_change& change);
-  void write_now(const identity& domain, waiting_write w);
+  void gather_write(const identity& domain, waiting_write w);
+  void perform_gathered();
+  void answer_after_commit(std::vector<caf::typed_response_promise<void>> writers);
   caf::result<change_page> watch_values(change_query query);
   expected<change_page> changes(const change_query& query);
   void pass_readers_on(domain_values& values, const identity& heir);
@@ -133,7 +140,10 @@ private:
   std::map<identity, domain_values> values_;
   std::uint64_t last_waiting_ = 0;
   bool serves_values_ = false;
-  std::size_t unstored_changes_ = 0;          ///< of values, by this node
+  /// Writes that the machine has made while an earlier commit was under way. The next `perform` begins with them.
+  domain_effects gathered_effects_;
+  std::vector<caf::typed_response_promise<void>> gathered_writers_;
+  std::size_t unstored_changes_ = 0;          ///< commits under way that have values of this node
   std::map<bytes, turn_writer> turn_writers_; ///< by domain and engine
   bool has_asked_for_turn_writers_ = false, knows_turn_writers_ = false;
   time_ms turn_writers_swept_ms_ = 0;

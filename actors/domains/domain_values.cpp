@@ -1,4 +1,7 @@
 // The values of a node's domains: reads, writes that wait until the node may write, and watches that wait for a change.
+//
+// A write takes effect at once. If a commit of values is under way, the write shares the next one with those that
+// follow.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
@@ -46,6 +49,7 @@ expected<std::string> domain_shell::get_value(const identity& domain, const std:
 
 expected<key_page> domain_shell::list_keys(const key_query& query) {
   HANSE_CHECK(readable(query.domain));
+  perform_gathered(); // the index learns of keys from the effects
   return values_of(query.domain).index.keys(query);
 }
 
@@ -70,21 +74,43 @@ caf::result<void> domain_shell::write_value(const identity& domain, value_change
   return promise;
 }
 
+expected<unit> domain_shell::apply_change(const identity& domain, const value_change& change, domain_effects& out) {
+  const auto& [key, value] = change;
+  return value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+}
+
 expected<unit> domain_shell::change_value(const identity& domain, const value_change& change) {
   domain_effects out;
-  const auto& [key, value] = change;
-  auto done = value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+  auto done = apply_change(domain, change, out);
   ++unstored_changes_;
   perform(std::move(out));
-  after_commit([this] { --unstored_changes_; });
+  answer_after_commit({});
   return done;
 }
 
-void domain_shell::write_now(const identity& domain, waiting_write w) {
-  if (const auto done = change_value(domain, w.change); !done) return w.promise.deliver(to_caf(done.error()));
-  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{}) // after the value's records
-      .then([promise = w.promise]() mutable { promise.deliver(); },
-            [promise = w.promise](const caf::error& why) mutable { promise.deliver(why); });
+void domain_shell::gather_write(const identity& domain, waiting_write w) {
+  if (const auto done = apply_change(domain, w.change, gathered_effects_); !done)
+    return w.promise.deliver(to_caf(done.error()));
+  gathered_writers_.push_back(std::move(w.promise));
+  if (gathered_writers_.size() >= gathered_writes_max) perform_gathered();
+}
+
+void domain_shell::perform_gathered() {
+  if (!gathered_effects_.empty() || !gathered_writers_.empty()) perform({});
+}
+
+/// Ends one of the `unstored_changes_`, and lets the writes that have gathered meanwhile commit.
+void domain_shell::answer_after_commit(std::vector<caf::typed_response_promise<void>> writers) {
+  const auto waiting = std::make_shared<decltype(writers)>(std::move(writers));
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{}) // after the values' records
+      .then(
+          [this, waiting] {
+            for (auto& writer : *waiting) writer.deliver();
+            if (--unstored_changes_ == 0) perform_gathered();
+          },
+          [waiting](const caf::error& why) { // the store stops the node
+            for (auto& writer : *waiting) writer.deliver(why);
+          });
 }
 
 /// A node that is still joining has seen no changes yet.
@@ -137,7 +163,8 @@ void domain_shell::serve_values() {
     if (const auto heir = node().present_of(domain); heir != domain && heir != values.heir)
       pass_readers_on(values, heir);
     while (!values.writes.empty() && !must_wait(domain))
-      write_now(domain, std::move(values.writes.extract(values.writes.begin()).mapped()));
+      gather_write(domain, std::move(values.writes.extract(values.writes.begin()).mapped()));
+    if (unstored_changes_ == 0) perform_gathered();
     if (!std::exchange(values.has_changed, false)) continue;
     for (auto i = values.watches.begin(); i != values.watches.end();) {
       auto& watch = i->second;

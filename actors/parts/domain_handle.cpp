@@ -1,6 +1,7 @@
 // The operations of a domain's handle. domain_opening.cpp makes the handle.
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/domains/internal/value_batch.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
@@ -227,6 +228,21 @@ auto basic_domain<Mode>::set(std::string key, std::string value) const -> result
 template <class Mode>
 auto basic_domain<Mode>::erase(std::string key) const -> result<unit> {
   return write_domain_value(mode_, *state_, {std::move(key), std::nullopt});
+}
+
+template <class Mode>
+auto basic_domain<Mode>::update(std::vector<value_change> changes) const -> result<unit> {
+  if constexpr (std::is_same_v<Mode, non_blocking>)
+    if (durable_engine::current() && !changes.empty()) { // they commit with the turn, and keep their order
+      for (std::size_t i = 0; i + 1 < changes.size(); ++i) write_domain_value(mode_, *state_, std::move(changes[i]));
+      return write_domain_value(mode_, *state_, std::move(changes.back()));
+    }
+  return perform<unit>(mode_, state_->parts,
+                       [domain = id(), changes = std::move(changes)](const operation& op, const finish<unit>& done) {
+                         internal::write_values(
+                             op.self, op.actors().domains, domain, changes, write_wait_ms,
+                             [op, done](const expected<unit>& all) { all ? done({}) : op.fail(all.error()); });
+                       });
 }
 
 template <class Mode>
