@@ -20,8 +20,7 @@ namespace {
 
 /// The commands that programs at the client socket may use. None of them acts in the node's name or changes what it
 /// does for others.
-constexpr const char* for_programs[] = {"dial_engine",     "host_engine",       "topic_events", "topic_list",
-                                        "topic_subscribe", "topic_unsubscribe", "domain_get",   "domain_watch"};
+constexpr const char* for_programs[] = {"dial_engine", "host_engine"};
 
 log_sink with_short_values(const log_sink& sink) {
   return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {

@@ -5,8 +5,6 @@
 
 namespace hanse::app {
 
-inline constexpr std::size_t events_at_once_max = 4096; ///< in a request or an answer; docs/reference/control.md
-
 command_adder add_pub_command, add_sub_command;
 
 } // namespace hanse::app

@@ -3,7 +3,7 @@
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/nodes.hpp"
-#include "hanse/crypto/bytes.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/text/text_file.hpp"
 
@@ -39,15 +39,9 @@ void refuse_event_text(command_context& c, const error& why) {
     c.fail("publish", why);
 }
 
-json publish_request(const publish_options& o) {
-  json request{{"command", "topic_publish"}, {"topic", o.topic}};
-  if (!o.from.empty()) request["from"] = o.from;
-  return request;
-}
-
 /// Lines of standard input that go to the node in one request.
 struct line_batch {
-  std::vector<std::string> bodies;  ///< in hexadecimal
+  std::vector<bytes> bodies;
   std::vector<std::size_t> numbers; ///< of their lines
   std::size_t size_bytes = 0;
 };
@@ -60,7 +54,7 @@ public:
 
   /// Adds a line to the batch. Sends the batch first if it is full.
   bool add(const std::string& line, std::size_t number) {
-    const auto body = event_from_text(o_, line);
+    auto body = event_from_text(o_, line);
     if (!body) {
       if (!flush()) return false;
       refuse_event_text(c_, body.error());
@@ -70,7 +64,7 @@ public:
         next_.bodies.size() < events_at_once_max && next_.size_bytes + body->size() <= pub_batch_bytes_max;
     if (!fits && !begin_sending()) return false;
     next_.size_bytes += body->size();
-    next_.bodies.push_back(to_hex(*body));
+    next_.bodies.push_back(*std::move(body));
     next_.numbers.push_back(number);
     return true;
   }
@@ -117,15 +111,16 @@ private:
 
   /// Removes the events that the node has published from the batch.
   expected<unit> send_request() {
-    auto request = publish_request(o_);
+    topic_publish_request request{.topic = o_.topic, .from = o_.from};
     auto& bodies = sent_.bodies;
     if (bodies.size() > 1)
-      request["batch"] = bodies;
+      request.batch = bodies;
     else
-      request["msgpack"] = bodies.front();
+      request.msgpack = bodies.front();
     std::size_t published = 0;
-    const auto answer = ask_node(c_.socket(), request, pub_timeout, nullptr, -1,
-                                 [&published](const json& line) { published = line.value("published", published); });
+    const auto answer = ask_node(c_.socket(), request, pub_timeout, nullptr, -1, [&published](const json& line) {
+      if (const auto progress = read_reply<topic_publish_request::progress>(line)) published = progress->published;
+    });
     if (!answer && published == 0) return answer.error();
     const auto count = static_cast<std::ptrdiff_t>(answer ? bodies.size() : std::min(published, bodies.size()));
     bodies.erase(bodies.begin(), bodies.begin() + count);
@@ -160,9 +155,7 @@ void publish_events(command_context& c, const publish_options& o) {
   if (o.lines) return publish_lines(c, o);
   const auto body = event_from_text(o, o.body);
   if (!body) return refuse_event_text(c, body.error());
-  auto request = publish_request(o);
-  request["msgpack"] = to_hex(*body);
-  c.ask("publish", request, pub_timeout);
+  c.ask("publish", topic_publish_request{.topic = o.topic, .from = o.from, .msgpack = *body}, pub_timeout);
 }
 
 } // namespace

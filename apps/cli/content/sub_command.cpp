@@ -3,7 +3,8 @@
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/nodes.hpp"
-#include "hanse/protocols/topics/topic_cursor.hpp"
+#include "hanse/control/requests/topics.hpp"
+#include "hanse/crypto/bytes.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
 
@@ -79,109 +80,117 @@ private:
   expected<unit> subscribe() {
     session_.reset();
     HANSE_TRY(auto session, control_session::open(c_.socket())); // holds its place among the node's clients
-    json request{{"command", "topic_subscribe"}, {"history", o_.history}, {"notices", true}};
-    if (o_.tag.empty())
-      request["topic"] = topic_;
-    else
-      request.update({{"domain", o_.domain}, {"tag", o_.tag}});
-    if (o_.keeper_timeout_ms != 0) request["keeper_timeout_ms"] = o_.keeper_timeout_ms;
-    request["wait_for_replicas"] = o_.wait_for_replicas;
+    topic_subscribe_request request{.topic = topic_,
+                                    .domain = o_.domain,
+                                    .tag = o_.tag,
+                                    .history = o_.history,
+                                    .notices = true,
+                                    .wait_for_replicas = o_.wait_for_replicas,
+                                    .keeper_timeout_ms = o_.keeper_timeout_ms};
     if (has_place_)
-      request["cursor"] = to_string(cursor_);
-    else if (began_ms_ != 0)
-      request["began_ms"] = began_ms_;
+      request.cursor = to_string(cursor_);
+    else
+      request.began_ms = began_ms_;
     HANSE_TRY(const auto opened, session.ask(request, sub_timeout));
-    if (began_ms_ == 0) HANSE_CHECK(begin(opened));
-    subscription_ = opened.at("subscription").get<std::uint64_t>();
+    if (began_ms_ == 0) begin(opened);
+    subscription_ = opened.subscription;
     session_.emplace(std::move(session));
     return ok();
   }
 
-  expected<unit> begin(const json& opened) {
-    began_ms_ = opened.value("began_ms", time_ms{0});
-    if (!o_.tag.empty() || has_place_) return ok();
-    topic_ = field(opened, "topic");
-    HANSE_TRY(cursor_.topic, identity::parse(topic_));
+  void begin(const topic_subscribe_request::reply& opened) {
+    began_ms_ = opened.began_ms;
+    if (!opened.topic || has_place_) return;
+    cursor_.topic = *opened.topic;
     cursor_.since_ms = o_.history > 0 ? 0 : began_ms_;
-    return ok();
+    topic_ = to_string(cursor_.topic);
   }
 
-  control_result fetch() {
+  expected<topic_events_request::reply> fetch() {
     const bool is_direct = split_node_address(c_.socket()).second.empty();
     const std::uint64_t most = is_direct ? events_at_once_max : sub_small_fetch;
+    const auto count = static_cast<std::uint32_t>(o_.count == 0 ? most : std::min(left_, most));
     const auto ask = [&] {
-      return session_->ask({{"command", "topic_events"},
-                            {"msgpack", true},
-                            {"subscription", subscription_},
-                            {"wait_ms", sub_wait_ms},
-                            {"count", o_.count == 0 ? most : std::min(left_, most)}},
-                           sub_timeout);
+      return session_->ask(topic_events_request{subscription_, count, sub_wait_ms, true, wants_runs_}, sub_timeout);
     };
     auto answer = ask();
+    if (answer.code() == errc::unsupported_version && std::exchange(wants_runs_, false)) answer = ask(); // Hanse 0.9
     const auto code = answer.code(); // a process that was suspended finds its deadline passed
     const bool has_ended = code == errc::not_found || code == errc::link_closed || code == errc::timed_out;
     if (answer || !has_ended || !subscribe()) return answer;
     return ask();
   }
 
-  expected<unit> print(json& answer) {
-    for (auto& item : answer.at("events"))
-      HANSE_CHECK(item.contains("start") ? take_start(item) : item.contains("gap") ? take_gap(item) : take_event(item));
+  expected<unit> print(topic_events_request::reply& answer) {
+    for (auto& item : answer.events)
+      HANSE_CHECK(item.start ? take_start(*item.start) : item.gap ? take_gap(item) : take_events(std::move(item)));
     flush();
     return ok();
   }
 
-  expected<unit> take_start(const json& item) {
+  expected<unit> take_start(const std::string& cursor) {
     if (!o_.tag.empty()) return ok();
-    HANSE_TRY(cursor_, parse_topic_cursor(text_at(item, "start")));
+    HANSE_TRY(cursor_, parse_topic_cursor(cursor));
     has_place_ = true;
     return ok();
   }
 
-  expected<unit> take_gap(const json& item) {
-    const auto& gap = item.at("gap");
-    const auto first = gap.at("first").get<std::uint64_t>(), last = gap.at("last").get<std::uint64_t>();
-    if (item.value("kept", false)) {
-      HANSE_TRY(const bool is_new, pass(text_at(item, "topic"), gap, last));
-      if (!is_new) return ok();
+  expected<unit> take_gap(const subscription_item& item) {
+    const auto& gap = *item.gap;
+    if (item.kept.value_or(false)) {
+      HANSE_TRY(const auto chain, chain_of(gap.publisher, gap.epoch));
+      if (!pass(item.topic, chain, gap.last)) return ok();
     }
     if (o_.gaps && c_.json) {
-      lines_ += to_line(item) + '\n';
+      lines_ += to_line(message_of(item)) + '\n';
       return ok();
     }
     flush();
-    const auto* unmissed = text_at(gap, "reason") == "refused" ? "skipped " : "the history lacks ";
-    c_.err << "hanse: " << (item.value("missed", true) ? "missed " : unmissed) << last - first + 1 << " events of "
-           << text_at(gap, "publisher") << ", epoch " << gap.at("epoch") << ", numbers " << first << " to " << last
-           << ": " << text_at(gap, "reason") << '\n';
+    const auto* unmissed = gap.reason == "refused" ? "skipped " : "the history lacks ";
+    c_.err << "hanse: " << (item.missed.value_or(true) ? "missed " : unmissed) << gap.last - gap.first + 1
+           << " events of " << gap.publisher << ", epoch " << gap.epoch << ", numbers " << gap.first << " to "
+           << gap.last << ": " << gap.reason << '\n';
     return ok();
   }
 
-  expected<unit> take_event(json& e) {
-    if (e.value("causal", false)) {
-      HANSE_TRY(const bool is_new, pass(text_at(e, "topic"), e, e.at("seq").get<std::uint64_t>()));
-      if (!is_new) return ok();
+  /// Prints an event and those that follow it in the same item.
+  expected<unit> take_events(subscription_item item) {
+    if (!item.publisher || !item.epoch || !item.seq || !item.msgpack)
+      return error{errc::schema_mismatch, "the node has sent an incomplete event; use the same release for both"};
+    HANSE_TRY(const auto chain, chain_of(*item.publisher, *item.epoch));
+    auto bodies = std::exchange(item.following, {}).value_or(std::vector<bytes>{});
+    bodies.insert(bodies.begin(), *std::exchange(item.msgpack, {}));
+    auto shown = c_.json ? message_of(item) : json{};
+    for (std::size_t i = 0; i < bodies.size(); ++i) {
+      const auto seq = *item.seq + i;
+      if (item.causal.value_or(false) && !pass(item.topic, chain, seq)) continue;
+      if (left_ > 0) --left_;
+      auto spelt = body_to_json(bodies[i]);
+      json body = spelt ? *std::move(spelt) : json{{"$bytes", to_hex(bodies[i])}};
+      if (c_.json) {
+        shown["seq"] = seq;
+        shown["body"] = std::move(body);
+        lines_ += to_line(shown);
+      } else {
+        lines_.append(*item.publisher).append(1, ' ').append(std::to_string(seq)).append(1, ' ');
+        lines_ += body.dump(-1, ' ', true, json::error_handler_t::replace);
+      }
+      lines_ += '\n';
     }
-    if (left_ > 0) --left_;
-    spell_out_body(e, "body");
-    if (c_.json)
-      lines_ += to_line(e);
-    else
-      lines_ += text_at(e, "publisher") + ' ' + e.at("seq").dump() + ' ' +
-                e.at("body").dump(-1, ' ', true, json::error_handler_t::replace);
-    lines_ += '\n';
     return ok();
+  }
+
+  expected<chain_key> chain_of(const std::string& publisher, std::uint64_t epoch) {
+    auto& known = publishers_[publisher];
+    if (!known) {
+      HANSE_TRY(known, identity::parse(publisher));
+    }
+    return chain_key{known, epoch};
   }
 
   /// Moves the cursor past an event or a gap. Returns false if it was printed before. That happens with a tag, which
   /// has no cursor at the node, so that a new subscription repeats what has come since the first one began.
-  expected<bool> pass(const std::string& topic, const json& item, std::uint64_t seq) {
-    const auto& name = text_at(item, "publisher");
-    auto& publisher = publishers_[name];
-    if (!publisher) {
-      HANSE_TRY(publisher, identity::parse(name));
-    }
-    const chain_key chain{publisher, item.at("epoch").get<std::uint64_t>()};
+  bool pass(const std::string& topic, const chain_key& chain, std::uint64_t seq) {
     auto& cursor = o_.tag.empty() ? cursor_ : cursors_of_tag_[topic];
     if (!o_.tag.empty() && seq <= cursor.mark_of(chain)) return false;
     cursor.pass(chain, seq);
@@ -203,10 +212,6 @@ private:
     return write_cursor_file(o_.cursor_file, saved_);
   }
 
-  static const std::string& text_at(const json& item, const char* key) {
-    return item.at(key).get_ref<const std::string&>();
-  }
-
   command_context& c_;
   const sub_options& o_;
   std::string topic_;
@@ -214,6 +219,7 @@ private:
   std::optional<control_session> session_;
   std::uint64_t subscription_ = 0;
   time_ms began_ms_ = 0;
+  bool wants_runs_ = true;
   bool has_place_ = false; ///< the cursor comes from the file or the node, or has passed an event
   topic_cursor cursor_;
   std::map<std::string, topic_cursor> cursors_of_tag_;

@@ -3,7 +3,7 @@
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/requests/domains.hpp"
-#include "hanse/crypto/bytes.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/text/json/units.hpp"
 #include "hanse/text/text_table.hpp"
@@ -13,8 +13,6 @@
 
 namespace hanse::app {
 namespace {
-
-using nlohmann::json;
 
 struct topic_create_options {
   std::string key, passphrase_file, domain, name;
@@ -39,18 +37,18 @@ expected<signed_topic_advert> make_advert(const topic_create_options& o, const s
   return sign(a, key);
 }
 
-void print_created(command_context& c, const json& answer) {
-  c.print(answer, [&] { c.out << "topic  " << field(answer, "topic") << '\n'; });
-  if (!answer.value("listed", true))
+void print_created(command_context& c, const topic_entry& made) {
+  c.print(made, [&] { c.out << "topic  " << to_string(made.topic) << '\n'; });
+  if (!made.listed)
     c.err << "hanse: the topic has neither its name nor its tags, because this node may not publish in the domain\n";
-  else if (answer.contains("wanted_name"))
+  else if (made.wanted_name)
     c.err << "hanse: another topic holds this name; use the identity, or see `hanse topic remove`\n";
 }
 
 void create_by_name(command_context& c, const topic_create_options& o) {
   if (o.name.empty() || !o.tags.empty() || !o.publishers.empty())
     return c.usage_error("give --name alone, or --key for a topic with tags or publishers");
-  auto answer = c.ask("create the topic", {{"command", "topic_create"}, {"domain", o.domain}, {"name", o.name}});
+  auto answer = c.ask("create the topic", topic_create_request{o.domain, o.name});
   if (answer) print_created(c, *answer);
 }
 
@@ -61,19 +59,26 @@ void create(command_context& c, const topic_create_options& o) {
   const auto& domain = known->domains.at(0);
   auto advert = make_advert(o, to_string(domain.origin ? domain.origin : domain.domain));
   if (!advert) return c.fail("create the topic", advert.error());
-  auto answer = c.ask("add the topic to the node", {{"command", "topic_add"}, {"advert", to_hex(advert->wire)}});
+  auto answer = c.ask("add the topic to the node", topic_add_request{advert->wire});
   if (answer) print_created(c, *answer);
 }
 
-void print_topics(command_context& c, const json& answer) {
+void print_topics(command_context& c, const topic_list_request::reply& known) {
   text_table table{{"topic", "name", ">nodes", ">delivered", "here"}};
-  for (const auto& t : answer.at("topics"))
-    table.add({field(t, "topic"), t.contains("wanted_name") ? '(' + field(t, "wanted_name") + ')' : field(t, "name"),
-               std::to_string(t.at("nodes").size()), field(t, "delivered"),
-               t.value("joined", false) ? "joined"
-               : t.value("here", false) ? "joining"
-                                        : "-"});
+  for (const auto& t : known.topics) {
+    const auto* state = t.joined ? "joined" : t.here ? "joining" : "-";
+    table.add({to_string(t.topic), printable(t.wanted_name ? '(' + *t.wanted_name + ')' : t.name),
+               std::to_string(t.nodes.size()), std::to_string(t.delivered), state});
+  }
   table.print(c.out);
+}
+
+void print_topic(command_context& c, const topic_entry& topic) {
+  print_members(c, message_of(topic));
+}
+
+void print_topic_done(command_context& c, const topic_done&) {
+  c.out << "done\n";
 }
 
 struct topic_keep_options {
@@ -82,29 +87,23 @@ struct topic_keep_options {
 };
 
 /// Converts a limit of retention for the node. An age needs its unit, because 30 ms in place of 30 days erases the log.
-std::optional<json> retention_limit_in(const std::string& text, number_unit unit) {
-  if (text == "unlimited") return std::optional<json>{std::in_place, text};
+std::optional<retention_limit> retention_limit_in(const std::string& text, number_unit unit) {
+  if (text == "unlimited") return retention_limit{topic_retention::unlimited};
   auto number = parse_quantity(text, unit);
   if (!number && unit == number_unit::bytes) number = parse_quantity(text + 'B', unit);
   if (!number || *number == 0) return std::nullopt;
-  return std::optional<json>{std::in_place, *number};
+  return retention_limit{*number};
 }
 
 void keep_topic(command_context& c, const topic_keep_options& o) {
-  json request{{"command", "topic_keep"}, {"topic", o.topic}, {"wanted", !o.ends}};
-  if (o.force) request["force"] = true;
-  if (!o.age.empty()) {
-    const auto limit = retention_limit_in(o.age, number_unit::milliseconds);
-    if (!limit) return c.usage_error("--age is a time with its unit, such as 30d, or the word unlimited");
-    request["age_ms"] = *limit;
-  }
-  if (!o.size.empty()) {
-    const auto limit = retention_limit_in(o.size, number_unit::bytes);
-    if (!limit) return c.usage_error("--bytes is a size above 0, such as 10GiB, or the word unlimited");
-    request["bytes"] = *limit;
-  }
+  const topic_keep_request request{o.topic, !o.ends, o.force, retention_limit_in(o.age, number_unit::milliseconds),
+                                   retention_limit_in(o.size, number_unit::bytes)};
+  if (!o.age.empty() && !request.age_ms)
+    return c.usage_error("--age is a time with its unit, such as 30d, or the word unlimited");
+  if (!o.size.empty() && !request.size_bytes)
+    return c.usage_error("--bytes is a size above 0, such as 10GiB, or the word unlimited");
   if (const auto answer = c.ask("keep the topic", request, std::chrono::seconds{15}))
-    c.print(*answer, [&] { c.out << "done\n"; });
+    c.print(*answer, [&] { print_topic_done(c, *answer); });
 }
 
 } // namespace
@@ -123,11 +122,11 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   made.add_option("--publisher", o.publishers,
                   "An identity that may publish; may be repeated; by default all that the domain permits");
   const auto* topic_help = "The topic's identity, or its name";
-  request_command(t, context, "list", "List the topics that the node knows", "hanse topic list", "list the topics",
-                  {{"command", "topic_list"}}, print_topics);
-  request_command show(t, context, "show", "Show a topic: participants, counts, forks", "hanse topic show news",
-                       "show the topic", {{"command", "topic_show"}}, print_members);
-  show.add("TOPIC", "topic", topic_help)->required();
+  add_question<topic_list_request>(t, context, "list", "List the topics that the node knows", "hanse topic list",
+                                   "list the topics", print_topics);
+  auto [show, shown] = add_question<topic_show_request>(t, context, "show", "Show a topic: participants, counts, forks",
+                                                        "hanse topic show news", "show the topic", print_topic);
+  show.add_option("TOPIC", shown.topic, topic_help)->required();
   auto [keep, kept] =
       add_command(t, context, "keep", "Make this node a log replica: store a topic's events for all members",
                   keep_topic, "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
@@ -136,11 +135,11 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   keep.add_flag("--force", kept.force, "End even the last log replica, which erases the log at all nodes")->needs(end);
   keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
   keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
-  request_command remove(t, context, "remove", "Remove a topic at all members; needs the permission expel",
-                         "hanse topic remove news", "remove the topic", {{"command", "topic_remove"}},
-                         [](command_context& c, const json&) { c.out << "done\n"; });
-  remove.add("TOPIC", "topic", topic_help)->required();
-  remove.add_flag("--force", "force", "Remove the topic even if it has a log, which erases its events");
+  auto [remove, removed] = add_question<topic_remove_request>(
+      t, context, "remove", "Remove a topic at all members; needs the permission expel", "hanse topic remove news",
+      "remove the topic", print_topic_done);
+  remove.add_option("TOPIC", removed.topic, topic_help)->required();
+  remove.add_flag("--force", removed.force, "Remove the topic even if it has a log, which erases its events");
   add_pub_command(program, context);
   add_sub_command(program, context);
 }

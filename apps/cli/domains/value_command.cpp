@@ -1,9 +1,8 @@
-// hanse domain set, get, keys, erase, watch: the values that all members of a domain see.
+// hanse domain set, update, get, keys, erase, watch: the values that all members of a domain see.
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/requests/values.hpp"
-#include "hanse/crypto/bytes.hpp"
-#include "hanse/protocols/wire/codec.hpp"
 #include "hanse/text/json/json_document.hpp"
+#include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <ostream>
@@ -13,49 +12,83 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::uint32_t watch_wait_ms = 1000; // short, because a node that stops waits for its requests
+constexpr std::uint32_t watch_wait_ms = 1000;           // short, because a node that stops waits for its requests
+constexpr std::chrono::seconds value_write_timeout{20}; // a restarted node may wait for 15 s
+constexpr std::size_t update_bytes_max = 256 << 10;     // more: a request does not fit into the message of --node
+constexpr std::size_t change_line_max = 1 << 20;
 
 struct value_options {
   std::string domain, key, value;
   std::uint64_t count = 0; ///< of `watch`; 0: no end
 };
 
-/// The bytes of the value in an answer.
-std::string value_of_answer(const json& answer) {
-  if (!answer.contains("hex")) return answer.at("value");
-  const auto binary = from_hex(answer.at("hex").get<std::string>());
-  return binary ? std::string{as_text(*binary)} : std::string{};
-}
-
-void write_value(command_context& c, const char* doing, const json& request) {
-  if (const auto answer = c.ask(doing, request, std::chrono::seconds{20})) // a restarted node may wait for 15 s
-    c.print(*answer, [&] { c.out << "done: " << field(*answer, "done") << '\n'; });
-}
-
-json set_request(const char* command, const value_options& o) {
-  json request{{"command", command}, {"domain", o.domain}, {"key", o.key}};
-  if (is_utf8(o.value))
-    request["value"] = o.value;
-  else
-    request["hex"] = to_hex(as_byte_view(o.value));
-  return request;
+template <request_type Request>
+void write_value(command_context& c, const char* doing, const Request& request) {
+  if (const auto answer = c.ask(doing, request, value_write_timeout))
+    c.print(*answer, [&] { c.out << "done: " << answer->done << '\n'; });
 }
 
 void set_value(command_context& c, const value_options& o) {
-  write_value(c, "write the value", set_request("domain_set", o));
+  write_value(c, "write the value", domain_set_request{o.domain, keyed_value::of(o.key, o.value)});
 }
 
 void put_value(command_context& c, const value_options& o) {
-  write_value(c, "write the value", set_request("domain_put", o));
+  write_value(c, "write the value", domain_put_request{{o.domain, keyed_value::of(o.key, o.value)}});
 }
 
 void erase_value(command_context& c, const value_options& o) {
-  write_value(c, "erase the value", {{"command", "domain_erase"}, {"domain", o.domain}, {"key", o.key}});
+  write_value(c, "erase the value", domain_erase_request{o.domain, o.key});
+}
+
+/// Reads a line as `watch --json` prints it. Only an explicit null erases, so that a forgotten value destroys nothing.
+expected<keyed_value> change_in_line(const std::string& line) {
+  const auto given = parse_json(line);
+  if (!given || !given->is_object() || given->contains("value") == given->contains("hex"))
+    return error{errc::bad_value, R"(expected a line like {"key": "colour", "value": "red"}; the value null erases)"};
+  keyed_value change;
+  HANSE_CHECK(read_request_into(*given, forms::fields_of(change)));
+  return change;
+}
+
+/// Writes the lines of standard input in batches. A batch also leaves when the input pauses.
+void update_values(command_context& c, const value_options& o) {
+  domain_update_request request{.domain = o.domain};
+  std::size_t size_bytes = 0, first_line = 0;
+  std::uint64_t written = 0;
+  const auto send = [&] {
+    if (request.changes.empty()) return c.exit_code == exit_ok;
+    const auto done = c.ask("write the values", request, value_write_timeout);
+    if (done)
+      written += request.changes.size();
+    else
+      c.err << "       The lines before line " << first_line << " are written, and later ones may be.\n";
+    request.changes.clear();
+    size_bytes = 0;
+    return done.has_value();
+  };
+  const auto add = [&](const std::string& line, std::size_t number) {
+    auto change = change_in_line(line);
+    if ((!change || request.changes.size() == changes_at_once_max || size_bytes >= update_bytes_max) && !send())
+      return false;
+    if (!change) {
+      c.fail("read line " + std::to_string(number), change.error());
+      c.err << "       The lines before it are written.\n";
+      return false;
+    }
+    if (request.changes.empty()) first_line = number;
+    request.changes.push_back(*std::move(change));
+    size_bytes += line.size();
+    return true;
+  };
+  const auto read = read_input_lines(change_line_max, add, send);
+  if (!send()) return;
+  if (!read) return c.fail("read the values", read.error());
+  c.print(json{{"written", written}}, [&] { c.out << "done: " << written << " changes\n"; });
 }
 
 void get_value(command_context& c, const value_options& o) {
-  const auto answer = c.ask("read the value", {{"command", "domain_get"}, {"domain", o.domain}, {"key", o.key}});
-  if (answer) c.print(*answer, [&] { c.raw << value_of_answer(*answer) << '\n'; });
+  const auto answer = c.ask("read the value", domain_get_request{o.domain, o.key});
+  if (answer) c.print(*answer, [&] { c.raw << answer->entry.data().value_or("") << '\n'; });
 }
 
 void list_keys(command_context& c, const value_options& o) {
@@ -76,20 +109,20 @@ void list_keys(command_context& c, const value_options& o) {
 }
 
 void watch_values(command_context& c, const value_options& o) {
-  json request{{"command", "domain_watch"}, {"domain", o.domain}, {"prefix", o.key}, {"wait_ms", watch_wait_ms}};
+  domain_watch_request request{.domain = o.domain, .prefix = o.key, .wait_ms = watch_wait_ms};
   for (std::uint64_t printed = 0; c.out; c.out.flush()) {
     const auto page = c.ask("watch the values", request);
     if (!page) return;
-    for (const auto& change : page->at("changes")) {
+    for (const auto& change : page->changes) {
       if (c.json)
-        c.out << to_line(change) << '\n';
-      else if (change.contains("hex") || !change.at("value").is_null())
-        c.out << "set " << field(change, "key") << ' ' << printable(value_of_answer(change)) << '\n';
+        c.out << to_line(message_of(change)) << '\n';
+      else if (const auto data = change.data())
+        c.out << "set " << printable(change.key) << ' ' << printable(*data) << '\n';
       else
-        c.out << "erase " << field(change, "key") << '\n';
+        c.out << "erase " << printable(change.key) << '\n';
       if (++printed == o.count) return;
     }
-    request["since"] = page->at("next");
+    request.since = page->next;
   }
 }
 
@@ -110,6 +143,8 @@ void add_value_commands(CLI::App& domain, command_context& context) {
   for (auto [command, o] : {add_with_key("set", "Set a value that all members see", set_value, " red"),
                             add_with_key("put", "The same as set", put_value, " red")})
     command.add_option("VALUE", o.value, "At most 16 KiB")->required();
+  add("update", "Set and erase many values: one for each line of the input, as `watch --json` prints it", update_values,
+      R"( <<< '{"key": "colour", "value": "red"}')");
   add_with_key("get", "Print a value of the domain", get_value, "");
   add_with_key("erase", "Remove a value from the domain", erase_value, "");
   auto [keys, listed] = add("keys", "List the keys of the domain's values", list_keys, "");

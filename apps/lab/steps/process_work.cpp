@@ -1,6 +1,7 @@
 #include "hanse/lab/steps/process_work.hpp"
 
 #include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/values.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 
 namespace hanse::app {
@@ -10,18 +11,13 @@ constexpr milliseconds links_return{
     2000};                             // after the last fault; shorter: a last message may go to an earlier incarnation
 constexpr time_ms ample_ttl_ms = 1000; // a message with less may expire on a busy machine
 
-expected<nlohmann::json> register_request(const char* command, std::uint64_t key, step_work& w) {
-  HANSE_TRY(const auto domain, w.nodes.domains.get(sim::domain_rule::name));
-  return nlohmann::json{{"command", command}, {"domain", domain.identity}, {"key", sim::register_name(key)}};
-}
-
 /// Returns the number of the write that a node shows in a register, if the register has a value.
 expected<std::optional<std::uint64_t>> write_shown_at(const std::string& node, std::uint64_t key, step_work& w) {
-  HANSE_TRY(const auto request, register_request("domain_get", key, w));
-  const auto answer = w.nodes.ask(node, request, w.scope);
+  HANSE_TRY(const auto domain, w.nodes.domains.get(sim::domain_rule::name));
+  const auto answer = w.nodes.ask(node, domain_get_request{domain.identity, sim::register_name(key)}, w.scope);
   if (!answer && answer.code() != errc::not_found) return answer.error();
   std::optional<std::uint64_t> number;
-  if (answer) number = std::strtoull(answer->value("value", "").c_str(), nullptr, 10);
+  if (answer) number = std::strtoull(answer->entry.value.value_or("").c_str(), nullptr, 10);
   return number;
 }
 
@@ -63,7 +59,7 @@ process_work::process_work(const scenario_file& plan)
 
 step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& w) {
   const auto name = node_name(w.nodes.plan().scenario, node);
-  HANSE_TRY(auto request, register_request("domain_put", key, w));
+  HANSE_TRY(const auto domain, w.nodes.domains.get(sim::domain_rule::name));
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
     const auto incarnation = w.nodes.state_of(name).starts;
     HANSE_TRY(const auto seen, write_shown_at(name, key, w));
@@ -72,7 +68,7 @@ step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& 
       return error{errc::bad_value, "values_kept: " + name + " sees a value that nobody wrote"};
     const auto number = members_.put(node, key, seen.value_or(0));
     lock.unlock();
-    request["value"] = std::to_string(number);
+    const domain_set_request request{domain.identity, {sim::register_name(key), std::to_string(number)}};
     const auto done = w.nodes.ask(name, request, w.scope);
     if (!done && done.code() != errc::in_doubt) return done.error();
     if (!done) return to_string(done.error()); // others have not confirmed its newest block yet

@@ -3,6 +3,7 @@
 // domain, work in it and check it. The file's own steps come after all this, or beside the actions.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/steps/process_work.hpp"
 
@@ -344,9 +345,8 @@ private:
         return back(w);
       };
     } else if (a.what == sim::action_kind::publish && unsteady_.contains(node)) { // no subscriber has to get this
-      const json request{{"command", "topic_publish"},
-                         {"topic", rules_.topics[a.x].name},
-                         {"body", json::array({std::string(a.y, 'x')})}};
+      topic_publish_request request{.topic = rules_.topics[a.x].name};
+      request.body.emplace(json::array({std::string(a.y, 'x')}));
       step.run = [node, request](step_work& w) -> step_result {
         HANSE_CHECK(w.nodes.ask(node, request, w.scope));
         return step_outcome{1, node};

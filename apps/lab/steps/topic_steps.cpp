@@ -2,7 +2,7 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/control/requests/domains.hpp"
-#include "hanse/crypto/bytes.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/lab/checks/event_invariants.hpp"
 #include "hanse/lab/checks/kept_history.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
@@ -69,7 +69,7 @@ step_action topic_create(step_reader& r) {
     }
     std::ranges::sort(a.publishers);
     HANSE_CHECK(check(a));
-    HANSE_CHECK(w.nodes.ask(node, {{"command", "topic_add"}, {"advert", to_hex(sign(a, key).wire)}}, w.scope));
+    HANSE_CHECK(w.nodes.ask(node, topic_add_request{sign(a, key).wire}, w.scope));
     auto checked = std::make_shared<checked_topic>(to_string(a.topic), names);
     const auto is_lie = [](const sim::action& planned) { return planned.what == sim::action_kind::byzantine; };
     checked->has_liars = !w.nodes.simulation() && std::ranges::any_of(w.nodes.plan().actions, is_lie);
@@ -89,15 +89,12 @@ void renew(checked_topic& t, checked_topic::participant& p, std::uint32_t life) 
   p.places.clear();
 }
 
-/// Returns whether a step has published an event with this body. The work and engines may use the same topic.
-bool is_from_step(const checked_topic& t, const json& body) {
+/// Returns whether an item is an event that a step has published. The work and engines may use the same topic.
+bool is_from_step(const checked_topic& t, const subscription_item& item) {
+  if (!item.body || !item.publisher || !item.epoch || !item.seq) return false;
+  const auto& body = *item.body;
   return body.is_array() && body.size() == 3 && body[0].is_string() && body[1].is_number_unsigned() &&
          t.nodes.contains(body[0].get<std::string>());
-}
-
-/// Returns the chain of an event or a gap.
-sim::chain_name chain_named_in(const json& item) {
-  return {item.at("publisher").get<std::string>(), item.at("epoch").get<std::uint64_t>()};
 }
 
 /// Fetches what a node has delivered since the last call, and subscribes it first if necessary. Errors also:
@@ -107,34 +104,31 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
   std::lock_guard guard{p.mutex};
   renew(t, p, w.nodes.state_of(node).starts);
   if (p.subscription == 0) {
-    const json request{{"command", "topic_subscribe"}, {"topic", t.identity}, {"history", join_history_max}};
+    const topic_subscribe_request request{.topic = t.identity, .history = join_history_max};
     HANSE_TRY(const auto opened, w.nodes.ask(node, request, w.scope));
-    p.subscription = opened.at("subscription").get<std::uint64_t>();
+    p.subscription = opened.subscription;
     std::lock_guard judging{t.mutex};
     p.follows = true;
     t.events.subscribed(p.index, 0);
     t.events.joined(p.index, 0);
   }
   while (true) {
-    json request;
-    request["command"] = "topic_events";
-    request["subscription"] = p.subscription;
-    auto fetched = w.nodes.ask(node, std::move(request), w.scope);
+    auto fetched = w.nodes.ask(node, topic_events_request{p.subscription}, w.scope);
     if (!fetched && fetched.code() == errc::not_found) renew(t, p, 0); // the node has dropped an idle subscription
     HANSE_TRY(const auto answer, std::move(fetched));
-    if (answer.at("missed") != 0) return error{errc::queue_full, node + " delivered more than was fetched"};
+    if (answer.missed != 0) return error{errc::queue_full, node + " delivered more than was fetched"};
     std::lock_guard judging{t.mutex};
-    for (const auto& e : answer.at("events")) {
-      if (!is_from_step(t, e.at("body"))) continue;
+    for (const auto& e : answer.events) {
+      if (!is_from_step(t, e)) continue;
       w.nodes.journal.count_checked("deliveries", 1);
-      const auto number = e.at("body").at(1).get<std::uint64_t>();
+      const auto number = e.body->at(1).get<std::uint64_t>();
       p.got_ever.insert(number);
       p.got.insert(number);
-      p.places[chain_named_in(e)] = e.at("seq").get<std::uint64_t>();
-      t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
+      p.places[{*e.publisher, *e.epoch}] = *e.seq;
+      t.events.delivered(p.index, 0, number, t.nodes.at(e.body->at(0).get<std::string>()).index, 0);
     }
     if (const auto& wrong = t.judge.verdict()) return error{errc::bad_value, wrong->text};
-    if (answer.at("events").empty()) return ok();
+    if (answer.events.empty()) return ok();
   }
 }
 
@@ -147,14 +141,11 @@ step_action topic_subscribe(step_reader& r) {
     for (const auto& node : nodes) HANSE_CHECK(collect(*t, node, w));
     for (const auto& node : nodes)
       HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-        HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", "topic_list"}}, w.scope));
-        for (const auto& known : answer.at("topics")) {
-          if (known.at("topic") != t->identity) continue;
-          const auto others = known.at("nodes").size();
-          if (known.at("joined") == true && others + 1 >= nodes.size()) return std::string{};
-          return node + ": it knows of " + std::to_string(others) + " others";
-        }
-        return node + ": the topic is not known there";
+        const auto known = w.nodes.ask(node, topic_show_request{t->identity}, w.scope);
+        if (known.code() == errc::not_found) return node + ": the topic is not known there";
+        if (!known) return known.error();
+        if (known->joined && known->nodes.size() + 1 >= nodes.size()) return std::string{};
+        return node + ": it knows of " + std::to_string(known->nodes.size()) + " others";
       }));
     return step_outcome{nodes.size(), std::to_string(nodes.size()) + " subscribers"};
   };
@@ -176,11 +167,9 @@ expected<unit> publish(checked_topic& t, const std::string& node, std::size_t by
   std::optional<sim::confirmed_event> kept;
   if (t.is_kept) kept = sim::confirmed_event{node, p.places};
   judging.unlock();
-  json request;
-  request["command"] = "topic_publish";
-  request["topic"] = t.identity;
-  request["body"] = json::array({node, number, std::string(bytes, 'x')});
-  const auto done = w.nodes.ask(node, std::move(request), w.scope);
+  topic_publish_request request{.topic = t.identity};
+  request.body.emplace(json::array({node, number, std::string(bytes, 'x')}));
+  const auto done = w.nodes.ask(node, request, w.scope);
   judging.lock();
   if (done && kept) t.confirmed.emplace(number, *std::move(kept));
   if (done) return ok();
@@ -247,30 +236,33 @@ step_action topic_check(step_reader& r) {
 }
 
 /// Returns what keeps a running member of the topic's domain from storing its events, or an empty text.
-std::string unaware_of_keepers(const checked_topic& t, const std::string& node, const json& domain, step_work& w) {
+std::string unaware_of_keepers(const checked_topic& t, const std::string& node, const std::string& domain,
+                               step_work& w) {
   if (const auto now = w.nodes.state_of(node); !now.running || now.paused) return {};
-  const auto status = w.nodes.ask(node, domain_status_request{domain.get<std::string>()}, w.scope);
+  const auto status = w.nodes.ask(node, domain_status_request{domain}, w.scope);
   if (!status || status->domains.at(0).role != "member") return {};
-  const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t.identity}}, w.scope);
-  return shown && !shown->at("keepers").empty() ? std::string{} : node + " does not know that the topic is kept";
+  const auto shown = w.nodes.ask(node, topic_show_request{t.identity}, w.scope);
+  return shown && !shown->keepers.empty() ? std::string{} : node + " does not know that the topic is kept";
 }
 
 /// Lets nodes keep a topic, and waits until all running members know that it is kept.
 step_action topic_keep_step(step_reader& r) {
   const auto topic = r.topic();
   const auto nodes = r.required_nodes();
-  auto limits = json::object();
-  for (const auto* key : {"age_ms", "bytes"})
-    if (const auto limit = r.in.number(key, 1, topic_retention::unlimited, 0); limit != 0) limits[key] = limit;
+  const auto read_limit = [&r](const char* key) {
+    const auto limit = r.in.number(key, 1, topic_retention::unlimited, 0);
+    return limit == 0 ? std::nullopt : std::optional{retention_limit{limit}};
+  };
+  const auto age_ms = read_limit("age_ms"), size_bytes = read_limit("bytes");
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto t, w.nodes.topics.get(topic));
-    json request{{"command", "topic_keep"}, {"topic", t->identity}, {"wanted", true}}, domain;
-    request.update(limits);
+    const topic_keep_request request{.topic = t->identity, .wanted = true, .age_ms = age_ms, .size_bytes = size_bytes};
+    std::string domain;
     for (const auto& node : nodes) {
       HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-        const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t->identity}}, w.scope);
+        const auto shown = w.nodes.ask(node, topic_show_request{t->identity}, w.scope);
         if (!shown) return to_string(shown.error());
-        domain = shown->at("domain");
+        domain = to_string(shown->domain);
         return std::string{};
       }));
       HANSE_CHECK(w.nodes.ask(node, request, w.scope));
@@ -280,28 +272,25 @@ step_action topic_keep_step(step_reader& r) {
           wait_until(w, [&]() -> expected<std::string> { return unaware_of_keepers(*t, member.first, domain, w); }));
     std::lock_guard judging{t->mutex};
     t->is_kept = true;
-    t->has_retention = t->has_retention || !limits.empty();
+    t->has_retention = t->has_retention || age_ms || size_bytes;
     return step_outcome{nodes.size(), std::to_string(nodes.size()) + " log replicas"};
   };
 }
 
 /// Gives `reading` what a subscription has delivered. Errors also: `bad_value` if that is wrong.
-expected<unit> continue_reading(const checked_topic& t, const std::string& node, const json& subscription,
+expected<unit> continue_reading(const checked_topic& t, const std::string& node, std::uint64_t subscription,
                                 sim::history_reading& reading, step_work& w) {
   while (true) {
-    const json request{{"command", "topic_events"}, {"subscription", subscription}, {"count", 4096}};
+    const topic_events_request request{subscription, events_at_once_max};
     HANSE_TRY(const auto answer, w.nodes.ask(node, request, w.scope));
-    if (answer.at("events").empty()) return ok();
-    for (const auto& e : answer.at("events")) {
+    if (answer.events.empty()) return ok();
+    for (const auto& e : answer.events) {
       std::string wrong;
-      if (e.contains("gap")) {
-        const auto& gap = e.at("gap");
-        wrong = reading.gap(chain_named_in(gap), gap.at("first").get<std::uint64_t>(),
-                            gap.at("last").get<std::uint64_t>(), gap.at("reason").get<std::string>());
-      } else if (e.contains("body") && is_from_step(t, e.at("body"))) {
+      if (const auto& gap = e.gap) {
+        wrong = reading.gap({gap->publisher, gap->epoch}, gap->first, gap->last, gap->reason);
+      } else if (is_from_step(t, e)) {
         w.nodes.journal.count_checked("deliveries", 1);
-        wrong =
-            reading.event(chain_named_in(e), e.at("seq").get<std::uint64_t>(), e.at("body").at(1).get<std::uint64_t>());
+        wrong = reading.event({*e.publisher, *e.epoch}, *e.seq, e.body->at(1).get<std::uint64_t>());
       }
       if (!wrong.empty()) return error{errc::bad_value, node + ": " + wrong};
     }
@@ -313,27 +302,26 @@ expected<unit> continue_reading(const checked_topic& t, const std::string& node,
 expected<std::size_t> read_kept_history(const checked_topic& t, const std::string& node,
                                         const sim::history_reading& unread, step_work& w) {
   auto reading = unread;
-  json subscription;
+  std::uint64_t subscription = 0;
   std::uint32_t life = 0;
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-    if (const auto starts = w.nodes.state_of(node).starts; subscription.is_null() || life != starts) {
-      const json request{
-          {"command", "topic_subscribe"}, {"topic", t.identity}, {"notices", true}, {"cursor", t.identity + ";0"}};
+    if (const auto starts = w.nodes.state_of(node).starts; subscription == 0 || life != starts) {
+      const topic_subscribe_request request{.topic = t.identity, .cursor = t.identity + ";0", .notices = true};
       const auto opened = w.nodes.ask(node, request, w.scope);
       if (!opened) return to_string(opened.error());
-      subscription = opened->at("subscription");
+      subscription = opened->subscription;
       life = starts;
       reading = unread;
     }
     if (const auto read = continue_reading(t, node, subscription, reading, w); !read) {
       if (read.code() == errc::bad_value) return read.error();
-      subscription = nullptr;
+      subscription = 0;
       return to_string(read.error());
     }
     const auto missing = reading.missing();
     return missing.empty() ? missing : node + ": " + missing;
   }));
-  (void)w.nodes.ask(node, {{"command", "topic_unsubscribe"}, {"subscription", subscription}}, w.scope);
+  (void)w.nodes.ask(node, topic_unsubscribe_request{subscription}, w.scope);
   return reading.unread();
 }
 

@@ -1,6 +1,7 @@
 #include "hanse/node/clients/program_subscriptions.hpp"
 
 #include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/control/requests/topics.hpp"
 
 namespace hanse::app {
 

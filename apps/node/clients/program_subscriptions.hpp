@@ -10,9 +10,6 @@
 
 namespace hanse::app {
 
-/// The largest number of a subscription. Every reader of JSON keeps it exactly.
-inline constexpr std::uint64_t subscription_number_max = (std::uint64_t{1} << 53) - 1;
-
 /// Thread-safe.
 class program_subscriptions {
 public:
