@@ -427,10 +427,8 @@ expected<unit> topics::add_publisher(const identity& topic, std::shared_ptr<even
   HANSE_TRY(auto* i, impl_->open(topic, now, out));
   const auto publisher = signer->publisher();
   HANSE_CHECK(i->multicast.add_publisher(std::move(signer), epoch));
-  if (i->publishers.insert(publisher).second && publisher != impl_->self_) {
-    impl_->roster_changed(i->domain, now, out);
-    impl_->send_rosters(now, out); // before its first event
-  }
+  if (i->publishers.insert(publisher).second && publisher != impl_->self_) impl_->roster_changed(i->domain, now, out);
+  impl_->send_rosters(now, out); // others refuse its first event without the roster, and get it only by repair
   impl_->touched_.insert(topic);
   return ok();
 }

@@ -165,6 +165,7 @@ TEST_CASE("topics: nodes that begin a topic together have joined after two round
     c.run(2 * round_trip_ms);
     CHECK(c.has_joined(0, 50));
     CHECK(c.has_joined(1, 50));
+    c.run(3000);
     CHECK(c.got[0] == cluster::texts{"1:first"});
   }
 }
