@@ -1,3 +1,4 @@
+// See internal/value_batch.hpp.
 #include "hanse/actors/domains/internal/value_batch.hpp"
 
 #include "hanse/actors/base/caf_compat.hpp"
@@ -46,8 +47,14 @@ struct value_batch : std::enable_shared_from_this<value_batch> {
 void write_values(caf::event_based_actor* self, const domain_actor& domains, const identity& domain,
                   std::vector<value_change> changes, std::uint32_t wait_ms,
                   std::function<void(const expected<unit>&)> done) {
-  std::make_shared<value_batch>(value_batch{{}, self, domains, domain, std::move(changes), wait_ms, std::move(done)})
-      ->begin_round();
+  const auto batch = std::make_shared<value_batch>();
+  batch->self = self;
+  batch->domains = domains;
+  batch->domain = domain;
+  batch->changes = std::move(changes);
+  batch->wait_ms = wait_ms;
+  batch->done = std::move(done);
+  batch->begin_round();
 }
 
 } // namespace hanse::internal

@@ -6,6 +6,7 @@
 #include "hanse/actors/engine/bodies/description.hpp"
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/hanse.hpp"
+#include "hanse/lab/world/disk.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 #include "hanse/test/world.hpp"
 
@@ -267,6 +268,33 @@ TEST_CASE_FIXTURE(small_lab, "one node: a value survives a crash right after it 
   w.set_commit_time("a", 300, 300);
   must(a->set("colour", "red"));
   CHECK(must(restarted("a").get("colour")) == "red");
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: an update writes its values in order, durably and in few commits") {
+  must(a->set("old", "x"));
+  changes = {{"old", std::nullopt}, {"twice", "first"}};
+  for (int i = 0; i < 1500; ++i) changes.push_back({"key/" + std::to_string(i), "v"});
+  changes.push_back({"twice", "second"});
+  const auto commits_before = w.disk_of("a").commits;
+  must(a->update(changes));
+  CHECK(w.disk_of("a").commits - commits_before < 20);
+  const auto again = restarted("a");
+  CHECK(must(again.keys()).size() == 1501);
+  CHECK(must(again.get("twice")) == "second");
+  w.run_for(60'000);
+  CHECK(must(b->keys()) == must(again.keys()));
+
+  must(again.update({}));
+  const auto refused = again.update({{"small", "v"}, {"large", std::string(16'385, 'v')}});
+  REQUIRE(refused.code() == errc::too_long);
+  CHECK(refused.error().detail.find("\"large\"") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: the first subscription to a new topic does not wait for a timer") {
+  w.run_for(3000);
+  const auto began_ms = w.now_ms();
+  must(b->topic<diary_actor>("new").subscribe([](const std::string&) {}));
+  CHECK(w.now_ms() - began_ms < multicast_config{}.join_alone_ms / 4);
 }
 
 TEST_CASE_FIXTURE(small_lab, "one node: values are set, read, listed, erased and watched at all members") {
