@@ -22,6 +22,7 @@ from .node import Node, connect
 from .objects import Conversation, Failure, Object, Promise, engine_for
 from .outcomes import Outcome, outcome_of
 from .process import OwnNode, start
+from .publishers import Publisher
 from .remotes import Remote
 from .settings import parameters
 from .signed import Collector, Group, Key, Signed, seal
@@ -30,6 +31,6 @@ from .topics import Event, Events, EventsAndGaps, Gap, Topic
 from .values import Identity
 
 __all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps", "Failure",
-           "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Remote", "Signed",
-           "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters", "seal", "sim", "start",
-           "time_left"]
+           "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Publisher",
+           "Remote", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters",
+           "seal", "sim", "start", "time_left"]

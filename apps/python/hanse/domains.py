@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Mapping
 from typing import Any
 
 from . import content
@@ -12,6 +12,8 @@ from .connection import RETRY_SECONDS, Line
 from .errors import BadType, Error
 from .streams import Stream
 from .topics import WAIT_MS, MemberNode, Topic
+
+CHANGES_MAX = 1024  # in one request, which then has at most 16 MiB of values
 
 
 class Domain:
@@ -65,10 +67,16 @@ class Domain:
 
     async def set(self, key: str, value: str | bytes) -> None:
         """Sets a value that all members see. Values are bytes, as in C++; text is stored as UTF-8."""
-        if not isinstance(value, (str, bytes, bytearray)):
-            raise BadType("bad_type", f"a domain's value is str or bytes, not {type(value).__name__}; use json.dumps()")
-        given = {"value": value} if isinstance(value, str) else {"hex": value.hex()}
-        await self._node._link.ask("domain_set", domain=self.identity, key=key, **given)
+        await self._node._link.ask("domain_set", domain=self.identity, **_change_of(key, value))
+
+    async def update(self, values: Mapping[str, str | bytes | None]) -> None:
+        """Sets many values, and erases the keys whose value is None. That takes far fewer commits than `set` in a loop. It is no
+        transaction: members may see the changes one by one, and after an error some of the others may be written."""
+        if not isinstance(values, Mapping):
+            raise BadType("bad_type", f"update() takes a dict of values by key, not a {type(values).__name__}")
+        changes = [{"key": key, "value": None} if value is None else _change_of(key, value) for key, value in values.items()]
+        for first in range(0, len(changes), CHANGES_MAX):
+            await self._node._link.ask("domain_update", domain=self.identity, changes=changes[first:first + CHANGES_MAX])
 
     async def get(self, key: str) -> str | None:
         """Returns a value as text, or None if the key has none."""
@@ -170,9 +178,15 @@ class Domain:
         return await content.remove(self._node._link, content.get_options(self.identity, capability) | {"force": force})
 
 
+def _change_of(key: str, value: str | bytes) -> Line:
+    if not isinstance(value, (str, bytes, bytearray)):
+        raise BadType("bad_type", f"a domain's value is str or bytes, not {type(value).__name__}; use json.dumps()")
+    return {"key": key, "value" if isinstance(value, str) else "hex": value}
+
+
 def _bytes_in(item: Line) -> bytes | None:
     if "hex" in item:
-        return bytes.fromhex(item["hex"])
+        return bytes(item["hex"])
     return None if item["value"] is None else str(item["value"]).encode()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 import math
 import os
@@ -17,6 +18,7 @@ from .domains import Domain
 from .durable import Context, DurableEngine
 from .engines import Engine
 from .errors import BadType, Error
+from .publishers import Publisher, open_publisher
 from .remotes import ADVERT_SECONDS, EVENT_PROTOCOL, Receiver, Remote, is_identity
 from .signed import Key
 from .streams import Stream
@@ -202,17 +204,29 @@ class Node(Administration):
                 del client.topics[next(iter(client.topics))]
         await remote(*values, handler=handler)
 
+    def publisher(self, topic: str) -> contextlib.AbstractAsyncContextManager[Publisher]:
+        """Like `Topic.publisher`, for a topic's name or identity."""
+        link, found = self._link, str(topic)
+
+        async def find() -> str:
+            nonlocal found
+            found = await _topic_identity(link, found)
+            return found
+
+        return open_publisher(link, find)
+
     def events(self, topic: str, history: int = 0) -> AsyncGenerator[Event, None]:
         """Yields `history` earlier events of a topic and all new ones. Raises "missed" if the program was too slow."""
-        return Stream(self._events(topic, history))
+        opened: list[Subscription] = []  # empty until the first read, and after the last one
+        return Stream(self._events(topic, history, opened), ready=lambda: opened[0].take_ready() if opened else None)
 
-    async def _events(self, topic: str, history: int) -> AsyncGenerator[Event, None]:
-        subscription = Subscription(self._link, str(topic), history)
+    async def _events(self, topic: str, history: int, opened: list[Subscription]) -> AsyncGenerator[Event, None]:
+        opened.append(Subscription(self._link, str(topic), history))
         try:
             while True:
-                yield await anext(subscription)
+                yield await anext(opened[0])
         finally:
-            subscription.close()
+            opened.pop().close()
 
     async def put(self, content: transfers.Content, *, domain: str = "", replicas: int | None = None, shared: bool = False,
                   private: bool = False, lease: float | None = None, progress: transfers.Progress = None) -> str:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from typing import Any, NoReturn, Protocol, TypeVar
 
 from .connection import wrong_loop
 from .errors import BadType, Error
 
 T = TypeVar("T")
+
+TURN_SECONDS = 0.002  # a loop over items that have arrived lets other tasks run this often
 
 
 class Source(Protocol):
@@ -25,8 +27,11 @@ class Stream(AsyncGenerator[T, None]):
     """Yields the items of a source. Cancelling a generator would end it, so a task of the stream's own waits for the next item.
     A caller that is cancelled, by a timeout for example, leaves that item to the next caller."""
 
-    def __init__(self, source: Source, loop: asyncio.AbstractEventLoop | None = None):
-        """Without `loop`, the stream belongs to the event loop that first uses it."""
+    def __init__(self, source: Source, loop: asyncio.AbstractEventLoop | None = None, ready: Callable[[], T | None] = lambda: None):
+        """Without `loop`, the stream belongs to the event loop that first uses it. `ready` takes the source's next item if that
+        needs no waiting, which saves a task."""
+        self._ready = ready
+        self._turn_ends = 0.0
         self._source = source
         self._loop = loop
         self._next: asyncio.Task[T] | None = None
@@ -35,14 +40,16 @@ class Stream(AsyncGenerator[T, None]):
     async def __anext__(self) -> T:
         """Returns the next item. If several tasks wait, each item goes to one of them."""
         while not self._is_closed:
-            self._check_loop()
+            loop = self._check_loop()
             if not self._next:
+                if loop.time() < self._turn_ends and (item := self._ready()) is not None:
+                    return item
                 self._next = asyncio.create_task(_next_of(self._source))
                 self._next.add_done_callback(ignore_error)
             task = self._next
             await asyncio.wait([task])
             if task is self._next:
-                self._next = None
+                self._next, self._turn_ends = None, loop.time() + TURN_SECONDS
                 if task.cancelled():
                     raise Error("cancelled", "the program has cancelled the task of the subscription or the watch")
                 return task.result()
@@ -76,10 +83,11 @@ class Stream(AsyncGenerator[T, None]):
         raise BadType("bad_type", "a subscription or a watch belongs to its event loop and cannot be pickled; pass the node, "
                                   "the domain or the topic, and begin another one there")
 
-    def _check_loop(self) -> None:
+    def _check_loop(self) -> asyncio.AbstractEventLoop:
         self._loop = self._loop or asyncio.get_running_loop()
         if self._loop is not asyncio.get_running_loop():
             raise wrong_loop()
+        return self._loop
 
 
 async def _next_of(source: Source) -> Any:

@@ -16,10 +16,12 @@ from typing import Any, Literal, Protocol, TypeVar, overload
 
 from .connection import RETRY_SECONDS, Connection, Line, Link, result_of
 from .errors import BadType, BadValue, Error
+from .publishers import Publisher, open_publisher
 from .streams import Stream, ignore_error
 from .values import unpack
 
 Item = TypeVar("Item")
+Fetched = tuple[Line, int, bytes]  # an item of the node's answer, and the number and the body of one of its events
 
 WAIT_MS = 2000  # for events in one request; a node that stops waits for its requests
 JOIN_SECONDS = 20.0  # how long a new subscription waits for the topic's other nodes
@@ -96,7 +98,7 @@ class Subscription:
         self._is_closed = False
         self._began_ms = 0
         self._has_place = cursor is not None  # the cursor was given, has come from the node, or has passed an item
-        self._fetched: collections.deque[Line] = collections.deque()
+        self._fetched: collections.deque[Fetched] = collections.deque()
         self._returned: tuple[str, int, int] | None = None  # the place of the last item, until the program has it
 
     async def open(self) -> None:
@@ -130,10 +132,10 @@ class Subscription:
         cursor, has_place = Cursor(str(self.cursor)), self._has_place or bool(self._returned)
         if self._returned:
             cursor.advance(*self._returned)
-        for item in self._fetched:
+        for item, seq, _ in self._fetched:
             if "start" in item:
                 cursor, has_place = Cursor(item["start"]), True
-            elif place := _place_of(item):
+            elif place := _place_of(item, seq):
                 cursor.advance(*place)
                 has_place = True
         return str(cursor) if has_place else None
@@ -148,16 +150,15 @@ class Subscription:
         """Waits briefly until the node has said where the history begins. Until then, the cursor stands for all of it."""
         if not self._has_place and 0 < self._history < HISTORY_MAX:
             await self._fetch(1)
-            if self._fetched and "start" in self._fetched[0]:
-                self._take(self._fetched.popleft())
+            if self._fetched and "start" in self._fetched[0][0]:
+                self._take(*self._fetched.popleft())
 
     async def await_joined(self) -> None:
         """Waits until the node gets all that is published in the topic from now on."""
         deadline = self.link.loop.time() + JOIN_SECONDS
-        while not any(t["topic"] == self._topic and t["joined"] for t in await self.link.list_all("topic_list", "topics")):
-            if self.link.loop.time() > deadline:
+        while not (await self.link.look("topic_joined", topic=self._topic, wait_ms=WAIT_MS))["joined"]:
+            if self.link.loop.time() >= deadline:
                 raise Error("timed_out", f"the node has not joined the topic in {JOIN_SECONDS:g} s; see `hanse topic show`")
-            await asyncio.sleep(RETRY_SECONDS)
 
     async def __anext__(self) -> Any:
         self.link.check_loop()
@@ -165,8 +166,15 @@ class Subscription:
             self.confirm()
             if not self._fetched:
                 await self._fetch()
-            elif item := self._take(self._fetched.popleft()):
+            elif item := self._take(*self._fetched.popleft()):
                 return item
+
+    def take_ready(self) -> Any:
+        """Returns the next item if it is an event that has arrived, and otherwise None."""
+        if not self._fetched or "seq" not in self._fetched[0][0]:
+            return None
+        self.confirm()
+        return self._take(*self._fetched.popleft())
 
     def confirm(self) -> None:
         """Moves the cursor past the last item. That waits until the program has the item, because a wait for it may have
@@ -198,8 +206,8 @@ class Subscription:
             return
         connection, number = opened
         try:
-            channel = connection.open(
-                {"command": "topic_events", "subscription": number, "count": count, "wait_ms": WAIT_MS, "msgpack": True})
+            channel = connection.open({"command": "topic_events", "subscription": number, "count": count, "wait_ms": WAIT_MS,
+                                       "msgpack": True, "runs": True})
             # The items must be here before `resume` looks at them, and this task may wake up later than that.
             channel.ended.add_done_callback(functools.partial(_add_items, self._fetched))
             await result_of(channel)
@@ -211,14 +219,14 @@ class Subscription:
                 self._opened = None
             await asyncio.sleep(RETRY_SECONDS)
 
-    def _take(self, item: Line) -> Event | Gap | None:
+    def _take(self, item: Line, seq: int, body: bytes) -> Event | Gap | None:
         """Returns what the program gets for an item of the node's answer. Raises "missed" if that is a gap's error."""
         if "start" in item:
             self.cursor, self._has_place = Cursor(item["start"]), True
             return None
-        self._returned = _place_of(item)
+        self._returned = _place_of(item, seq)
         if "gap" not in item:
-            return Event(item["topic"], item["publisher"], item["seq"], item["published_ms"], _body_of(item))
+            return Event(item["topic"], item["publisher"], seq, item["published_ms"], _value_of(body))
         lost = item["gap"]
         gap = Gap(item["topic"], lost["publisher"], lost["epoch"], lost["first"], lost["last"], lost["reason"])
         if self._yields_gaps:
@@ -229,16 +237,19 @@ class Subscription:
         return None
 
 
-def _place_of(item: Line) -> tuple[str, int, int] | None:
+def _place_of(item: Line, seq: int) -> tuple[str, int, int] | None:
     """Returns the publisher, epoch and number to which an event or a gap moves the cursor."""
     if lost := item.get("gap"):
         return (lost["publisher"], lost["epoch"], lost["last"]) if item["kept"] else None
-    return (item["publisher"], item["epoch"], item["seq"]) if item["causal"] else None
+    return (item["publisher"], item["epoch"], seq) if item["causal"] else None
 
 
-def _add_items(fetched: collections.deque[Line], ended: asyncio.Future[Line | Error]) -> None:
-    if not isinstance(answer := ended.result(), Error):
-        fetched.extend(answer["events"])
+def _add_items(fetched: collections.deque[Fetched], ended: asyncio.Future[Line | Error]) -> None:
+    if isinstance(answer := ended.result(), Error):
+        return
+    for item in answer["events"]:
+        bodies = item.pop("msgpack", b""), *item.pop("following", ())
+        fetched.extend([(item, seq, body) for seq, body in enumerate(bodies, item.get("seq", 0))])
 
 
 def _resume(subscription: weakref.ref[Subscription], _: object) -> None:
@@ -252,8 +263,7 @@ def _unsubscribe(connection: Connection, number: int, on_closed: Callable[[Any],
         connection.open({"command": "topic_unsubscribe", "subscription": number})
 
 
-def _body_of(event: Line) -> Any:
-    body = bytes.fromhex(event["msgpack"])
+def _value_of(body: bytes) -> Any:
     try:
         return unpack(body)
     except Error:
@@ -264,7 +274,7 @@ class _Items(Stream[Item]):
     """Yields the items of a subscription, and knows its cursor."""
 
     def __init__(self, subscription: Subscription):
-        super().__init__(subscription, subscription.link.loop)
+        super().__init__(subscription, subscription.link.loop, subscription.take_ready)
         self._subscription = subscription
 
     async def __anext__(self) -> Item:
@@ -334,6 +344,16 @@ class Topic:
         """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
         await self._renew()
         await self._node.publish(self.identity, *values, handler=handler)
+
+    def publisher(self) -> contextlib.AbstractAsyncContextManager[Publisher]:
+        """Returns a `Publisher` for `async with`, which publishes many events without waiting for each. Leaving the block waits
+        for all of them, and raises the first failure."""
+
+        async def find() -> str:
+            await self._renew()
+            return self.identity
+
+        return open_publisher(self._node._link, find)
 
     async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None,
                    force: bool = False) -> None:
