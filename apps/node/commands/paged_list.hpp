@@ -32,28 +32,4 @@ std::optional<std::string> fill_page(std::vector<Entry>& page, const std::vector
   return std::nullopt;
 }
 
-/// Returns {name: [json_of(item), …]} for the items whose `key_of`, a text that differs for all of them, comes behind
-/// `after`. If they do not fit, "continue_after" is the "after" for the next request.
-template <class Item, class Key, class Json>
-nlohmann::json paged_list(const char* name, const std::vector<Item>& items, const std::string& after, Key key_of,
-                          Json json_of) {
-  std::map<std::string, const Item*> rest;
-  for (const auto& item : items)
-    if (auto key = key_of(item); key > after) rest.emplace(std::move(key), &item);
-  nlohmann::json answer{{name, nlohmann::json::array()}};
-  std::size_t size = 0;
-  const std::string* last = nullptr;
-  for (const auto& [key, item] : rest) {
-    auto entry = json_of(*item);
-    size += to_line(entry).size() + 1;
-    if (size > list_page_bytes_max && last != nullptr) {
-      answer["continue_after"] = *last;
-      break;
-    }
-    answer[name].push_back(std::move(entry));
-    last = &key;
-  }
-  return answer;
-}
-
 } // namespace hanse::app

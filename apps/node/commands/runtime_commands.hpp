@@ -71,10 +71,4 @@ auto command_of(Run run, Parts&... parts) {
   };
 }
 
-/// Reads the domain that a command is about, and checks all arguments.
-expected<identity> read_domain(const node_parts& n, control_request& r);
-
-/// Says that a command domain_… has done what its name says.
-nlohmann::json domain_done_json(control_request& r, const identity& domain);
-
 } // namespace hanse::app

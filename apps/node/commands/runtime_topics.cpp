@@ -20,7 +20,7 @@ using nlohmann::json;
 namespace {
 
 /// Programs look names up in these entries, so only the holder of a name shows it as "name".
-topic_entry entry_of(const topic_report& r, const std::set<identity>& holders) {
+topic_entry topic_entry_of(const topic_report& r, const std::set<identity>& holders) {
   const auto& advert = r.info.advert.value;
   const auto& counts = r.info.multicast;
   topic_entry e{.topic = advert.topic,
@@ -120,7 +120,7 @@ private:
 expected<topic_entry> describe_topic(const node_parts& n, const identity& topic) {
   HANSE_TRY(const auto report, n.topics->report(topic));
   HANSE_TRY(const auto all, n.topics->reports());
-  return entry_of(report, holders_of_names(all));
+  return topic_entry_of(report, holders_of_names(all));
 }
 
 expected<topic_entry> add_topic(const node_parts& n, const signed_topic_advert& advert) {
@@ -148,11 +148,8 @@ expected<topic_list_request::reply> topic_list(const node_parts& n, const topic_
   const auto key_of = [](const topic_report& t) { return to_hex(t.info.advert.value.topic.wire()); };
   const auto holders = holders_of_names(all);
   topic_list_request::reply reply;
-  const auto page = paged_list("topics", all, r.after, key_of, [&](const topic_report& t) {
-    return message_of(reply.topics.emplace_back(entry_of(t, holders)));
-  });
-  reply.topics.resize(page.at("topics").size());
-  if (page.contains("continue_after")) reply.continue_after = page.at("continue_after").get<std::string>();
+  reply.continue_after =
+      fill_page(reply.topics, all, r.after, key_of, [&holders](const auto& t) { return topic_entry_of(t, holders); });
   return reply;
 }
 
