@@ -2,6 +2,8 @@
 #include "hanse/actors/base/internal/pieces.hpp"
 
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/wire/internal/plain_answers.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
 #include <numeric>
@@ -159,12 +161,9 @@ bool lacks_last_piece(byte_view arguments) {
   return in.finish().code() == errc::truncated;
 }
 
-} // namespace
-
-void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_bytes arguments,
-                    std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
-                    bool is_reliable) {
-  auto p = note_to(like.source, like.destination, actors_protocol(), {}, like.ttl_ms);
+void start_transfer(const piece_outlet& outlet, const envelope& like, const protocol_id& protocol,
+                    shared_bytes arguments, piece_sender::callback done, compat::host_type* host, bool is_reliable) {
+  auto p = note_to(like.source, like.destination, protocol, {}, like.ttl_ms);
   p.message.kind = message_kind::ask;
   p.message.routing = like.routing;
   p.message.transport = like.transport;
@@ -174,6 +173,40 @@ void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_byt
       compat::make_proxy<piece_sender>(outlet.system, outlet.system.next_actor_id(), outlet, std::move(p),
                                        std::move(arguments), std::move(done), is_reliable);
   static_cast<piece_sender*>(sender->get())->start(host);
+}
+
+} // namespace
+
+void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_bytes arguments,
+                    std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
+                    bool is_reliable) {
+  start_transfer(outlet, like, actors_protocol(), std::move(arguments), std::move(done), host, is_reliable);
+}
+
+void answer_in_pieces(const piece_outlet& outlet, const identity& engine, const envelope& request,
+                      std::optional<call_header> header, bytes results,
+                      std::function<void(post, compat::host_type*)> done) {
+  auto proceed = [engine, request, named = header.value_or(call_header{}), size = results.size(),
+                  done = std::move(done)](expected<reference> transfer, compat::host_type* later) mutable {
+    if (transfer.code() == errc::unsupported_version || transfer.code() == errc::unsupported_protocol)
+      transfer = error{errc::too_long, "it has " + std::to_string(size) + " bytes, and this caller takes " +
+                                           std::to_string(body_size_max)};
+    if (!transfer) return done(fault_post(engine, request, lost_answer(transfer.error())), later);
+    named.transfer = *transfer;
+    done(answer_post(engine, request, shared_bytes{encode(named)}), later);
+  };
+  const auto start = [outlet, like = reply_to(engine, request, {}).message, body = shared_bytes{std::move(results)},
+                      is_reliable = request.stream.has_value()](const protocol_id& protocol,
+                                                                piece_sender::callback then, compat::host_type* host) {
+    start_transfer(outlet, like, protocol, body, std::move(then), host, is_reliable);
+  };
+  if (!header) return start(plain_answers_protocol(), std::move(proceed), nullptr);
+  // The large call of a program has a header, too. If that program takes no calls, only the other protocol reaches it.
+  const auto proceed_or_retry = [start, proceed](expected<reference> transfer, compat::host_type* later) mutable {
+    if (transfer.code() == errc::engine_down) return start(plain_answers_protocol(), proceed, later);
+    proceed(std::move(transfer), later);
+  };
+  start(actors_protocol(), proceed_or_retry, nullptr);
 }
 
 struct piece_store::ledger {

@@ -1,6 +1,7 @@
 #include "hanse/cli/command.hpp"
 
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/messages.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <CLI/CLI.hpp>
@@ -155,10 +156,14 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
   const auto path = split_node_address(place).first;
   std::error_code ignored;
   const auto give_up = steady_now() + starting_max;
-  const bool is_call = request.contains("report_failure");
+  const bool is_call = request.value("command", "") == send_request::info.command;
   bool has_handler_failed = false;
   progress_watch watch;
-  if (is_call) watch = [&](const json_value& line) { has_handler_failed = field(line, "outcome") == "failed"; };
+  if (is_call)
+    watch = [&](const json_value& line) {
+      const auto said = read_reply<send_request::progress>(line);
+      has_handler_failed = said && said->outcome == "failed";
+    };
   auto result = ask_node(place, request, timeout, nullptr, -1, watch);
   // A script may have just run `hanse node run … &`.
   while (!result && is_not_up(result.error(), place) &&

@@ -4,6 +4,7 @@
 #include "hanse/cli/interface_fit.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
+#include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
 #include "hanse/text/file_names.hpp"
@@ -53,20 +54,18 @@ control_result engines_of_running(command_context& c, const std::string& engine)
 
     // The engine's own protocol would not do, because a program might run a handler for the request.
     const auto ask_in = [&](const char* protocol) {
-      return ask(json{{"command", "send"},
-                      {"destination", to_string(e.id)},
-                      {"protocol", protocol},
-                      {"msgpack", to_hex(*body_from_text("[]", "?"))},
-                      {"expect_reply", true}});
+      return ask(send_request{.destination = to_string(e.id),
+                              .protocol = {protocol, 1, 0},
+                              .arguments = {.msgpack = *body_from_text("[]", "?")},
+                              .expect_reply = true});
     };
-    auto answer = ask_in("hanse.actors/1.0");
-    if (answer.code() == errc::unsupported_protocol) answer = ask_in("hanse.description/1.0");
+    auto answer = ask_in("hanse.actors");
+    if (answer.code() == errc::unsupported_protocol) answer = ask_in("hanse.description");
     const error silent{errc::unsupported_version,
                        engine + " does not describe itself, as engines do since 0.4 in C++ and since 0.5 in Python"};
     if (answer.code() == errc::schema_mismatch || answer.code() == errc::unsupported_protocol) return silent;
     if (!answer) return answer.error();
-    spell_out_body(*answer, "reply");
-    const auto& reply = answer->at("reply");
+    const auto reply = spelt_results(*answer);
     if (!reply.is_array() || reply.size() != 1 || !reply.front().is_string()) return silent;
     auto described = parse_json(reply.front().get<std::string>(), description_depth_max);
     if (!described || !described->is_object()) return silent;

@@ -6,6 +6,7 @@
 #include "hanse/cli/watch/otlp.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/lab.hpp"
+#include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
@@ -221,55 +222,75 @@ void print_ping(command_context& c, const ping_request::reply& answer) {
   c.out << to_string(answer.node) << "  " << printable(answer.node_name) << "  " << micros(answer.rtt_us) << '\n';
 }
 
-void print_sent(command_context& c, const json& answer) {
-  const bool replied = answer.contains("reply");
-  if (replied) c.out << answer["reply"].dump() << '\n';
-  (replied ? c.err : c.out) // so that a script reads the reply alone
-      << (answer.contains("acknowledged") ? "acknowledged " : "sent ") << field(answer, "id") << ", trace "
-      << field(answer, "trace") << '\n';
+/// Returns the value of an option, or for "@FILE" and "-" the text of that file.
+std::string text_of_option(const std::string& option, const std::string& given) {
+  if (given != "-" && !given.starts_with('@')) return given;
+  auto content = read_text_file(given == "-" ? "-" : given.substr(1), control_line_max);
+  if (!content) throw CLI::ValidationError{option + ": " + to_string(content.error())};
+  return *std::move(content);
 }
 
-/// Options that restrict how a message travels; protocols/routing/routing.hpp says what they mean.
-void add_way_options(request_command& command) {
-  command.add<std::uint32_t>("--timeout", "timeout_ms", "Milliseconds that the message may take")
-      ->default_str("10000")
-      ->check(CLI::Range(1, 3'600'000));
-  auto* within = command.add("--within", "within", "Only to members of this domain");
-  command.add_flag("--local", "local", "Only to this node")->excludes(within);
-  command.add<std::uint32_t>("--trust-min", "trust_min", "Only over nodes with at least this trust, 0 to 255");
-  command.add<std::uint32_t>("--rtt-max", "rtt_max_ms", "Only to nodes with a shorter round trip, in milliseconds")
-      ->check(CLI::Range(1, 3'600'000));
-  auto* ordered = command.add_flag("--ordered", "ordered", "Only over transports that keep the order");
-  command
-      .add_flag("--unordered", "unordered",
-                "The order does not matter; with --unreliable, the message may travel as a datagram")
-      ->excludes(ordered);
-  command.add_flag("--unreliable", "unreliable", "The message may get lost");
-  command.add_flag("--any-security", "any_security", "Also allow transports without forward secrecy, such as spools");
+struct send_options {
+  send_request request{.report_failure = true};
+  std::string protocol, handler;
+};
+
+void send_and_print(command_context& c, const send_options& o) {
+  auto request = o.request;
+  const auto protocol = parse_protocol_id(o.protocol);
+  if (!protocol)
+    return c.fail("send",
+                  {errc::bad_value,
+                   "protocol: expected NAME/VERSION like \"echo/1.0\" with a name of at most 64 bytes, found \"" +
+                       o.protocol + '"'});
+  request.protocol = *protocol;
+  auto sent = c.ask("send", request, std::chrono::seconds{15});
+  if (!sent) return;
+  if (sent->msgpack) sent->plain.emplace(spelt_results(*sent));
+  sent->msgpack.reset();
+  c.print(*sent, [&] {
+    if (sent->plain) c.out << sent->plain->dump() << '\n';
+    (sent->plain ? c.err : c.out) // so that a script reads the reply alone
+        << (sent->acknowledged ? "acknowledged " : "sent ") << printable(sent->id) << ", trace "
+        << to_string(sent->trace) << '\n';
+  });
 }
 
 void add_send(CLI::App& program, command_context& context) {
-  request_command s(program, context, "send", "Send a message to an engine, a node, a group, a domain or a topic",
-                    "hanse send calculator --protocol calculator/1.0 --body '[\"add\", 3, 4]' --expect-reply", "send",
-                    {{"command", "send"}, {"report_failure", true}}, print_sent);
-  s.add("DEST", "destination",
-        "An identity, or the name of an engine, node, domain or topic known there, or NODE/ENGINE")
+  auto [s, o] = add_command(
+      program, context, "send", "Send a message to an engine, a node, a group, a domain or a topic", send_and_print,
+      "Example:\n  hanse send calculator --protocol calculator/1.0 --body '[\"add\", 3, 4]' --expect-reply");
+  auto& r = o.request;
+  s.add_option("DEST", r.destination,
+               "An identity, or the name of an engine, node, domain or topic known there, or NODE/ENGINE")
       ->required();
-  s.add("--protocol", "protocol", "NAME/VERSION")->required();
-  s.add_body();
-  s.add("--from", "from", "A local engine to send from; by default the node itself");
-  s.add("--key", "key", "Messages to a group or domain with the same key go to the same member");
-  auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
-  auto* expect_reply = s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
-  s.add_flag("--hedged", "hedged", "The call is safe to repeat: if a member of a group or domain is late, ask another")
+  s.add_option("--protocol", o.protocol, "NAME/VERSION")->required();
+  s.add_option("--handler", o.handler, "The handler that the message is for, if several fit");
+  const auto take_body = [&r, &handler = o.handler](const std::string& given) { // options are taken in this order
+    const auto body = body_from_text(text_of_option("--body", given), handler);
+    if (!body)
+      throw CLI::ValidationError{"--body is a JSON list with the handler's arguments, such as '[\"add\", 3, 4]': " +
+                                 body.error().detail};
+    r.arguments.msgpack = *body;
+  };
+  s.add_option_function<std::string>(
+       "--body", take_body,
+       "A JSON list with the handler's arguments; bytes are {\"$bytes\": \"01ff\"}; @FILE or - reads it")
+      ->required();
+  s.add_option("--from", r.from, "A local engine to send from; by default the node itself");
+  s.add_option("--key", r.preferences.key, "Messages to a group or domain with the same key go to the same member");
+  auto* reliable = s.add_flag("--reliable", r.reliable, "Reliable causal delivery; waits for the acknowledgement");
+  auto* expect_reply = s.add_flag("--expect-reply", r.expect_reply, "Wait for the reply and print it");
+  s.add_flag("--hedged", r.hedged, "The call is safe to repeat: if a member of a group or domain is late, ask another")
       ->needs(expect_reply)
       ->excludes(reliable);
-  auto* key = s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
-                                   "A number from 1; the engine handles only one of the caller's requests with it")
+  auto* key = s.add_option_function<std::uint64_t>(
+                   "--idempotency-key", [&r](std::uint64_t given) { r.idempotency_key = given; },
+                   "A number from 1; the engine handles only one of the caller's requests with it")
                   ->needs(expect_reply);
-  s.add("--caller", "caller", "A name for your script, to which its idempotency keys belong")->needs(key);
-  add_way_options(s);
-  s->get_option("--unreliable")->excludes(reliable);
+  s.add_option("--caller", r.caller, "A name for your script, to which its idempotency keys belong")->needs(key);
+  add_routing_options(s, r.preferences, r.timeout_ms);
+  s.get_option("--unreliable")->excludes(reliable);
 }
 
 void add_inject(CLI::App& program, command_context& context) {
@@ -286,14 +307,6 @@ void add_inject(CLI::App& program, command_context& context) {
   inject.add_option("--count", r.count, "How many to send; by default one")->check(CLI::Range(1, 100'000));
 }
 
-/// Returns the value of an option, or for "@FILE" and "-" the text of that file.
-std::string text_of_option(const std::string& option, const std::string& given) {
-  if (given != "-" && !given.starts_with('@')) return given;
-  auto content = read_text_file(given == "-" ? "-" : given.substr(1), control_line_max);
-  if (!content) throw CLI::ValidationError{option + ": " + to_string(content.error())};
-  return *std::move(content);
-}
-
 } // namespace
 
 void print_members(command_context& c, const json& answer) {
@@ -305,22 +318,6 @@ void print_members(command_context& c, const json& answer) {
     else
       c.out << label << field(answer, key.c_str()) << '\n';
   }
-}
-
-void request_command::add_body() {
-  auto* handler = app_->add_option("--handler", "The handler that the message is for, if several fit")->expected(1);
-  const auto take = [r = request_, handler](const std::string& given) {
-    const auto body =
-        body_from_text(text_of_option("--body", given), handler->empty() ? "" : handler->results().back());
-    if (!body)
-      throw CLI::ValidationError{"--body is a JSON list with the handler's arguments, such as '[\"add\", 3, 4]': " +
-                                 body.error().detail};
-    (*r)["msgpack"] = to_hex(*body);
-  };
-  app_->add_option_function<std::string>(
-          "--body", take,
-          "A JSON list with the handler's arguments; bytes are {\"$bytes\": \"01ff\"}; @FILE or - reads it")
-      ->required();
 }
 
 void add_object_option(CLI::App& command, const std::string& option, std::optional<json>& to, const std::string& what,

@@ -1,5 +1,4 @@
-// How commands are added to the parser. A request_command asks a running node one question, and its options are the
-// arguments of the request.
+// How commands are added to the parser.
 #pragma once
 
 #include "hanse/cli/command.hpp"
@@ -51,48 +50,7 @@ std::pair<CLI::App&, Request&> add_question(CLI::App& parent, command_context& c
 void add_object_option(CLI::App& command, const std::string& option, std::optional<nlohmann::json>& to,
                        const std::string& what, const std::string& about);
 
-/// Prints an answer for people.
-using answer_printer = std::function<void(command_context& c, const nlohmann::json& answer)>;
-
 /// Prints each member of the answer on a line of its own.
 void print_members(command_context& c, const nlohmann::json& answer);
-
-class request_command {
-public:
-  /// `example` is a command line. `doing` completes "hanse: cannot …". `request` has the members without an option.
-  request_command(CLI::App& parent, command_context& c, const char* name, const char* about, const std::string& example,
-                  const char* doing, nlohmann::json request, answer_printer show,
-                  std::chrono::milliseconds timeout = std::chrono::seconds{15})
-      : app_(parent.add_subcommand(name, about)), request_(std::make_shared<nlohmann::json>(std::move(request))) {
-    app_->footer("Example:\n  " + example);
-    app_->callback([&c, doing, timeout, r = request_, show = std::move(show)] {
-      auto answer = c.ask(doing, *r, timeout);
-      if (!answer) return;
-      if (r->contains("msgpack")) spell_out_body(*answer, "reply");
-      c.print(*answer, [&] { show(c, *answer); });
-    });
-  }
-
-  /// An option whose value becomes the member `key` of the request.
-  template <class T = std::string>
-  CLI::Option* add(const std::string& option, const std::string& key, const std::string& about) {
-    return app_->add_option_function<T>(
-        option, [r = request_, key](const T& value) { (*r)[key] = value; }, about);
-  }
-  /// A flag that sets the member `key` to `value`.
-  CLI::Option* add_flag(const std::string& option, const std::string& key, const std::string& about,
-                        bool value = true) {
-    return app_->add_flag_callback(
-        option, [r = request_, key, value] { (*r)[key] = value; }, about);
-  }
-  /// The options --body and --handler, which become the member "msgpack".
-  void add_body();
-
-  CLI::App* operator->() const noexcept { return app_; }
-
-private:
-  CLI::App* app_;
-  std::shared_ptr<nlohmann::json> request_;
-};
 
 } // namespace hanse::app

@@ -18,10 +18,6 @@ namespace hanse::app {
 
 namespace {
 
-/// The commands that programs at the client socket may use. None of them acts in the node's name or changes what it
-/// does for others.
-constexpr const char* for_programs[] = {"dial_engine", "host_engine"};
-
 log_sink with_short_values(const log_sink& sink) {
   return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {
     for (auto& [name, value] : fields) value = internal::shortened(value);
@@ -84,13 +80,12 @@ void runtime_backend::add_commands() {
   add(holder_commands(parts_));
   add(upkeep_commands(parts_, config_, life_, engines_));
   add(spread_commands(parts_));
-  add({{"dial_engine", command_of(dial_engine, parts_)},
-       {"host_engine", command_of(&program_engines::host, program_engines_)}});
+  add({serve<dial_engine_request>(dial_engine, parts_),
+       serve<host_engine_request>(&program_engines::host, program_engines_)});
   add({serve<findings_request>(&recent_findings::answer, findings_),
        serve<reload_request>(&runtime_backend::reload, *this),
        serve<shutdown_request>(&runtime_backend::shut_down, *this),
        {remote_request::info.command, command_of(ask_remote, parts_, life_)}});
-  for (const auto* name : for_programs) commands.at(name).for_programs = true;
   declare_waits(*this);
 }
 

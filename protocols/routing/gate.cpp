@@ -44,11 +44,11 @@ bool may_supervise(const gate& g, const visit& v) {
 /// handler, and past the word by which Python programs name their handler without a name.
 std::optional<std::string_view> closed_handler_in(byte_view arguments, const std::vector<std::string_view>& closed) {
   if (closed.empty()) return std::nullopt;
-  msgpack_reader in{arguments};
+  msgpack_reader in{arguments, arguments.size()};
   in.allow_arguments();
-  while (in.array(arguments_tokens_max) == 2 && in.peek() == token_kind::blob) in.blob(codec_size_max);
+  while (in.array(arguments_tokens_max) == 2 && in.peek() == token_kind::blob) in.blob(arguments.size());
   while (in.peek() == token_kind::text) {
-    const auto word = in.text(codec_size_max);
+    const auto word = in.text(arguments.size());
     if (std::ranges::count(closed, word) > 0) return word;
     if (word != "__call__") break;
   }

@@ -496,6 +496,8 @@ expected<inbound> turn_machine::for_handlers(const inbound& original, const admi
   if (is_actor_) return in;
   if (in.message.protocol.name == actors_protocol().name)
     return error{errc::unsupported_protocol, "only a C++ engine takes this message"};
+  if (const auto call = read_call(in.message.body.view()); call && call->header.transfer)
+    return error{errc::not_found, "the pieces of this large message are gone; send it again"};
   HANSE_CHECK(remove_call_header(in.message));
   return in;
 }

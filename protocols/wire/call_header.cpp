@@ -63,6 +63,9 @@
 //   12 sibling                [word, change, key, number, index, count, bin]
 //                             a tell with a part of what engines that share keys tell each other
 //
+// Pieces have the protocol `hanse.actors/1.0`. Those of the answer to an ask without a header have `hanse.answers/1.0`,
+// which a caller refuses unless it can put them together. So do those of an answer to an engine without protocols.
+//
 // The source of a CAF stream numbers its messages from 1 in field 7. If they are unreliable, it sends a probe behind
 // them, with the last number and the argument `[the reader's flow id]`. The reader's node answers with the fault
 // `truncated` if it lacks one of them.

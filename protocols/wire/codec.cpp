@@ -431,7 +431,18 @@ std::size_t msgpack_reader::map(std::size_t count_max) {
 byte_view msgpack_reader::raw() {
   const auto* start = at_;
   const auto outside = depth_;
+  const auto skip_reals = [this] { // as in `real`, all but the last of an array
+    const auto count_max = std::min<std::uint64_t>({innermost_.left - 1, tokens_max_ - tokens_, left() / real_size});
+    const auto* at = at_;
+    std::size_t count = 0;
+    for (; count < count_max && *at == std::byte{0xcb}; ++count, at += real_size)
+      if (std::isnan(std::bit_cast<double>(internal::big_endian<8>(at + 1)))) break;
+    at_ = at;
+    tokens_ += count;
+    innermost_.left -= count;
+  };
   do {
+    if (at_ != end_ && *at_ == std::byte{0xcb} && depth_ > outside && !innermost_.is_map) skip_reals();
     token t;
     if (!next(t)) return {};
     if (t.kind == token_kind::array || t.kind == token_kind::map) {

@@ -51,7 +51,7 @@ class Everything:
         raise ValueError("not today")
 
     def senseless(self, caller, what: int):
-        return [2**64, object(), "\ud800", b"x" * 2_000_000][what]
+        return [2**64, object(), "\ud800", b"x" * (64 << 20)][what]
 
     def confuse(self, caller):
         return 1 + "one"

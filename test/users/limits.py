@@ -69,7 +69,7 @@ WORDS = {
     "replicas of one stored file": ["--replicas", "64"],
 }
 TESTS = {
-    "arguments of a message between C++ engines": "a message beyond the limit fails at once",
+    "arguments of a message between engines": "a message beyond the limit fails at once",
     "nesting of the arguments between C++ engines": "a value that is nested too deeply is refused at the sender",
     "unanswered requests at one engine, counting unreliable requests and requests to a domain": "requests to a stuck engine stay bounded however old they are",
     "unreliable one-way messages that one node has sent to one engine, and that the engine has not handled": "one-way messages wait at their sender while their engine is stuck",

@@ -2,6 +2,7 @@
 
 #include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/internal/fenced_copies.hpp"
+#include "hanse/protocols/wire/internal/plain_answers.hpp"
 
 #include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/transport/carriers/spool.hpp"
@@ -147,8 +148,9 @@ expected<route> directory::route_of(const envelope& message) {
   flood_->note_use(to);
   const route_key key{to, wanted.domain};
   if (const auto i = usual ? routes_.find(key) : routes_.end(); i != routes_.end() && fits(i->second)) return i->second;
-  // An engine that has ended may still get answers.
-  if (!is_answer(message) && has_ended(store_, to)) return error{errc::engine_down, "the engine is not running"};
+  // An engine that has ended may still get answers. A program that only calls looks like such an engine.
+  if (!is_answer(message) && message.protocol != internal::plain_answers_protocol() && has_ended(store_, to))
+    return error{errc::engine_down, "the engine is not running"};
   if (usual) {
     auto decided = decide({to, wanted, {}});
     if (decided && !scope_.limits.cached_routes.is_reached_by(routes_.size()) && !has_ended(store_, to))

@@ -9,6 +9,7 @@
 //   to_node
 //   reject         counts a message that has failed at any step, and tells its sender if that waits
 #include "hanse/protocols/unicast/internal/ordered_session.hpp"
+#include "hanse/protocols/wire/internal/plain_answers.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
@@ -271,6 +272,11 @@ static expected<unit> check_ban(const router_parts& r, const inbound& in) {
   return ok();
 }
 
+/// Whether the host of a program's engine can use this header. It reads the sender's number and the name of the pieces.
+static bool is_plain_call(const call_header& h) {
+  return h.kind == call_kind::call && !h.target && !h.types && h.form != call_form::burst;
+}
+
 static void to_engine(router_parts& r, inbound&& in) {
   const auto& m = in.message;
   if (const auto* service = r.services.claimant(m)) return to_service(r, *service, std::move(in));
@@ -302,11 +308,12 @@ static void to_engine(router_parts& r, inbound&& in) {
   const auto room = is_for_actors ? charge_actors_message(r, target, in, call)
                                   : charge(r, {target}, in, call && call->has_deadline());
   if (!room) return turn_away(r, in, room.error(), room.code());
-  const bool keeps_header = engine->reads_call_headers;
-  if (engine->is_in_program && !engine->is_durable && in.delivery && call) in.position = call->header.position;
+  const bool is_piece_for_program = engine->is_in_program && call && call->header.kind == call_kind::piece;
+  const bool keeps_header = engine->reads_call_headers || is_piece_for_program ||
+                            (engine->is_in_program && call && is_plain_call(call->header));
   if (!keeps_header && !strip_header(r, in, call)) return;
   const bool has_ended = engine->is_durable && engine->protocols.empty() && !engine->engine; // its marks still count
-  if (!has_ended && (!keeps_header || !is_for_actors))
+  if (!has_ended && !is_piece_for_program && (!engine->reads_call_headers || !is_for_actors))
     if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
       return turn_away(r, in, spoken.error(), spoken.code());
   if (engine->is_durable) {
@@ -356,7 +363,8 @@ static verdict check_access(const router_parts& r, const engine_entry& engine, c
   return rules.decide_at_node([&] {
     auto v = visit_of(m, in.peer, call);
     v.are_domains_loading = r.are_domains_loading;
-    v.is_awaited = v.what == purpose::send_piece && m.protocol.name == actors_protocol().name &&
+    v.is_awaited = v.what == purpose::send_piece &&
+                   (m.protocol.name == actors_protocol().name || m.protocol == plain_answers_protocol()) &&
                    (r.requests.awaits(engine.id, m.source) || r.requests.awaits(engine.id, in.peer));
     return v;
   });

@@ -30,6 +30,12 @@ void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_byt
                     std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
                     bool is_reliable = false);
 
+/// Sends the results of `request` ahead. Then gives `done` the answer of `engine`, which has `header` and names the
+/// transfer, or else a fault. There is no header if the request has had none.
+void answer_in_pieces(const piece_outlet& outlet, const identity& engine, const envelope& request,
+                      std::optional<call_header> header, bytes results,
+                      std::function<void(post, compat::host_type*)> done);
+
 /// Thread-safe.
 class piece_store {
 public:

@@ -155,10 +155,6 @@ void request_tracker::reply(const open_request& r, const caf::message& content, 
   if (body.size() + results->size() <= r.replies->limit.answer_bytes_max) {
     if (needs_header) append(body, *results);
     send(answer_post(self_, r.message, shared_bytes{std::move(needs_header ? body : *results)}));
-  } else if (!r.has_header) {
-    const error why{errc::too_long, "it has " + std::to_string(results->size()) + " bytes, and this caller takes " +
-                                        std::to_string(body_size_max)};
-    send(fault_post(self_, r.message, lost_answer(why)));
   } else if (context_->is_draining && !r.message.stream) { // such requests keep coming, so the stop might never end
     context_->services->note_loss_at_stop({{"peer", to_short_string(r.node)}, {"reason", "its answer came too late"}});
     send(fault_post(self_, r.message, lost_answer({errc::cancelled, "the node stops"})));
@@ -169,16 +165,11 @@ void request_tracker::reply(const open_request& r, const caf::message& content, 
 
 /// The pieces go ahead, and the answer itself only names their transfer.
 void request_tracker::reply_in_pieces(const open_request& r, const call_header& header, bytes results) {
-  auto proceed = [replies = r.replies, self = self_, request = r.message,
-                  header = header](const expected<reference>& transfer, compat::host_type* later) mutable {
-    if (transfer) header.transfer = *transfer;
-    replies->answer(transfer ? answer_post(self, request, shared_bytes{encode(header)})
-                             : fault_post(self, request, lost_answer(transfer.error())),
-                    {}, later);
-  };
-  run_when_committed([context = context_, like = reply_to(self_, r.message, {}).message, results = std::move(results),
-                      proceed = std::move(proceed), is_reliable = r.message.stream.has_value()]() mutable {
-    send_in_pieces(context->outlet(), like, shared_bytes{std::move(results)}, std::move(proceed), nullptr, is_reliable);
+  run_when_committed([context = context_, replies = r.replies, self = self_, request = r.message,
+                      header = r.has_header ? std::optional{header} : std::nullopt,
+                      results = std::move(results)]() mutable {
+    answer_in_pieces(context->outlet(), self, request, std::move(header), std::move(results),
+                     [replies](post p, compat::host_type* later) { replies->answer(std::move(p), {}, later); });
   });
 }
 

@@ -209,7 +209,7 @@ void post_channel::send_large(remote_actor& to, outgoing message, const plan& ho
       post_whole(to, std::move(*held), how, {}, later);
     } else if (transfer.code() == errc::unsupported_version || transfer.code() == errc::unsupported_protocol) {
       const error why{errc::too_long, "the message has " + std::to_string(size) + " bytes, and this receiver takes " +
-                                          std::to_string(body_size_max) + "; only C++ engines take more"};
+                                          std::to_string(body_size_max) + "; send larger data as content"};
       to.fail(std::move(*held), to_caf(why), later);
     } else {
       to.fail(std::move(*held), to_caf(transfer.error()), later);

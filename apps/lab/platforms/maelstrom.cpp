@@ -3,6 +3,7 @@
 #include "hanse/lab/platforms/maelstrom.hpp"
 
 #include "hanse/control/control_backend.hpp"
+#include "hanse/control/requests/programs.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
@@ -63,13 +64,13 @@ json grid_topology(std::size_t nodes) {
   return topology;
 }
 
-json refusal_for_node(errc code, const std::string& detail) {
-  return {{"error", to_json(error{code, printable(detail, 400)})}};
+answer_of_program refusal_for_node(errc code, const std::string& detail) {
+  return {.error = call_error{std::string{to_string(code)}, printable(detail, 400)}};
 }
 
-json result_for_node(const json& values) {
+answer_of_program result_for_node(const json& values) {
   const auto body = body_from_text(to_line(values));
-  return body ? json{{"msgpack", to_hex(*body)}} : refusal_for_node(body.code(), body.error().detail);
+  return body ? answer_of_program{.results = {.msgpack = *body}} : refusal_for_node(body.code(), body.error().detail);
 }
 
 std::string environment_text(const char* name) {
@@ -89,7 +90,7 @@ struct maelstrom_message {
 };
 
 /// Converts the program's reply to an answer for the node.
-json answer_of_reply(const maelstrom_call& call, const json& reply) {
+answer_of_program answer_of_reply(const maelstrom_call& call, const json& reply) {
   const auto type = reply.value("type", json{});
   if (type == call.type + "_ok" && call.type == "cas") return result_for_node(json::array({true}));
   if (type == call.type + "_ok" && call.result.empty()) return result_for_node(json::array());
@@ -150,10 +151,8 @@ private:
         return error{errc::bad_value, "the program answered " + type + " with " + printable(early.back().text, 400)};
       early.pop_back();
     }
-    HANSE_CHECK(to_node({{"command", "host_engine"},
-                         {"name", name},
-                         {"msgpack", true},
-                         {"protocols", json::array({maelstrom_protocol})}}));
+    HANSE_CHECK(to_node(request_message(
+        host_engine_request{.protocols = {std::string{maelstrom_protocol}}, .name = name, .msgpack = true})));
     for (const auto& message : early) HANSE_CHECK(pass_on(message));
     return ok();
   }
@@ -196,23 +195,23 @@ private:
     if (text.size() + 64 > body_size_max)
       return error{errc::too_long, "the program sends a message of " + size_text(text.size()) + "; the limit is " +
                                        size_text(body_size_max)};
-    json call{{"to", peers_[number % peers_.size()]},
-              {"protocol", maelstrom_protocol},
-              {"body", json::array({"message", text})},
-              {"timeout_ms", maelstrom_lifetime_ms}};
+    call_of_program call{.to = peers_[number % peers_.size()],
+                         .protocol = std::string{maelstrom_protocol},
+                         .timeout_ms = maelstrom_lifetime_ms};
+    call.arguments.body.emplace(json::array({"message", text}));
     if (std::lock_guard lock{requests_mutex_}; !has_work_ && first_messages_.size() < maelstrom_requests_max) {
-      call["id"] = ++last_message_;
+      call.id = ++last_message_;
       first_messages_.emplace(last_message_, message);
     }
-    return to_node({{"calls", json::array({call})}});
+    return to_node(message_of(line_of_program{.calls = {call}}));
   }
 
   /// Sends a message again whose receiver is not known yet. In Maelstrom, all nodes exist from the start.
-  expected<unit> take_outcome(const json& outcome) {
+  expected<unit> take_outcome(const answer_for_program& outcome) {
     std::unique_lock lock{requests_mutex_};
-    const auto sent = first_messages_.extract(outcome.value("id", std::uint64_t{0}));
+    const auto sent = first_messages_.extract(outcome.id.value_or(0));
     lock.unlock();
-    const bool is_unknown = field(outcome.value("error", json::object()), "code") == to_string(errc::no_route);
+    const bool is_unknown = outcome.error && outcome.error->code == to_string(errc::no_route);
     return sent && is_unknown ? pass_on(sent.mapped()) : ok();
   }
 
@@ -227,20 +226,22 @@ private:
   expected<unit> take_from_node() {
     HANSE_TRY(const auto text, node_.read_line(steady_time::max()));
     if (const auto last = decode_reply(text)) return *last ? error{errc::cancelled} : last->error();
-    HANSE_TRY(const auto line, parse_json(text, maelstrom_depth_max));
-    for (const auto& outcome : line.value("answers", json::array())) HANSE_CHECK(take_outcome(outcome));
-    for (auto& call : line.value("calls", json::array())) {
-      spell_out_body(call, "body");
-      HANSE_CHECK(take_call(call));
-    }
+    HANSE_TRY(const auto parsed, parse_json(text, maelstrom_depth_max));
+    HANSE_TRY(const auto line, read_reply<line_for_program>(parsed));
+    if (line.answers)
+      for (const auto& outcome : *line.answers) HANSE_CHECK(take_outcome(outcome));
+    if (line.calls)
+      for (const auto& call : *line.calls) HANSE_CHECK(take_call(call));
     return ok();
   }
 
-  expected<unit> take_call(const json& call) {
-    const auto id = call.value("id", json{}), body = call.value("body", json{});
+  expected<unit> take_call(const call_for_program& call) {
+    const auto id = call.id;
+    const auto arguments = body_to_json(call.arguments.msgpack.value_or(bytes{}));
+    if (!arguments) return settle(id, refusal_for_node(errc::schema_mismatch, to_string(arguments.error())));
+    const auto& body = *arguments;
     const auto type = body.is_array() && !body.empty() ? body[0] : json{};
-    if (type == "message" && body.size() == 2 && body[1].is_string() &&
-        std::ranges::count(peers_, field(call, "from")) > 0) {
+    if (type == "message" && body.size() == 2 && body[1].is_string() && std::ranges::count(peers_, call.from) > 0) {
       HANSE_TRY(const auto message, parse_message(body[1].get<std::string>()));
       HANSE_CHECK(settle(id, result_for_node(json::array())));
       if (message.to == id_) return input_.write_line(message.text, steady_time::max());
@@ -262,10 +263,10 @@ private:
     return ask_program(request);
   }
 
-  expected<unit> settle(const json& id, json result) {
-    if (id.is_null()) return ok(); // the caller expects no answer
-    result["id"] = id;
-    return to_node({{"answers", json::array({result})}});
+  expected<unit> settle(std::optional<std::uint64_t> id, answer_of_program result) {
+    if (!id) return ok(); // the caller expects no answer
+    result.id = *id;
+    return to_node(message_of(line_of_program{.answers = {result}}));
   }
 
   expected<unit> to_node(const json& line) {
@@ -279,7 +280,7 @@ private:
 
   struct open_request {
     const maelstrom_call* kind = nullptr;
-    json id; ///< of the call at the node
+    std::optional<std::uint64_t> id = {}; ///< of the call at the node
   };
 
   const std::string workload_;

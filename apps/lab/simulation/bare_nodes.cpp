@@ -17,33 +17,26 @@ public:
   explicit bare_backend(std::unique_ptr<node> started) : node_(std::move(started)) {
     commands.insert(
         serve<status_request>([this](const status_request&) { return status_request::reply{.id = node_->id()}; }));
-    commands["send"].answer = [this](control_request& r) { return call(r); };
+    commands.insert(serve<send_request>(&bare_backend::call, *this));
   }
 
   node_life& life() noexcept override { return life_; }
   node& own_node() noexcept override { return *node_; }
 
 private:
-  control_result call(control_request& r) {
-    const auto to = r.in.required_text("destination"), from = r.in.text("from"), protocol = r.in.protocol("protocol");
-    const auto& given = read_body_keys(r.in);
-    const milliseconds timeout{r.in.number("timeout_ms", 0, ttl_max_ms, 10'000)};
-    const auto wants_exact_reply = r.in.flag("exact_reply"), is_reliable = r.in.flag("reliable");
-    for (const auto* key : {"expect_reply", "follow_trace", "any_security", "hedged"}) (void)r.in.flag(key);
-    HANSE_CHECK(r.check());
+  expected<send_request::reply> call(send_request r) {
     const auto& core = *node_->core();
-    HANSE_TRY(const auto source, from.empty() ? node_->id() : core.catalog->find(core, from));
-    HANSE_TRY(const auto destination, identity::parse(to));
-    HANSE_TRY(const auto spoken, parse_protocol_id(protocol));
-    HANSE_TRY(auto body, body_in(given));
-    auto p = note_to(source, destination, spoken, shared_bytes{std::move(body)});
+    const bool as_msgpack = r.arguments.msgpack.has_value();
+    HANSE_TRY(const auto source, r.from.empty() ? node_->id() : core.catalog->find(core, r.from));
+    HANSE_TRY(const auto destination, identity::parse(r.destination));
+    HANSE_TRY(auto body, body_of(std::move(r.arguments)));
+    auto p = note_to(source, destination, r.protocol, shared_bytes{std::move(body)});
     p.message.kind = message_kind::ask;
-    p.reliable = is_reliable;
-    HANSE_TRY(const auto a, wait_for(*node_, life_, std::move(p), timeout));
-    nlohmann::json result{{"reply", nullptr}, {"exact_reply", to_hex(a.body.view())}};
-    const auto added = add_body(result, "reply", a.body.view(), given.contains("msgpack"));
-    if (!added && !wants_exact_reply) return added.error();
-    return result;
+    p.reliable = r.reliable;
+    HANSE_TRY(const auto a, wait_for(*node_, life_, std::move(p), milliseconds{r.timeout_ms}));
+    send_request::reply sent{.destination = destination};
+    HANSE_CHECK(add_results(sent, a.body.view(), as_msgpack, r.exact_reply));
+    return sent;
   }
 
   node_life life_{[](const error&) {}};

@@ -1,5 +1,6 @@
 #include "hanse/lab/simulation/simulated_program.hpp"
 
+#include "hanse/control/requests/programs.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
@@ -158,7 +159,9 @@ void simulated_program::take(std::uint64_t connection, nlohmann::json line) {
       if (other.first == connection) c.cancelled = {errc::link_closed, "the client has disconnected"};
   } else if (line.contains("command")) {
     std::erase_if(channels_, [](const auto& entry) { return entry.second.worker->has_ended(); });
-    const bool hosts_the_engine = line["command"] == "host_engine" && line["name"] == engine;
+    const auto hosting = line["command"] == host_engine_request::info.command ? read_request<host_engine_request>(line)
+                                                                              : errc::not_found;
+    const bool hosts_the_engine = hosting && hosting->name == engine;
     auto& c = channels_[id];
     c.worker.emplace(
         [this, id, &c, hosts_the_engine, request = std::move(line)] { answer(id, c, request, hosts_the_engine); });

@@ -1,5 +1,6 @@
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/messages.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_table.hpp"
@@ -267,32 +268,28 @@ std::string compact(const json& value) {
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
                     const json& body, bool reliable, bool any_security, std::string* exact_reply, bool hedged) {
-  json request; // a list in braces would build and destroy an array for each key
-  request["command"] = "send";
-  request["destination"] = to;
-  request["protocol"] = protocol;
-  request["expect_reply"] = true;
-  request["follow_trace"] = false;
-  request["timeout_ms"] = w.scope.left().count();
-  if (reliable) request["reliable"] = true;
-  if (hedged) request["hedged"] = true;
-  if (any_security) request["any_security"] = true;
-  if (exact_reply) request["exact_reply"] = true;
-  if (!from.engine.empty()) request["from"] = from.engine;
+  send_request request{.destination = to,
+                       .from = from.engine,
+                       .reliable = reliable,
+                       .hedged = hedged,
+                       .expect_reply = true,
+                       .exact_reply = exact_reply != nullptr,
+                       .follow_trace = false};
+  HANSE_TRY(request.protocol, parse_protocol_id(protocol));
+  request.timeout_ms = static_cast<std::uint32_t>(std::clamp<std::int64_t>(w.scope.left().count(), 1, ttl_max_ms));
+  request.preferences.any_security = any_security;
   if (protocol == maelstrom_protocol) { // any JSON value has to arrive unchanged
-    HANSE_TRY(const auto exact, body_from_text(to_line(body)));
-    request["msgpack"] = to_hex(exact);
+    HANSE_TRY(request.arguments.msgpack, body_from_text(to_line(body)));
   } else {
-    request["body"] = body;
+    request.arguments.body.emplace(body);
   }
-  auto asked = w.nodes.ask(from.node, std::move(request), w.scope);
+  auto asked = w.nodes.ask(from.node, request, w.scope);
   if (!asked && asked.code() == errc::schema_mismatch && std::ranges::any_of(body, &json::is_object))
     return error{asked.code(),
                  asked.error().detail + "; in a scenario, write a struct of C++ as the list of its fields"};
   HANSE_TRY(auto answer, std::move(asked));
-  if (exact_reply) *exact_reply = answer.at("exact_reply");
-  spell_out_body(answer, "reply");
-  return std::move(answer.at("reply"));
+  if (exact_reply) *exact_reply = to_hex(answer.exact_reply.value_or(bytes{}));
+  return spelt_results(answer);
 }
 
 expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look) {

@@ -12,15 +12,9 @@
 
 #include <caf/sec.hpp>
 
-#include <nlohmann/json.hpp>
-
 namespace hanse::app {
 
-using nlohmann::json;
-
 namespace {
-
-constexpr std::string_view event_protocol = "event"; ///< a call with it is for a topic, and may be larger
 
 /// Whether `m` asks a C++ engine to describe itself. Engines of programs refuse its protocol.
 bool asks_for_description(const envelope& m) {
@@ -38,29 +32,29 @@ std::optional<byte_view> request_to_sign(const envelope& call) {
   return call.kind == message_kind::ask ? internal::question_in(call.body.view()) : std::nullopt;
 }
 
-expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
-  for (const auto& [key, value] : object.items())
-    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
-  return ok();
+bool is_event_protocol(const protocol_id& p) {
+  return p.name == "event";
 }
 
-expected<post> post_of_program(const identity& source, const json& call) {
-  post p;
-  auto& m = p.message;
-  m.source = source;
-  const auto to = identity::parse(call.at("to").get<std::string>());
-  if (!to) return error{to.code(), "the receiver is no identity: " + to_string(to.error())};
-  const auto protocol = parse_protocol_id(call.at("protocol").get<std::string>());
-  if (!protocol) return error{protocol.code(), "the protocol is not like \"echo/1.0\": " + protocol.error().detail};
-  m.destination = *to;
-  m.protocol = *protocol;
-  HANSE_TRY(auto body, body_in(call, m.protocol.name == event_protocol ? event_content_max : body_size_max));
-  m.body = shared_bytes{std::move(body)};
-  if (is_node_protocol(m.protocol) && !asks_for_description(m))
-    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
-  m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
-  p.reliable = call.value("reliable", false);
-  p.hedged = call.value("hedged", false);
+expected<post> post_maker::make(const identity& source, const std::string& to, const std::string& protocol,
+                                given_body arguments) {
+  if (to.empty() || to != to_text_) {
+    const auto parsed = identity::parse(to);
+    if (!parsed) return error{parsed.code(), "the receiver is no identity: " + to_string(parsed.error())};
+    to_ = *parsed;
+    to_text_ = to;
+  }
+  if (protocol.empty() || protocol != protocol_text_) {
+    const auto parsed = parse_protocol_id(protocol);
+    if (!parsed) return error{parsed.code(), "the protocol is not like \"echo/1.0\": " + parsed.error().detail};
+    protocol_ = *parsed;
+    protocol_text_ = protocol;
+  }
+  HANSE_TRY(auto body,
+            body_of(std::move(arguments), is_event_protocol(protocol_) ? event_content_max : message_size_max));
+  auto p = note_to(source, to_, protocol_, shared_bytes{std::move(body)});
+  if (is_node_protocol(protocol_) && !asks_for_description(p.message))
+    return error{errc::permission_denied, protocol_.name + " is spoken between nodes only"};
   return p;
 }
 
@@ -68,44 +62,46 @@ byte_view arguments_for_program(const envelope& call) {
   return arguments_of(request_to_sign(call).value_or(call.body.view()));
 }
 
-expected<unit> add_checked_body(json& item, byte_view body, bool as_msgpack) {
-  if (as_msgpack) HANSE_CHECK(check_body(body, body_size_max));
-  return add_body(item, "body", body, as_msgpack);
+expected<given_body> body_for_program(byte_view body, bool as_msgpack) {
+  if (as_msgpack) HANSE_CHECK(check_body(body, message_size_max));
+  return body_as(body, as_msgpack);
 }
 
-fault_body fault_of_program(const json& why) {
-  const error e{errc_of(why.at("code").get<std::string>()), why.value("detail", "")};
+fault_body fault_of_program(const call_error& why) {
+  const error e{errc_of(why.code), why.detail};
   auto fault =
       e.code == errc::engine_error ? from_caf(caf::make_error(caf::sec::runtime_error, e.detail)) : fault_of(e);
   fault.outcome.reset();
   for (const auto outcome : {request_outcome::failed, request_outcome::unhandled, request_outcome::in_doubt})
-    if (why.value("outcome", "") == to_string(outcome)) fault.outcome = outcome;
+    if (why.outcome == to_string(outcome)) fault.outcome = outcome;
   return fault;
 }
 
-json fault_for_program(const fault_body& fault) {
-  auto why = to_json(error_of(fault));
-  why["outcome"] = to_string(outcome_of(fault));
+call_error error_for_program(const error& why) {
+  return {std::string{to_string(why.code)}, why.detail};
+}
+
+call_error fault_for_program(const fault_body& fault) {
+  auto why = error_for_program(error_of(fault));
+  why.outcome = to_string(outcome_of(fault));
   return why;
 }
 
 /// A request with an idempotency key gets no timeout, because its refusal would be the answer to all repetitions.
-void add_deadline(json& line, const inbound& call, const node_services& services) {
-  if (call.deadline_ms == 0) return;
-  line["deadline_ms"] = call.deadline_ms + (services.is_simulated() ? 0 : wall_clock_ms() - services.now_ms());
-  if (!call.message.idempotency_key()) line["timeout_ms"] = call.message.ttl_ms;
+caller_deadline deadline_of(const inbound& call, const node_services& services) {
+  caller_deadline made;
+  if (call.deadline_ms == 0) return made;
+  made.deadline_ms = call.deadline_ms + (services.is_simulated() ? 0 : wall_clock_ms() - services.now_ms());
+  if (!call.message.idempotency_key()) made.timeout_ms = call.message.ttl_ms;
+  return made;
 }
 
-void add_trace(json& line, const envelope& call) {
-  if (internal::is_followed(call.trace))
-    line["traceparent"] =
-        "00-" + to_string(call.trace) + '-' + internal::span_text(internal::receiver_span(call)) + "-01";
+std::optional<std::string> traceparent_of(const envelope& call) {
+  if (!internal::is_followed(call.trace)) return std::nullopt;
+  return "00-" + to_string(call.trace) + '-' + internal::span_text(internal::receiver_span(call)) + "-01";
 }
 
-expected<unit> join_trace(post& p, const json& call, node_services& services) {
-  const auto given = call.find("traceparent");
-  if (given == call.end()) return ok();
-  const auto text = given->get<std::string>();
+expected<unit> join_trace(post& p, const std::string& text, node_services& services) {
   const bool has_form = text.size() == 55 && text.starts_with("00-") && text[35] == '-' && text.ends_with("-01");
   const auto trace = parse_trace_id(has_form ? text.substr(3, 32) : "");
   const auto span = from_hex(has_form ? text.substr(36, 16) : "");
@@ -118,23 +114,31 @@ expected<unit> join_trace(post& p, const json& call, node_services& services) {
   return ok();
 }
 
-expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {
+expected<bytes> answer_body(const key_pair& engine, const envelope& call, given_body results) {
+  HANSE_TRY(auto body, body_of(std::move(results), message_size_max));
   const auto request = request_to_sign(call);
-  if (!request) return results;
-  HANSE_TRY(auto body, internal::sign_answer(engine, call.protocol, *request, results));
-  HANSE_CHECK(check_body(body, body_size_max));
-  return body;
+  if (!request) return body;
+  HANSE_TRY(auto signed_body, internal::sign_answer(engine, call.protocol, *request, body));
+  HANSE_CHECK(check_body(signed_body, message_size_max));
+  return signed_body;
 }
 
-void add_handler_rules(json& line, const engine_access* access) {
-  if (!access) return;
-  for (const auto name : access->closed_handlers({}, {})) line["handler_rules"].push_back(name);
+engine_announcement announcement_of(const node& n, const identity& engine) {
+  engine_announcement made{engine};
+  if (const auto address = n.address_of(engine)) made.address = *address;
+  return made;
 }
 
-json announcement_of(const node& n, const identity& engine) {
-  json line{{"identity", to_string(engine)}};
-  if (const auto address = n.address_of(engine)) line["address"] = *address;
-  return line;
+std::optional<std::vector<std::string>> handlers_with_rules(const engine_access* access) {
+  const auto names = access ? access->closed_handlers({}, {}) : std::vector<std::string_view>{};
+  if (names.empty()) return std::nullopt;
+  return std::vector<std::string>(names.begin(), names.end());
+}
+
+std::vector<event_field> fields_of_event(const program_event& event) {
+  std::vector<event_field> fields;
+  for (const auto& [key, value] : event.values) fields.emplace_back(key, value);
+  return fields;
 }
 
 } // namespace hanse::app

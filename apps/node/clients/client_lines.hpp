@@ -3,11 +3,10 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/control/requests/programs.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 
 #include <caf/scoped_actor.hpp>
-
-#include <nlohmann/json_fwd.hpp>
 
 namespace hanse::app {
 
@@ -47,8 +46,14 @@ void stop_and_await(const node_core& core, const Handle& actor) {
   if (!core.services->run_actors([has_ended] { return has_ended->load(); })) self->wait_for(actor);
 }
 
-/// Refuses keys that are not in `known`, so that a misspelt one is not ignored. Error: `bad_value`.
-expected<unit> check_keys(const nlohmann::json& object, std::initializer_list<std::string_view> known);
+/// Reads what a program has written. An unknown key is refused, so that a misspelt one is not ignored.
+/// Error: `bad_value`.
+template <has_fields T>
+expected<T> read_of_program(const nlohmann::json& message) {
+  T value{};
+  HANSE_CHECK(read_request_into(message, forms::fields_of(value)));
+  return value;
+}
 
 /// Whether only nodes may speak `p`.
 bool is_node_protocol(const protocol_id& p);
@@ -56,38 +61,53 @@ bool is_node_protocol(const protocol_id& p);
 /// Returns the request within a call that asks for a signed answer.
 std::optional<byte_view> request_to_sign(const envelope& call);
 
-/// Makes a one-way message of the program's call. Errors: `permission_denied`, `bad_value`, and those of body_in.
-expected<post> post_of_program(const identity& source, const nlohmann::json& call);
+/// Makes the messages of a program. It remembers the last receiver and protocol, because parsing an identity checks a
+/// point of the curve, which costs more than the rest of a call.
+class post_maker {
+public:
+  /// Returns a one-way message. Errors: `permission_denied`, `bad_value`, and those of body_of.
+  expected<post> make(const identity& source, const std::string& to, const std::string& protocol, given_body arguments);
+
+private:
+  std::string to_text_, protocol_text_;
+  identity to_;
+  protocol_id protocol_;
+};
+
+/// Whether a call of this protocol is for a topic, which takes a large event in a way of its own.
+bool is_event_protocol(const protocol_id& p);
 
 /// The arguments of a call, as the program gets them. It does not notice that a caller wants a signed answer.
 byte_view arguments_for_program(const envelope& call);
 
-/// Adds a body as the member "msgpack" or "body". Programs need not expect anything but a list in canonical msgpack.
-expected<unit> add_checked_body(nlohmann::json& item, byte_view body, bool as_msgpack);
+/// Returns a body in the program's form. Programs need not expect anything but a list in canonical msgpack.
+expected<given_body> body_for_program(byte_view body, bool as_msgpack);
 
-/// Reads the members "code", "detail" and "outcome" of a program's error. An exception in its handler becomes what CAF
-/// reports for a handler in C++. Throws json::exception if one has another type.
-fault_body fault_of_program(const nlohmann::json& why);
+/// An exception in the program's handler becomes what CAF reports for a handler in C++.
+fault_body fault_of_program(const call_error& why);
 
-/// Describes a fault for a program, with its outcome.
-nlohmann::json fault_for_program(const fault_body& fault);
+/// Describes an error for a program. That of a fault has its outcome.
+call_error error_for_program(const error& why);
+call_error fault_for_program(const fault_body& fault);
 
 /// Tells the program when the caller gives up, by the system's clock.
-void add_deadline(nlohmann::json& line, const inbound& call, const node_services& services);
+caller_deadline deadline_of(const inbound& call, const node_services& services);
 
-/// Tells the program the trace of a call, if it has one, in the form of W3C's `traceparent`.
-void add_trace(nlohmann::json& line, const envelope& call);
+/// Returns the trace of a call, if it has one, in the form of W3C's `traceparent`.
+std::optional<std::string> traceparent_of(const envelope& call);
 
 /// Puts the program's call into the trace that it names. Error: `bad_value`.
-expected<unit> join_trace(post& p, const nlohmann::json& call, node_services& services);
+expected<unit> join_trace(post& p, const std::string& traceparent, node_services& services);
 
 /// Returns the body of the answer to `call`: the program's results, which are signed if the caller has asked for that.
-expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results);
+/// Errors: those of body_of.
+expected<bytes> answer_body(const key_pair& engine, const envelope& call, given_body results);
 
-/// The line that tells a program that other nodes can reach its engine.
-nlohmann::json announcement_of(const node& n, const identity& engine);
+engine_announcement announcement_of(const node& n, const identity& engine);
 
 /// Tells the program which handlers have a rule, so that it can check that it still has them.
-void add_handler_rules(nlohmann::json& line, const engine_access* access);
+std::optional<std::vector<std::string>> handlers_with_rules(const engine_access* access);
+
+std::vector<event_field> fields_of_event(const program_event& event);
 
 } // namespace hanse::app

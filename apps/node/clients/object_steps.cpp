@@ -2,163 +2,133 @@
 #include "hanse/node/clients/object_steps.hpp"
 
 #include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/control/control_backend.hpp"
 #include "hanse/node/clients/client_lines.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
-#include "hanse/text/json/json_members.hpp"
 
 namespace hanse::app {
 
-using nlohmann::json;
-
 namespace {
 
-/// The objects of a turn, and the step that the program has sent.
-struct object_step {
-  internal::turn_objects& objects;
-  internal::key_moves& moves;
-  const envelope* message;
-  const json& step;
-  json& values; ///< that the step reads
-
-  std::string text(const char* key) const { return step.at(key).get<std::string>(); }
-
-  expected<std::uint64_t> number(const char* key) const {
-    if (step.at(key).is_number_unsigned()) return step[key].get<std::uint64_t>();
-    return error{errc::bad_value, std::string{key} + " is a whole number from 0"};
-  }
-
-  expected<unit> open() const {
-    HANSE_CHECK(check_keys(step, {"do", "key"}));
-    HANSE_TRY(const auto state, moves.open(text("key")));
-    if (state) values.push_back({{"msgpack", to_hex(*state)}});
-    return ok();
-  }
-
-  expected<unit> close() const {
-    HANSE_CHECK(check_keys(step, {"do", "msgpack", "done"}));
-    if (step.value("done", false)) HANSE_CHECK(objects.done());
-    if (!step.contains("msgpack")) return objects.close(std::nullopt);
-    HANSE_TRY(auto state, from_hex(text("msgpack")));
-    HANSE_CHECK(check_values(state));
-    return objects.close(std::move(state));
-  }
-
-  expected<unit> postpone() const {
-    HANSE_CHECK(check_keys(step, {"do", "in_line"}));
-    return objects.postpone(step.value("in_line", false));
-  }
-
-  expected<unit> hold_failed() const {
-    HANSE_CHECK(check_keys(step, {"do"}));
-    return objects.hold_failed();
-  }
-
-  expected<unit> promise() const {
-    HANSE_CHECK(check_keys(step, {"do"}));
-    if (message && request_to_sign(*message))
-      return error{errc::permission_denied, "an answer that the caller wants signed cannot be given later"};
-    HANSE_TRY(const auto made, objects.promise());
-    values.push_back({{"number", made}});
-    return ok();
-  }
-
-  expected<unit> answer() const {
-    HANSE_CHECK(check_keys(step, {"do", "key", "number", "msgpack", "code", "detail"}));
-    HANSE_TRY(const auto promised, number("number"));
-    internal::question_outcome outcome;
-    if (!step.contains("code")) {
-      HANSE_TRY(outcome.results, body_in(step));
-    } else {
-      outcome.fault = fault_of_program(step);
-      outcome.fault->outcome = request_outcome::failed;
-    }
-    return objects.answer(text("key"), promised, outcome);
-  }
-
-  expected<unit> set_timer() const {
-    HANSE_CHECK(check_keys(step, {"do", "name", "delay_ms", "handler", "msgpack"}));
-    HANSE_TRY(const auto delay_ms, number("delay_ms"));
-    HANSE_TRY(auto arguments, body_in(step));
-    return objects.set_timer(text("name"), delay_ms, text("handler"), std::move(arguments));
-  }
-
-  expected<unit> cancel_timer() const {
-    HANSE_CHECK(check_keys(step, {"do", "name"}));
-    return objects.cancel_timer(text("name"));
-  }
-
-  expected<unit> ask() const {
-    HANSE_CHECK(check_keys(step, {"do", "questions", "enough", "timeout_ms", "handler", "msgpack"}));
-    internal::conversation_plan plan{.handler = text("handler")};
-    HANSE_TRY(plan.arguments, body_in(step));
-    if (step.contains("enough")) {
-      HANSE_TRY(plan.enough, number("enough"));
-    }
-    if (step.contains("timeout_ms")) {
-      HANSE_TRY(plan.timeout_ms, number("timeout_ms"));
-    }
-    for (const auto& durable_call : step.at("questions")) {
-      HANSE_CHECK(check_keys(durable_call, {"to", "protocol", "msgpack"}));
-      if (const auto to = durable_call.at("to").get<std::string>(); !identity::parse(to))
-        return error{errc::bad_value, "a durable call goes to the identity of an engine, and \"" + to + "\" is none"};
-      HANSE_TRY(const auto asked, post_of_program({}, durable_call));
-      const auto& m = asked.message;
-      HANSE_CHECK(check_body(m.body.view(), body_size_max));
-      plan.questions.push_back({m.destination, m.protocol, to_bytes(m.body.view())});
-    }
-    return objects.ask(std::move(plan));
-  }
-};
-
-const auto& object_steps() {
-  static const std::map<std::string_view, expected<unit> (object_step::*)() const> all{
-      {"open_object", &object_step::open},
-      {"close_object", &object_step::close},
-      {"postpone", &object_step::postpone},
-      {"hold_failed_objects", &object_step::hold_failed},
-      {"promise", &object_step::promise},
-      {"take_promise", &object_step::promise},
-      {"answer", &object_step::answer},
-      {"set_object_timer", &object_step::set_timer},
-      {"cancel_object_timer", &object_step::cancel_timer},
-      {"ask", &object_step::ask}};
-  return all;
+expected<unit> with_objects(durable_engine& engine,
+                            const std::function<expected<unit>(internal::turn_objects&)>& work) {
+  return internal::with_machine(engine, [&work](internal::turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    return work(*objects);
+  });
 }
 
 } // namespace
 
-bool is_object_step(std::string_view kind) {
-  return object_steps().contains(kind);
-}
-
-bool is_object_read(std::string_view kind) {
-  return kind == "open_object" || kind == "promise";
-}
-
-expected<json> take_object_step(durable_engine& engine, const std::string& kind, const json& step) {
-  auto values = json::array();
+expected<std::vector<value_read>> take_object_step(durable_engine& engine, steps::open_object step) {
+  std::vector<value_read> values;
   HANSE_CHECK(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    return (object_step{*objects, machine.moves(), machine.message(), step, values}.*object_steps().at(kind))();
+    HANSE_CHECK(machine.objects());
+    HANSE_TRY(auto state, machine.moves().open(step.key));
+    if (state) values.push_back({.msgpack = *std::move(state)});
+    return ok();
   }));
   return values;
 }
 
-expected<json> object_turn_line(const envelope& m) {
-  HANSE_TRY(const auto message, internal::decode_object_message(m.body.view()));
-  auto outcomes = json::array();
-  for (const auto& outcome : message.outcomes) {
+expected<std::vector<promise_read>> take_object_step(durable_engine& engine, steps::promise) {
+  std::vector<promise_read> values(1);
+  HANSE_CHECK(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    if (const auto* message = machine.message(); message && request_to_sign(*message))
+      return error{errc::permission_denied, "an answer that the caller wants signed cannot be given later"};
+    HANSE_TRY(values.front().number, objects->promise());
+    return ok();
+  }));
+  return values;
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::take_promise) {
+  HANSE_CHECK(take_object_step(engine, steps::promise{}));
+  return ok();
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::close_object step) {
+  return with_objects(engine, [&](internal::turn_objects& objects) -> expected<unit> {
+    if (step.done) HANSE_CHECK(objects.done());
+    if (step.msgpack) HANSE_CHECK(check_values(*step.msgpack));
+    return objects.close(std::move(step.msgpack));
+  });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::postpone step) {
+  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.postpone(step.in_line); });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::hold_failed_objects) {
+  return with_objects(engine, [](internal::turn_objects& objects) { return objects.hold_failed(); });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::answer step) {
+  internal::question_outcome outcome;
+  if (step.code) {
+    outcome.fault = fault_in(step);
+    outcome.fault->outcome = request_outcome::failed;
+  } else {
+    HANSE_TRY(outcome.results, body_of({.msgpack = std::move(step.msgpack)}));
+  }
+  return with_objects(engine,
+                      [&](internal::turn_objects& objects) { return objects.answer(step.key, step.number, outcome); });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::set_object_timer step) {
+  HANSE_CHECK(check_body(step.msgpack, body_size_max));
+  return with_objects(engine, [&](internal::turn_objects& objects) {
+    return objects.set_timer(step.name, step.delay_ms, step.handler, std::move(step.msgpack));
+  });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::cancel_object_timer step) {
+  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.cancel_timer(step.name); });
+}
+
+expected<unit> take_object_step(durable_engine& engine, steps::ask step) {
+  HANSE_CHECK(check_body(step.msgpack, body_size_max));
+  internal::conversation_plan plan{.handler = std::move(step.handler)};
+  plan.arguments = std::move(step.msgpack);
+  if (step.enough) plan.enough = *step.enough;
+  if (step.timeout_ms) plan.timeout_ms = *step.timeout_ms;
+  post_maker maker;
+  for (auto& call : step.questions) {
+    if (!identity::parse(call.to))
+      return error{errc::bad_value,
+                   "a durable call goes to the identity of an engine, and \"" + call.to + "\" is none"};
+    HANSE_TRY(const auto asked, maker.make({}, call.to, call.protocol, {.msgpack = std::move(call.msgpack)}));
+    const auto& m = asked.message;
+    plan.questions.push_back({m.destination, m.protocol, to_bytes(m.body.view())});
+  }
+  return with_objects(engine, [&](internal::turn_objects& objects) { return objects.ask(std::move(plan)); });
+}
+
+fault_body fault_in(const steps::results_or_error& step) {
+  return fault_of_program({*step.code, step.detail, step.outcome});
+}
+
+expected<message_turn> object_turn_of(const envelope& m) {
+  HANSE_TRY(auto message, internal::decode_object_message(m.body.view()));
+  message_turn turn{.from = m.source,
+                    .protocol = m.protocol,
+                    .msgpack = std::move(message.arguments),
+                    .one_way = true,
+                    .handler = std::move(message.handler),
+                    .object = std::move(message.key)};
+  auto& outcomes = turn.outcomes.emplace();
+  for (auto& outcome : message.outcomes) {
     auto fault = outcome.fault;
-    if (const auto readable = fault ? ok() : check_body(outcome.results, body_size_max); !readable)
+    if (const auto readable = fault ? ok() : check_body(outcome.results, message_size_max); !readable)
       fault = fault_of({errc::in_doubt,
                         "the durable call was handled, but its answer cannot be read: " + to_string(readable.error())});
-    outcomes.push_back(fault ? json{{"error", fault_for_program(*fault)}} : json{{"msgpack", to_hex(outcome.results)}});
+    if (fault)
+      outcomes.push_back({.error = fault_for_program(*fault)});
+    else
+      outcomes.push_back({.msgpack = std::move(outcome.results)});
   }
-  return json{{"from", m.source},      {"protocol", m.protocol},     {"one_way", true},
-              {"object", message.key}, {"handler", message.handler}, {"msgpack", to_hex(message.arguments)},
-              {"outcomes", outcomes}};
+  return turn;
 }
 
 std::optional<keyed_call> keyed_call_in(byte_view arguments) {
@@ -203,6 +173,15 @@ void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> 
     machine.set_outcome(outcome);
     return ok();
   }));
+}
+
+bool turn_has_header(durable_engine& engine) {
+  bool has_header = false;
+  static_cast<void>(internal::with_machine(engine, [&has_header](internal::turn_machine& machine) {
+    has_header = machine.message() && has_call_header(*machine.message());
+    return ok();
+  }));
+  return has_header;
 }
 
 object_turn_state object_state_of_turn(durable_engine& engine) {

@@ -1,24 +1,28 @@
-// The steps by which a program's durable engine works on its objects. docs/reference/clients.md lists them.
+// The steps by which a program's durable engine works on its objects. steps.md lists them.
 #pragma once
 
 #include "hanse/actors/turns/durable_engine.hpp"
-
-#include <nlohmann/json_fwd.hpp>
+#include "hanse/control/requests/turn_steps.hpp"
 
 namespace hanse::app {
 
-/// Whether the step is one of objects.
-bool is_object_step(std::string_view kind);
+/// Each function performs a step in the open turn. Errors: `bad_value`, and those of turn_objects.
+expected<std::vector<value_read>> take_object_step(durable_engine& engine, steps::open_object step);
+expected<std::vector<promise_read>> take_object_step(durable_engine& engine, steps::promise step);
+expected<unit> take_object_step(durable_engine& engine, steps::take_promise step);
+expected<unit> take_object_step(durable_engine& engine, steps::close_object step);
+expected<unit> take_object_step(durable_engine& engine, steps::postpone step);
+expected<unit> take_object_step(durable_engine& engine, steps::hold_failed_objects step);
+expected<unit> take_object_step(durable_engine& engine, steps::answer step);
+expected<unit> take_object_step(durable_engine& engine, steps::set_object_timer step);
+expected<unit> take_object_step(durable_engine& engine, steps::cancel_object_timer step);
+expected<unit> take_object_step(durable_engine& engine, steps::ask step);
 
-/// Whether the program waits for the result of such a step.
-bool is_object_read(std::string_view kind);
+/// Returns the fault that a step answers with. Precondition: it has a code.
+fault_body fault_in(const steps::results_or_error& step);
 
-/// Performs such a step in the open turn, and returns the list of values that it has read. Throws json::exception if a
-/// key is missing or has another type. Errors: `bad_value`, and those of turn_objects.
-expected<nlohmann::json> take_object_step(durable_engine& engine, const std::string& kind, const nlohmann::json& step);
-
-/// Returns the line that begins the turn of an object's timer or continuation. Errors: those of msgpack_reader.
-expected<nlohmann::json> object_turn_line(const envelope& message);
+/// Returns the turn of an object's timer or continuation. Errors: those of msgpack_reader.
+expected<message_turn> object_turn_of(const envelope& message);
 
 /// A message that begins with the name of a handler and a text, which may be the key of an object.
 struct keyed_call {
@@ -39,6 +43,9 @@ expected<unit> open_brought_object(durable_engine& engine, std::string_view key)
 
 /// See turn_machine::set_outcome.
 void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome);
+
+/// Whether the message of the open turn has come with a call header.
+bool turn_has_header(durable_engine& engine);
 
 struct object_turn_state {
   bool is_of_object = false;  ///< so the program's state stays if the turn is undone

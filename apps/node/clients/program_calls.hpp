@@ -4,9 +4,8 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine/gateways/sender_numbers.hpp"
+#include "hanse/control/requests/programs.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
-
-#include <nlohmann/json_fwd.hpp>
 
 #include <deque>
 
@@ -19,19 +18,19 @@ inline constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the 
 /// Thread-safe. No function waits for the program, so the router's thread may call `add`.
 class program_calls {
 public:
-  /// `as_msgpack`: the form of the bodies that the program gets.
-  program_calls(const node_core& core, const key_pair& key, bool as_msgpack);
+  /// `as_msgpack`: the form of the bodies that the program gets. `access` is null without rules.
+  program_calls(const node_core& core, const key_pair& key, bool as_msgpack,
+                std::shared_ptr<const engine_access> access);
 
   /// Returns whether `next_line` has calls now, and had none before.
   bool add(std::vector<inbound> messages);
 
   /// Returns the next calls for the program. The list is empty if none wait.
-  nlohmann::json next_line();
+  std::vector<call_for_program> next_line();
   bool has_waiting();
 
-  /// Takes the members "begun", "started" and "answers" of a line. Throws json::exception if a value has another type.
-  /// Errors: `bad_value`.
-  expected<unit> take(const nlohmann::json& line);
+  /// Takes the members `begun`, `started` and `answers` of a line.
+  void take(line_of_program& line);
 
   void tick();
 
@@ -44,27 +43,32 @@ private:
     bool needs_outcome = false;
     bool is_charged = false; ///< to `open_shares_`
     bool is_written = false;
+    bool has_header = false;
   };
   struct waiting_call {
     inbound in;
     std::uint64_t id = 0; ///< 0: it needs no answer
     bool is_marked = false;
+    std::shared_ptr<void> room = {}; ///< of a message that has come in pieces
   };
   class step;
 
   void add_call(step& s, inbound in);
-  expected<unit> take_answer(step& s, const nlohmann::json& item);
+  expected<std::shared_ptr<void>> join(inbound& in, const call_header& header) const;
+  void take_answer(step& s, answer_of_program& item);
   void take_begun(std::uint64_t count);
   void take_started(step& s, std::uint64_t id);
   std::optional<program_call> close(std::uint64_t id);
   void fail(step& s, program_call call, const fault_body& fault) const;
 
   caf::actor_system& system_;
+  const std::shared_ptr<internal::proxy_context> proxies_;
   const services_ptr services_;
   const std::shared_ptr<post_queue> posts_;
   const key_pair key_;
   const identity id_;
   const bool as_msgpack_;
+  const std::shared_ptr<const engine_access> access_;
   std::atomic<bool> has_ended_ = false;
 
   std::mutex mutex_; ///< guards the members below
@@ -77,6 +81,8 @@ private:
   bool reports_begun_ = false;
   internal::sender_numbers numbers_;
   time_ms next_tick_ms_ = 0;
+  identity last_caller_;
+  std::string last_caller_text_;
 };
 
 } // namespace hanse::app

@@ -6,6 +6,7 @@
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/node/clients/client_lines.hpp"
+#include "hanse/node/clients/large_messages.hpp"
 #include "hanse/node/clients/program_calls.hpp"
 #include "hanse/node/clients/runtime_durable_clients.hpp"
 #include "hanse/node/commands/json_body.hpp"
@@ -14,7 +15,6 @@
 #include "hanse/node/config/access_config.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
-#include "hanse/text/json/json_members.hpp"
 #include "hanse/text/text_file.hpp"
 
 namespace hanse::app {
@@ -34,9 +34,9 @@ using client_actor = caf::typed_actor<caf::result<void>(tick_atom), caf::result<
 class client_engine {
 public:
   client_engine(const node_core& core, node_topics& topics, const key_pair& key, const control_request& program,
-                bool as_msgpack, bool is_lasting)
+                bool as_msgpack, bool is_lasting, std::shared_ptr<const engine_access> access)
       : core_(core), topics_(topics), id_(key.identity()), program_(program), as_msgpack_(as_msgpack),
-        is_lasting_(is_lasting), calls_(std::make_shared<program_calls>(core, key, as_msgpack)) {}
+        is_lasting_(is_lasting), calls_(std::make_shared<program_calls>(core, key, as_msgpack, std::move(access))) {}
 
   /// Starts the engine's actor. It must end before this object does.
   client_actor spawn() {
@@ -44,7 +44,7 @@ public:
              compat::ignore_stray_errors(self);
              return client_actor::behavior_type{
                  [this](tick_atom) { write_calls(); },
-                 [this](const std::vector<answer>& answers) { write_answers(answers); },
+                 [this](std::vector<answer>& answers) { write_answers(answers); },
                  [self](stop_atom, const caf::error& reason) { self->quit(reason); },
              };
            });
@@ -66,14 +66,17 @@ public:
   std::optional<engine_context> context; ///< reports its events; set it before `start`
 
   /// Gives the engine to the router, and tells the program. No call reaches the program before that line.
-  expected<unit> start(engine_entry entry, json line) {
-    add_handler_rules(line, entry.access.get());
-    line["takes_begun"] = true;
-    line["takes_idempotency_keys"] = true;
-    line["takes_traces"] = true;
-    line["calls_max"] = client_own_calls_max;
+  expected<unit> start(engine_entry entry, engine_announcement line) {
+    line.handler_rules = handlers_with_rules(entry.access.get());
+    line.takes_begun = line.takes_idempotency_keys = line.takes_traces = true;
+    line.calls_max = client_own_calls_max;
+    sender_ = std::make_shared<ordered_sender>(core_, [actor = actor_](std::uint64_t id, const error& why) {
+      auto fault = fault_of(why);
+      fault.outcome = request_outcome::unhandled; // at most its pieces have left
+      compat::anon_send(actor, std::vector<answer>{failed(id, std::move(fault))});
+    });
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
-    program_.progress(std::move(line));
+    program_.progress(message_of(line));
     is_announced_ = true;
     compat::anon_send(actor_, tick_atom_v);
     return ok();
@@ -99,80 +102,67 @@ private:
 
   /// One line at a time, so that answers need not wait for all calls.
   void write_calls() {
-    auto calls = is_announced_ ? calls_->next_line() : json::array();
-    if (calls.empty()) return;
-    program_.progress({{"calls", std::move(calls)}});
+    if (!is_announced_) return;
+    const line_for_program line{.calls = calls_->next_line()};
+    if (line.calls->empty()) return;
+    program_.progress(message_of(line));
     if (calls_->has_waiting()) compat::anon_send(actor_, tick_atom_v);
   }
 
-  void write_answers(const std::vector<answer>& answers) {
-    auto items = json::array();
+  void write_answers(std::vector<answer>& answers) {
+    std::vector<answer_for_program> items;
     std::size_t size = 0;
-    for (const auto& a : answers) {
-      items.push_back(describe_answer(a));
-      size += a.body.size();
+    for (auto& a : answers) {
+      const auto results = a.fault ? shared_bytes{} : take_results(*core_.proxies, a);
+      items.push_back(describe_answer(a, results.view()));
+      size += results.size();
       if (size <= client_line_bytes && &a != &answers.back()) continue;
-      program_.progress({{"answers", std::exchange(items, json::array())}});
+      program_.progress(message_of(line_for_program{.answers = std::exchange(items, {})}));
       size = 0;
     }
   }
 
-  json describe_answer(const answer& a) {
+  answer_for_program describe_answer(const answer& a, byte_view results) {
     std::unique_lock guard{mutex_};
     const auto asked = asked_.extract(a.token);
     guard.unlock();
-    json result = json::object();
-    if (a.token != 0) result["id"] = a.token;
-    if (as_msgpack_ && asked && a.from && a.from != asked.mapped()) result["from"] = a.from;
-    auto fault = a.fault;
-    if (const auto body = fault ? ok() : add_checked_body(result, a.body.view(), as_msgpack_); !body)
-      fault = {body.code(), body.error().detail, 0, {}, request_outcome::in_doubt};
-    if (fault) result["error"] = fault_for_program(*fault);
-    return result;
+    answer_for_program made;
+    if (a.token != 0) made.id = a.token;
+    if (as_msgpack_ && asked && a.from && a.from != asked.mapped()) made.from = a.from;
+    if (a.fault)
+      made.error = fault_for_program(*a.fault);
+    else if (auto body = body_for_program(results, as_msgpack_))
+      made.results = *std::move(body);
+    else
+      made.error = fault_for_program({body.code(), body.error().detail, 0, {}, request_outcome::in_doubt});
+    return made;
   }
 
   // --- in the thread that reads ---
 
   void send() {
     held_host host{core_.system, nullptr};
-    for (auto& p : std::exchange(posts_, {})) core_.posts->add(std::move(p), &host);
+    for (auto& p : std::exchange(posts_, {})) sender_->send(std::move(p), &host);
   }
 
   void add_answer(answer a) { compat::anon_send(actor_, std::vector<answer>{std::move(a)}); }
 
   expected<unit> take(const json& message) {
-    if (!message.is_object()) return error{errc::bad_value, "expected an object with \"calls\" and \"answers\""};
-    try {
-      HANSE_CHECK(check_keys(message, {"calls", "answers", "events", "begun", "started"}));
-      if (message.contains("events"))
-        for (const auto& item : message["events"]) HANSE_CHECK(take_event(item));
-      HANSE_CHECK(calls_->take(message));
-      if (message.contains("calls"))
-        for (const auto& item : message["calls"]) HANSE_CHECK(take_call(item));
-    } catch (const json::exception& x) { // thrown if a key is missing or has another type
-      return error{errc::bad_value, x.what()};
-    }
-    return ok();
-  }
-
-  expected<unit> take_event(const json& item) const {
-    HANSE_CHECK(check_keys(item, {"name", "fields"}));
-    const auto given = item.value("fields", std::map<std::string, std::string>{});
-    std::vector<event_field> fields;
-    for (const auto& [key, value] : given) fields.emplace_back(key, value);
-    context->event(item.at("name").get<std::string>(), std::move(fields));
+    HANSE_TRY(auto line, read_of_program<line_of_program>(message));
+    for (const auto& event : line.events) context->event(event.name, fields_of_event(event));
+    calls_->take(line);
+    for (auto& call : line.calls) HANSE_CHECK(take_call(call));
     return ok();
   }
 
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
-  expected<unit> take_call(const json& item) {
-    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "hedged",
-                                  "idempotency_key", "traceparent"}));
-    const auto id = item.value("id", std::uint64_t{0});
+  expected<unit> take_call(call_of_program& call) {
+    const auto id = call.id;
+    auto made = make_post(call);
     std::unique_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
-    auto made = make_post(item, id);
-    const bool is_large = made && made->message.body.size() > body_size_max;
+    if (asked_.size() >= client_own_calls_max) made = error{errc::queue_full, "too many calls wait for their answers"};
+    const bool is_large = made && is_large_event(made->message);
     if (made && !is_large && id != 0) asked_.emplace(id, made->message.destination);
     guard.unlock();
     if (!made)
@@ -182,6 +172,10 @@ private:
     else
       posts_.push_back(*std::move(made));
     return ok();
+  }
+
+  static bool is_large_event(const envelope& m) {
+    return m.body.size() > body_size_max && is_event_protocol(m.protocol);
   }
 
   /// Publishes an event that is too large for the router.
@@ -198,23 +192,27 @@ private:
     add_answer(done);
   }
 
-  expected<post> make_post(const json& item, std::uint64_t id) {
-    if (asked_.size() >= client_own_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
-    HANSE_TRY(auto p, post_of_program(id_, item));
-    HANSE_CHECK(join_trace(p, item, *core_.services));
+  expected<post> make_post(call_of_program& call) {
+    const auto id = call.id;
+    HANSE_TRY(auto p, maker_.make(id_, call.to, call.protocol, std::move(call.arguments)));
+    p.message.ttl_ms =
+        call.timeout_ms >= 1 ? static_cast<std::uint32_t>(std::min<double>(call.timeout_ms, ttl_max_ms)) : 1;
+    p.reliable = call.reliable;
+    p.hedged = call.hedged;
+    if (call.traceparent) HANSE_CHECK(join_trace(p, *call.traceparent, *core_.services));
     if (id != 0) {
       p.message.kind = message_kind::ask;
       p.token = id;
       p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
     }
-    if (const auto key = item.find("idempotency_key"); key != item.end()) {
+    if (const auto& key = call.idempotency_key) {
       if (!key->is_number_unsigned() || *key == 0 || key->get<std::uint64_t>() > wire_number_max)
         return error{errc::bad_value, "an idempotency key is a whole number from 1 to 2^63 - 1"};
       if (id == 0) return error{errc::bad_value, "only a request takes an idempotency key; give the call an id"};
       if (!is_lasting_)
         return error{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; give the "
                                        "engine a \"name\" in host_engine"};
-      if (p.message.body.size() > body_size_max) // the router, which refuses the others, does not see this event
+      if (is_large_event(p.message)) // the router, which refuses the others, does not see this event
         return error{errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"};
       p.message.set_idempotency_key(key->get<std::uint64_t>());
     }
@@ -229,6 +227,8 @@ private:
   const bool is_lasting_; ///< the program's next run can have the same identity
   const std::shared_ptr<program_calls> calls_;
   client_actor actor_;
+  std::shared_ptr<ordered_sender> sender_;
+  post_maker maker_;
   std::atomic<bool> is_announced_ = false;
   std::vector<post> posts_;                           ///< of the line that is being read
   std::mutex mutex_;                                  ///< guards the member below
@@ -254,15 +254,14 @@ expected<unit> dial_for_program(const node& n, const engine_address& where) {
 
 } // namespace
 
-control_result dial_engine(const node_parts& n, control_request& r) {
-  const auto address = r.in.required_text("address");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto where, parse_engine_address(address));
-  if (r.is_program)
+expected<dial_engine_request::reply> dial_engine(const node_parts& n, const dial_engine_request& request,
+                                                 control_request& context) {
+  HANSE_TRY(const auto where, parse_engine_address(request.address));
+  if (context.is_program)
     HANSE_CHECK(dial_for_program(*n.node, where));
   else
-    HANSE_CHECK(internal::dial_engine(*n.node->core(), address));
-  return json{{"identity", to_string(where.engine)}};
+    HANSE_CHECK(internal::dial_engine(*n.node->core(), request.address));
+  return dial_engine_request::reply{where.engine};
 }
 
 expected<key_pair> program_engines::key_for(const std::string& name, byte_view seed) const {
@@ -334,12 +333,14 @@ expected<unit> program_engines::claim(engine_host& h, engine_entry& e, const acc
   return ok();
 }
 
-control_result program_engines::host(control_request& r) {
+expected<empty_reply> program_engines::host(const host_engine_request& request, control_request& r) {
   engine_entry e;
   e.is_in_program = true;
-  if (r.in.text("name") != "") e.name = r.in.name("name");
+  // A name and the rules have the grammar of a configuration, so its reader checks them.
+  if (!request.name.empty()) e.name = r.in.name("name");
   auto rules = read_access_rules(r.in, [this](const std::string& domain) { return resolve_domain(parts_, domain); });
-  for (const auto& text : r.in.texts("protocols")) {
+  for (const auto& key : r.in.keys()) r.in.find(key); // the request has been read, so none of its keys is unknown
+  for (const auto& text : request.protocols) {
     auto p = parse_protocol_id(text);
     if (!p)
       r.in.problem("protocols", "expected NAME/VERSION like \"echo/1.0\", found \"" + text + "\"");
@@ -348,29 +349,26 @@ control_result program_engines::host(control_request& r) {
     else
       e.protocols.push_back(*std::move(p));
   }
-  const auto domains = r.in.texts("serves");
-  const auto as_msgpack = r.in.flag("msgpack");
-  const auto is_durable = r.in.flag("durable");
-  if (is_durable && (e.name.empty() || !as_msgpack))
+  const bool is_durable = request.durable;
+  if (is_durable && (e.name.empty() || !request.msgpack))
     r.in.problem("durable", "a durable engine needs a name, by which it finds its data, and \"msgpack\": true");
-  const auto quota_bytes = is_durable ? r.in.number("store_quota_bytes", 1, INT64_MAX, 0) : 0;
-  const auto seed = from_hex(r.in.text("seed"));
-  if (!seed || (!seed->empty() && (seed->size() != 32 || !e.name.empty())))
+  if (request.store_quota_bytes && !is_durable) r.in.problem("store_quota_bytes", "only a durable engine has a store");
+  if (!request.seed.empty() && (request.seed.size() != 32 || !e.name.empty()))
     r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
-  const auto secret = r.in.text("secret");
-  if (r.in.has("secret") && (e.name.empty() || secret.size() < engine_secret_size_min))
+  const auto secret = request.secret.value_or("");
+  if (request.secret && (e.name.empty() || secret.size() < engine_secret_size_min))
     r.in.problem("secret", "expected at least " + std::to_string(engine_secret_size_min) +
                                " random characters, for an engine with a name");
-  if (requires_secrets_ && !e.name.empty() && !r.in.has("secret"))
+  if (requires_secrets_ && !e.name.empty() && !request.secret)
     r.in.problem("secret", "this node requires one for an engine with a name; give the program a secret of its own, "
                            "in Python as secret=… or HANSE_ENGINE_SECRET");
   if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
   HANSE_CHECK(r.check());
-  for (const auto& domain : domains) {
+  for (const auto& domain : request.serves) {
     HANSE_TRY(e.serves.emplace_back(), resolve_domain(parts_, domain));
   }
   std::unique_lock one_at_a_time{names_mutex_};
-  HANSE_TRY(e.key, key_for(e.name, *seed));
+  HANSE_TRY(e.key, key_for(e.name, request.seed));
   e.id = e.key->identity();
   HANSE_CHECK(check(engine_advert{e.id, parts_.node->id(), 1, e.protocols, e.name}));
   auto records = engines_.lock();
@@ -395,13 +393,15 @@ control_result program_engines::host(control_request& r) {
   const auto id = e.id;
   if (is_durable) {
     const auto version = e.advert_version;
-    auto ended = host_durable_engine(parts_, life_, std::move(records), r, std::move(e), quota_bytes,
-                                     std::move(one_at_a_time), on_failed_start);
-    if (ended.code() != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return ended;
+    const auto ended =
+        host_durable_engine(parts_, life_, std::move(records), r, std::move(e), request.store_quota_bytes.value_or(0),
+                            std::move(one_at_a_time), on_failed_start);
+    if (ended.code != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return ended;
     return error{errc::link_closed, "the engine's move was refused; run it here again"};
   }
   const auto& core = *parts_.node->core();
-  client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack, !e.name.empty() || !seed->empty()};
+  client_engine engine{core,    *parts_.topics, *e.key, r, request.msgpack, !e.name.empty() || !request.seed.empty(),
+                       e.access};
   engine.context.emplace(parts_.node->core(), engine_options{.name = e.name, .key = e.key});
   const auto actor = engine.spawn();
   e.gateway = engine.gateway();

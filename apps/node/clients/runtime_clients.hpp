@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/control/requests/programs.hpp"
 #include "hanse/node/hosting/engine_host.hpp"
 #include "hanse/node/life/node_life.hpp"
 
@@ -16,8 +17,8 @@ public:
                   guarded_engines& engines, bool requires_secrets)
       : parts_(parts), life_(life), keys_(keys), engines_(engines), requires_secrets_(requires_secrets) {}
 
-  /// The command `host_engine`. It returns when the program disconnects or its engine is stopped.
-  control_result host(control_request& request);
+  /// Returns when the program disconnects or its engine is stopped.
+  expected<empty_reply> host(const host_engine_request& request, control_request& program);
 
 private:
   /// Returns the key of a program's engine, which is always the same for a name or a seed.
@@ -37,6 +38,7 @@ private:
 
 /// Connects to the node of an engine, which is given as "hengine1…". For a program, the address counts as
 /// advertised by another node.
-control_result dial_engine(const node_parts& n, control_request& request);
+expected<dial_engine_request::reply> dial_engine(const node_parts& n, const dial_engine_request& request,
+                                                 control_request& context);
 
 } // namespace hanse::app

@@ -4,21 +4,21 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/durable/internal/turn_orders.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/node/clients/client_lines.hpp"
+#include "hanse/node/clients/large_messages.hpp"
 #include "hanse/node/clients/object_steps.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
-#include "hanse/node/objects/failed_messages.hpp"
 #include "hanse/protocols/routing/load_shedder.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
-#include "hanse/text/json/json_members.hpp"
 
 namespace hanse::app {
 
@@ -62,7 +62,7 @@ public:
     return spawn_for_program(host_.system(), [this](program_turns_actor::pointer self) {
       return program_turns_actor::behavior_type{
           [this](std::vector<inbound>& messages) {
-            engine_->push(std::move(messages));
+            engine_->push(with_pieces_joined(std::move(messages)));
             const std::lock_guard lock{mutex_};
             begin_turn();
           },
@@ -85,7 +85,7 @@ public:
     HANSE_CHECK(begin_start_turn());
     while (true) {
       lock.unlock();
-      const auto line = program_.input(steady_now() + client_poll_interval);
+      auto line = program_.input(steady_now() + client_poll_interval);
       lock.lock();
       if (!line && line.error() != errc::timed_out) return line.error();
       if (has_ended_) return error{errc::cancelled, "the engine was stopped"};
@@ -127,20 +127,51 @@ private:
     bool is_resumed = false;                       ///< the engine has a position in the topic
   };
 
+  /// The engine gets a large message whole, so that it waits and is tried again like any other. If its pieces are gone,
+  /// the message stays as it is, and its turn refuses it.
+  std::vector<inbound> with_pieces_joined(std::vector<inbound> messages) const {
+    auto& context = *host_.core()->proxies;
+    std::vector<inbound> whole;
+    for (auto& in : messages) {
+      const auto call = internal::read_call(in.count == 1 ? in.message.body.view() : byte_view{});
+      if (call && call->header.kind == call_kind::piece && !in.delivery) {
+        take_piece(context, id_, in);
+        continue;
+      }
+      const bool is_large = call && call->header.kind == call_kind::call && call->header.transfer;
+      if (const auto room = is_large ? join_pieces(context, in.message, call->header) : errc::not_found) {
+        if (const auto allowed = check_joined(context, access_, in); !allowed) {
+          turn_away(context, in, allowed.error());
+          continue;
+        }
+        in.credit = make_credit([credit = in.credit, kept = *room](std::uint32_t) {});
+      }
+      whole.push_back(std::move(in));
+    }
+    return whole;
+  }
+
+  /// Refuses a message without a turn, as the router does.
+  void turn_away(internal::proxy_context& context, const inbound& in, const error& why) const {
+    if (in.delivery)
+      context.posts->add(handled{*in.delivery, why.code}, nullptr);
+    else if (in.message.kind == message_kind::ask)
+      context.posts->add(internal::fault_post(id_, in.message, fault_of(why)), nullptr);
+    else
+      context.warn("message_refused", in.message.source, to_string(why));
+  }
+
   /// Lets the program construct its state: at first, and after a turn was undone.
   expected<unit> begin_start_turn() {
     if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
-    json start{{"start", true}, {"identity", id_}, {"takes_outcomes", true}, {"brings_objects", true}};
-    add_handler_rules(start, access_.get());
-    give_turn(turn::start, std::move(start));
+    turn_ = turn::start;
+    program_.progress(message_of(turn_line<start_turn>{{id_, handlers_with_rules(access_.get())}}));
     return ok();
   }
 
-  void give_turn(turn kind, json line) {
-    turn_ = kind;
-    json note;
-    note["turn"] = std::move(line);
-    program_.progress(std::move(note));
+  void give_turn(message_turn given) {
+    turn_ = turn::message;
+    program_.progress(message_of(turn_line<message_turn>{std::move(given)}));
   }
 
   bool is_event() const { return !message_.peer && message_.message.destination != id_; }
@@ -161,21 +192,21 @@ private:
         continue;
       }
       const auto body = arguments_for_program(m);
-      if (const auto readable = check_body(body, is_event() ? event_content_max : body_size_max); !readable) {
+      if (const auto readable = check_body(body, is_event() ? event_content_max : message_size_max); !readable) {
         set_outcome_of_turn(*engine_, request_outcome::unhandled);
         engine_->abort(readable.error(), false);
         continue;
       }
       if (refuse_if_late()) continue;
-      json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
-      if (m.destination != id_) line["to"] = m.destination;
-      if (m.kind != message_kind::ask) line["one_way"] = true;
-      if (is_event()) line["is_event"] = true;
-      if (m.source == host_.id()) line["by_operator"] = true;
-      add_deadline(line, message_, host_.services());
+      message_turn line{.from = m.source, .protocol = m.protocol, .msgpack = to_bytes(body)};
+      if (m.destination != id_) line.to = m.destination;
+      if (m.kind != message_kind::ask) line.one_way = true;
+      if (is_event()) line.is_event = true;
+      if (m.source == host_.id()) line.by_operator = true;
+      line.deadline = deadline_of(message_, host_.services());
       if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
         bring_object(line, call->key);
-      give_turn(turn::message, std::move(line));
+      give_turn(std::move(line));
     }
   }
 
@@ -198,22 +229,21 @@ private:
   }
 
   void begin_object_turn() {
-    auto line = object_turn_line(message_.message);
+    auto line = object_turn_of(message_.message);
     if (!line) return engine_->abort(line.error(), false);
-    if (object_handlers_.contains(line->value("handler", ""))) bring_object(*line, line->value("object", ""));
-    give_turn(turn::message, *std::move(line));
+    if (object_handlers_.contains(*line->handler)) bring_object(*line, *line->object);
+    give_turn(*std::move(line));
   }
 
   /// Adds the state of an object and the number of a promise to a turn. Each saves the program a round trip.
-  void bring_object(json& line, std::string_view key) {
-    const auto state = peek_at_object(*engine_, key);
-    if (!state) return;
+  void bring_object(message_turn& line, std::string_view key) {
+    line.state = peek_at_object(*engine_, key);
+    if (!line.state) return;
     brought_key_ = key;
-    line["state"] = to_hex(*state);
-    if (const auto number = reserve_promise(*engine_)) line["promise"] = *number;
+    line.promise = reserve_promise(*engine_);
   }
 
-  expected<unit> take_object() {
+  expected<unit> perform(steps::take_object) {
     const auto key = std::exchange(brought_key_, std::nullopt);
     if (!key) return error{errc::bad_value, "the turn has brought no object; use open_object"};
     return open_brought_object(*engine_, *key);
@@ -225,176 +255,212 @@ private:
     const auto terms = terms_.find(m.destination);
     if (!gap || terms == terms_.end() || terms->second.on_gap.empty()) return commit_without_program();
     const auto& lost = gap->lost;
-    json range{
-        {"publisher", lost.chain.publisher}, {"epoch", lost.chain.epoch}, {"first", lost.first}, {"last", lost.last}};
-    range["reason"] = std::string{to_string(gap->reason)};
-    json line{{"from", m.source}, {"to", m.destination}, {"protocol", m.protocol}, {"one_way", true}};
-    line["handler"] = terms->second.on_gap;
-    line["gap"] = std::move(range);
-    give_turn(turn::message, std::move(line));
+    give_turn({.from = m.source,
+               .protocol = m.protocol,
+               .to = m.destination,
+               .one_way = true,
+               .handler = terms->second.on_gap,
+               .gap = turn_gap{lost.chain.publisher, lost.chain.epoch, lost.first, lost.last,
+                               std::string{to_string(gap->reason)}}});
   }
 
-  expected<unit> take(const json& line) try {
-    HANSE_CHECK(check_keys(line, {"steps"}));
-    for (const auto& step : line.at("steps")) {
+  // --- the steps ---
+
+  template <class... Steps>
+  static auto table_of() {
+    return std::map<std::string_view, expected<unit> (program_turns::*)(const json&)>{
+        {Steps::kind, &program_turns::take_step<Steps>}...};
+  }
+
+  expected<unit> take(json& line) {
+    static const auto known =
+        table_of<steps::get, steps::scan, steps::put, steps::erase, steps::set_timer, steps::cancel_timer, steps::now,
+                 steps::random, steps::send, steps::on_given_up, steps::given_up, steps::send_again,
+                 steps::drop_given_up, steps::subscribe, steps::unsubscribe, steps::publish, steps::domain_set,
+                 steps::domain_erase, steps::event, steps::commit, steps::abort, steps::open_object, steps::take_object,
+                 steps::close_object, steps::postpone, steps::hold_failed_objects, steps::promise, steps::take_promise,
+                 steps::answer, steps::ask, steps::set_object_timer, steps::cancel_object_timer>();
+    if (line.size() != 1 || !line.contains("steps") || !line["steps"].is_array())
+      return error{errc::bad_value, "expected an object with only a list of \"steps\""};
+    for (auto& step : line["steps"]) {
       if (turn_ == turn::none) return error{errc::bad_value, "no turn is open"};
-      HANSE_CHECK(take_step(step.at("do").get<std::string>(), step));
+      if (!step.contains("do") || !step["do"].is_string())
+        return error{errc::bad_value, "expected a step with its name in \"do\""};
+      const auto kind = step["do"].get<std::string>();
+      step.erase("do");
+      if (const auto found = known.find(kind); found != known.end())
+        HANSE_CHECK((this->*found->second)(step));
+      else
+        spoil(kind, {errc::bad_value, "unknown step \"" + kind + '"'});
     }
     return ok();
-  } catch (const json::exception& x) { // thrown if a key is missing or has another type
-    return error{errc::bad_value, x.what()};
   }
 
-  expected<unit> take_step(const std::string& kind, const json& step) {
-    if (const auto found = read(kind, step)) {
-      const auto& values = *found;
-      program_.progress({{"read", values ? json{{"values", *values}} : json{{"error", to_json(values.error())}}}});
+  /// An error of this function ends the engine. The failure of a step only spoils its turn, or goes to the program.
+  template <class Step>
+  expected<unit> take_step(const json& given) {
+    auto step = read_of_program<Step>(given);
+    if constexpr (std::derived_from<Step, steps::end_of_turn>) {
+      if (!step) return step.error();
+      return end_turn(std::is_same_v<Step, steps::commit>, *step);
+    } else {
+      report(Step::kind, step ? perform(*std::move(step)) : step.error());
       return ok();
     }
-    if (kind == "commit" || kind == "abort") return end_turn(kind == "commit", step);
-    const auto done = change(kind, step);
-    if (done) return ok();
-    engine_->spoil(done.error());
+  }
+
+  /// The program waits for what a step reads.
+  template <class Value>
+  void report(const char*, expected<std::vector<Value>> values) {
+    read_line<Value> line;
+    if (values)
+      line.read.values = *std::move(values);
+    else
+      line.read.error = error_for_program(values.error());
+    program_.progress(message_of(line));
+  }
+
+  void report(const char* kind, const expected<unit>& done) {
+    if (!done) spoil(kind, done.error());
+  }
+
+  void spoil(const std::string& kind, const error& why) {
+    engine_->spoil(why);
     if (host_.services().is_simulated()) // there, a mistake of the program fails the run
-      program_.progress({{"refused", kind}, {"error", to_json(done.error())}});
-    return ok();
+      program_.progress(message_of(refusal_line{kind, error_for_program(why)}));
   }
 
-  /// Returns none if the program does not wait for the result of this kind of step.
-  std::optional<expected<json>> read(const std::string& kind, const json& step) {
-    if (kind == "get") return get(step);
-    if (kind == "scan") return scan(step);
-    if (kind == "given_up") return dead_letters(step);
-    if (is_object_read(kind)) return take_object_step(*engine_, kind, step);
-    if (kind == "now") return expected<json>{json::array({{{"ms", host_.services().now_ms()}}})};
-    if (kind != "random") return std::nullopt;
-    bytes random(program_random_bytes);
-    host_.services().random().fill(random);
-    return expected<json>{json::array({{{"bytes", to_hex(random)}}})};
+  template <class Step>
+  auto perform(Step step) -> decltype(take_object_step(std::declval<durable_engine&>(), std::move(step))) {
+    return take_object_step(*engine_, std::move(step));
   }
 
-  expected<json> get(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "key"}));
-    HANSE_TRY(const auto value, engine_->get(step.at("key").get<std::string>()));
-    auto values = json::array();
-    if (!value.empty()) values.push_back({{"key", step["key"]}, {"msgpack", to_hex(value)}});
+  expected<std::vector<value_read>> perform(steps::get step) {
+    HANSE_TRY(auto value, engine_->get(step.key));
+    std::vector<value_read> values;
+    if (!value.empty()) values.push_back({std::move(step.key), std::move(value)});
     return values;
   }
 
-  expected<json> scan(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "prefix", "from"}));
-    HANSE_TRY(const auto page, engine_->scan(step.value("prefix", ""), step.value("from", ""), program_scan_values));
-    auto values = json::array();
+  expected<std::vector<value_read>> perform(steps::scan step) {
+    HANSE_TRY(auto page, engine_->scan(step.prefix, step.from, program_scan_values));
+    std::vector<value_read> values;
     std::size_t size = 0;
-    for (const auto& [key, value] : page) {
-      values.push_back({{"key", key}, {"msgpack", to_hex(value)}});
-      if ((size += value.size()) > program_scan_bytes) break;
+    for (auto& [key, value] : page) {
+      size += value.size();
+      values.push_back({std::move(key), std::move(value)});
+      if (size > program_scan_bytes) break;
     }
     if (!page.empty() && page.size() < program_scan_values && values.size() == page.size())
-      values.back()["is_last"] = true;
+      values.back().is_last = true;
     return values;
   }
 
-  expected<json> dead_letters(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "after"}));
-    HANSE_TRY(const auto page, engine_->given_up(step.value("after", std::uint64_t{0}), program_scan_values));
-    auto values = json::array();
+  expected<std::vector<dead_letter_read>> perform(steps::given_up step) {
+    HANSE_TRY(const auto page, engine_->given_up(step.after, program_scan_values));
+    std::vector<dead_letter_read> values;
     std::size_t size = 0;
     for (const auto& m : page) {
-      values.push_back(describe_dead_letter(m));
-      values.back()["msgpack"] = to_hex(arguments_of(m.body));
+      values.push_back({m.number, m.at_ms, m.receiver, m.protocol, to_string(m.why), m.why.code == errc::in_doubt,
+                        to_bytes(arguments_of(m.body))});
       if ((size += m.body.size()) > program_scan_bytes) break;
     }
     return values;
   }
 
-  expected<unit> change(const std::string& kind, const json& step) {
-    const auto text = [&step](const char* key) { return step.at(key).get<std::string>(); };
-    if (kind == "put") {
-      HANSE_CHECK(check_keys(step, {"do", "key", "msgpack"}));
-      HANSE_TRY(auto value, from_hex(text("msgpack")));
-      msgpack_reader in{value, store_value_size_max};
-      in.raw();
-      HANSE_CHECK(in.finish());
-      return engine_->put(text("key"), std::move(value));
+  expected<std::vector<time_read>> perform(steps::now) { return std::vector<time_read>{{host_.services().now_ms()}}; }
+
+  expected<std::vector<random_read>> perform(steps::random) {
+    std::vector<random_read> values{{bytes(program_random_bytes)}};
+    host_.services().random().fill(values.front().random);
+    return values;
+  }
+
+  expected<unit> perform(steps::put step) {
+    msgpack_reader in{step.msgpack, store_value_size_max};
+    in.raw();
+    HANSE_CHECK(in.finish());
+    return engine_->put(step.key, std::move(step.msgpack));
+  }
+
+  expected<unit> perform(steps::erase step) { return engine_->put(step.key, {}); }
+
+  expected<unit> perform(steps::set_timer step) {
+    HANSE_CHECK(check_body(step.msgpack, body_size_max));
+    return engine_->set_timer(step.name, step.delay_ms, step.msgpack);
+  }
+
+  expected<unit> perform(steps::cancel_timer step) { return engine_->cancel_timer(step.name); }
+
+  expected<unit> perform(steps::send step) {
+    HANSE_TRY(auto p, maker_.make(id_, step.to, step.protocol, {.msgpack = std::move(step.msgpack)}));
+    p.reliable = step.reliable;
+    auto& body = p.message.body;
+    const bool may_go_in_pieces = p.reliable && !is_event_protocol(p.message.protocol);
+    if (!may_go_in_pieces && body.size() > body_size_max) return check_body(body.view(), body_size_max);
+    if (may_go_in_pieces && body.size() + internal::outbox_position_size_max > body_size_max) {
+      auto with_header = encode(call_header{}); // only then does the outbox send it in pieces
+      append(with_header, body.view());
+      body = shared_bytes{std::move(with_header)};
     }
-    if (kind == "erase") return engine_->put(text("key"), {});
-    if (kind == "set_timer") {
-      HANSE_CHECK(check_keys(step, {"do", "name", "delay_ms", "msgpack"}));
-      if (!step.at("delay_ms").is_number_unsigned()) return error{errc::bad_value, "delay_ms is a whole number from 0"};
-      HANSE_TRY(const auto body, body_in(step));
-      return engine_->set_timer(text("name"), step["delay_ms"].get<time_ms>(), body);
-    }
-    if (kind == "cancel_timer") return engine_->cancel_timer(text("name"));
-    if (kind == "send") {
-      HANSE_CHECK(check_keys(step, {"do", "to", "protocol", "msgpack", "reliable"}));
-      HANSE_TRY(auto message, post_of_program(id_, step));
-      HANSE_CHECK(check_body(message.message.body.view(), body_size_max));
-      engine_->send(std::move(message));
-      return ok();
-    }
-    if (kind == "on_given_up") {
-      HANSE_CHECK(check_keys(step, {"do", "msgpack"}));
-      HANSE_TRY(const auto body, body_in(step));
-      return engine_->on_given_up(body);
-    }
-    if (kind == "send_again" || kind == "drop_given_up") {
-      HANSE_CHECK(check_keys(step, {"do", "number"}));
-      return engine_->take_given_up(step.at("number").get<std::uint64_t>(), kind == "send_again");
-    }
-    if (kind == "subscribe") return subscribe(step);
-    if (kind == "unsubscribe") {
-      HANSE_CHECK(check_keys(step, {"do", "topic"}));
-      HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, text("topic")));
-      changes_[topic] = {.ends = true};
-      return ok();
-    }
-    if (kind == "event") return report_event(step);
-    if (kind == "publish") {
-      HANSE_CHECK(check_keys(step, {"do", "topic", "msgpack"}));
-      HANSE_TRY(const auto topic, resolve_topic(parts_, text("topic")));
-      HANSE_TRY(auto body, body_in(step));
-      internal::order_in_turn(*engine_, *host_.core(), nullptr, topic, actors_protocol(),
-                              shared_bytes{std::move(body)});
-      return ok();
-    }
-    if (kind == "domain_set" || kind == "domain_erase") return write_value(step, kind == "domain_set");
-    if (kind == "take_object") {
-      HANSE_CHECK(check_keys(step, {"do"}));
-      return take_object();
-    }
-    if (!is_object_step(kind)) return error{errc::bad_value, "unknown step \"" + kind + '"'};
-    HANSE_CHECK(take_object_step(*engine_, kind, step));
+    engine_->send(std::move(p));
     return ok();
   }
 
+  expected<unit> perform(steps::on_given_up step) {
+    HANSE_CHECK(check_body(step.msgpack, body_size_max));
+    return engine_->on_given_up(step.msgpack);
+  }
+
+  expected<unit> perform(steps::send_again step) { return engine_->take_given_up(step.number, true); }
+  expected<unit> perform(steps::drop_given_up step) { return engine_->take_given_up(step.number, false); }
+
+  expected<unit> perform(steps::publish step) {
+    HANSE_TRY(const auto topic, resolve_topic(parts_, step.topic));
+    HANSE_CHECK(check_body(step.msgpack, body_size_max));
+    internal::order_in_turn(*engine_, *host_.core(), nullptr, topic, actors_protocol(),
+                            shared_bytes{std::move(step.msgpack)});
+    return ok();
+  }
+
+  expected<unit> perform(steps::domain_set step) { return write_value(step, std::string{as_text(step.value)}); }
+  expected<unit> perform(steps::domain_erase step) { return write_value(step, std::nullopt); }
+
   /// Needs the same rights as the command domain_set. A simulated program has no socket with these rights.
-  expected<unit> write_value(const json& step, bool sets) {
-    HANSE_CHECK(sets ? check_keys(step, {"do", "domain", "key", "hex"}) : check_keys(step, {"do", "domain", "key"}));
+  expected<unit> write_value(const steps::domain_erase& where, std::optional<std::string> value) {
     if (program_.is_program && !host_.services().is_simulated())
       return error{errc::permission_denied, "a program at the client socket may not write the values of a domain; "
                                             "the node's owner can run the engine at control.sock"};
     internal::value_write wanted;
-    HANSE_TRY(wanted.domain, resolve_domain(parts_, step.at("domain").get<std::string>()));
-    wanted.key = step.at("key").get<std::string>();
-    if (sets) {
-      HANSE_TRY(const auto value, from_hex(step.at("hex").get<std::string>()));
-      wanted.value = std::string{as_text(value)};
-    }
+    HANSE_TRY(wanted.domain, resolve_domain(parts_, where.domain));
+    wanted.key = where.key;
+    wanted.value = std::move(value);
     internal::order_in_turn(*engine_, *host_.core(), nullptr, wanted.domain, internal::value_write_protocol(),
                             shared_bytes{encode_value_write(wanted)});
     return ok();
   }
 
-  expected<unit> subscribe(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "topic", "history", "checks_callers", "on_gap", "wait_for_replicas"}));
-    HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.at("topic").get<std::string>()));
-    const auto history = step.value("history", std::int64_t{0});
-    if (history < 0 || history > std::int64_t{topic_history_max})
+  expected<unit> perform(steps::event step) {
+    engine_->defer([context = engine_context{host_.core(), options_}, name = step.name,
+                    fields = fields_of_event(step)] { context.event(name, fields); });
+    return ok();
+  }
+
+  // --- subscriptions ---
+
+  expected<unit> perform(steps::subscribe step) {
+    HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.topic));
+    if (step.history < 0 || step.history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
-    if (!step.value("checks_callers", true)) return internal::refusal_of_unchecked_events();
-    changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(history), step.value("on_gap", ""),
-                                                step.value("wait_for_replicas", true)};
+    if (!step.checks_callers) return internal::refusal_of_unchecked_events();
+    changes_[topic].begins =
+        subscription_terms{static_cast<std::uint32_t>(step.history), step.on_gap, step.wait_for_replicas};
+    return ok();
+  }
+
+  expected<unit> perform(steps::unsubscribe step) {
+    HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.topic));
+    changes_[topic] = {.ends = true};
     return ok();
   }
 
@@ -454,47 +520,52 @@ private:
     if (const auto ended = subscriptions_.extract(topic)) parts_.topics->unsubscribe(ended.mapped());
   }
 
-  expected<unit> report_event(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "name", "fields"}));
-    std::vector<event_field> fields;
-    for (const auto& [key, value] : step.value("fields", std::map<std::string, std::string>{}))
-      fields.emplace_back(key, value);
-    engine_->defer([context = engine_context{host_.core(), options_}, name = step.at("name").get<std::string>(),
-                    fields] { context.event(name, fields); });
+  // --- the end of a turn ---
+
+  expected<unit> answer_caller(steps::end_of_turn& step) {
+    const auto& request = message_.message;
+    if (step.code) {
+      engine_->send(internal::fault_post(id_, request, fault_in(step)));
+      return ok();
+    }
+    HANSE_TRY(auto body, answer_body(*options_.key, request, {.msgpack = std::move(step.msgpack)}));
+    if (body.size() <= body_size_max) {
+      engine_->send(internal::answer_post(id_, request, shared_bytes{std::move(body)}));
+      return ok();
+    }
+    auto head = request;
+    head.body = {};
+    engine_->defer([context = host_.core()->proxies, weak = std::weak_ptr{engine_}, id = id_, head,
+                    header = turn_has_header(*engine_) ? std::optional{call_header{}} : std::nullopt,
+                    results = std::move(body)]() mutable {
+      internal::answer_in_pieces(context->outlet(), id, head, std::move(header), std::move(results),
+                                 [weak](post p, compat::host_type*) {
+                                   if (const auto engine = weak.lock()) engine->send_between_turns(std::move(p));
+                                 });
+    });
     return ok();
   }
 
-  expected<post> answer_in(const json& step) const {
-    if (step.contains("code")) return internal::fault_post(id_, message_.message, fault_of_program(step));
-    HANSE_TRY(auto results, body_in(step));
-    HANSE_TRY(auto body, answer_of_program(*options_.key, message_.message, std::move(results)));
-    return internal::answer_post(id_, message_.message, shared_bytes{std::move(body)});
-  }
-
-  expected<unit> commit(const json& step) {
+  expected<unit> commit(steps::end_of_turn& step) {
     if (turn_ == turn::message && message_.message.kind == message_kind::ask &&
-        !object_state_of_turn(*engine_).keeps_message) {
-      HANSE_TRY(auto answer, answer_in(step));
-      engine_->send(std::move(answer));
-    }
+        !object_state_of_turn(*engine_).keeps_message)
+      HANSE_CHECK(answer_caller(step));
     HANSE_CHECK(store_subscriptions());
     return engine_->commit();
   }
 
-  expected<unit> end_turn(bool commits, const json& step) {
-    HANSE_CHECK(check_keys(
-        step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late", "object_handlers", "names_handler"}));
-    if (turn_ == turn::start) object_handlers_ = step.value("object_handlers", handler_names{});
+  expected<unit> end_turn(bool commits, steps::end_of_turn& step) {
+    if (!commits && !step.code) return error{errc::bad_value, "the step abort needs the \"code\" of an error"};
+    if (turn_ == turn::start)
+      object_handlers_ = handler_names(step.object_handlers.begin(), step.object_handlers.end());
     brought_key_.reset();
-    if (const auto began_ms = std::exchange(began_ms_, 0);
-        began_ms != 0 && shedder_ && step.value("outcome", "") != "unhandled")
+    if (const auto began_ms = std::exchange(began_ms_, 0); began_ms != 0 && shedder_ && step.outcome != "unhandled")
       shedder_->note_handler(host_.services().now_ms() - began_ms);
-    if (step.value("refuses_late", false) && !shedder_) shedder_.emplace();
+    if (step.refuses_late && !shedder_) shedder_.emplace();
     // Without an outcome, the turn has failed rather than declined its event, which thus becomes a dead letter.
-    const bool is_named_event = turn_ == turn::message && is_event() && step.value("names_handler", false);
-    if (!commits && !is_named_event) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
-    const auto done =
-        commits ? commit(step) : error{errc_of(step.at("code").get<std::string>()), step.value("detail", "")};
+    const bool is_named_event = turn_ == turn::message && is_event() && step.names_handler;
+    if (!commits && !is_named_event) set_outcome_of_turn(*engine_, fault_in(step).outcome);
+    const auto done = commits ? commit(step) : error{errc_of(*step.code), step.detail};
     const auto ended = std::exchange(turn_, turn::none);
     if (done) HANSE_CHECK(follow_subscriptions());
     if (!done) {
@@ -507,7 +578,7 @@ private:
     }
     if (!std::exchange(is_started_, true)) {
       engine_->start();
-      program_.progress(announcement_of(host_, id_));
+      program_.progress(message_of(announcement_of(host_, id_)));
     }
     begin_turn();
     return ok();
@@ -522,6 +593,7 @@ private:
   const control_request& program_;
   program_mutex mutex_; ///< for what follows, and for writing to the program
   turn turn_ = turn::none;
+  post_maker maker_;
   inbound message_;                        ///< of the open turn
   std::optional<std::string> brought_key_; ///< of the object that the open turn has brought, until the program takes it
   handler_names object_handlers_;          ///< their turns bring their objects; one line of the program names them
@@ -536,10 +608,10 @@ private:
 
 } // namespace
 
-control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
-                                   control_request& program, engine_entry entry, std::uint64_t quota_bytes,
-                                   std::unique_lock<task_mutex> name_lock,
-                                   const std::function<void(const error&)>& on_failed_start) {
+error host_durable_engine(const node_parts& n, const node_life& life, guarded_engines::locked records,
+                          control_request& program, engine_entry entry, std::uint64_t quota_bytes,
+                          std::unique_lock<task_mutex> name_lock,
+                          const std::function<void(const error&)>& on_failed_start) {
   auto& host = *n.node;
   const auto& core = *host.core();
   const auto id = entry.id;
@@ -547,7 +619,8 @@ control_result host_durable_engine(const node_parts& n, const node_life& life, g
   if (quota_bytes != 0) options.store_quota_bytes = quota_bytes;
   const auto opened = durable_engine::open(host.core(), options);
   records->note_start(id, opened ? ok() : opened.error());
-  HANSE_TRY(const auto engine, opened);
+  if (!opened) return opened.error();
+  const auto& engine = *opened;
   program_turns turns{n, options, entry.access, engine, program};
   const auto actor = turns.spawn();
   entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);

@@ -8,9 +8,9 @@ namespace {
 
 /// These run as fibers on the one thread of their socket. Such a command may wait only in `internal::ask`, `wait_for`,
 /// `run_blocking` and the functions of its control_request, and must hold no mutex meanwhile. It must not use the disk.
-constexpr const char* commands_without_thread[] = {"send",       "ping",       "remote",       "topic_publish",
-                                                   "topic_events", "domain_set", "domain_put", "domain_erase",
-                                                   "domain_get", "domain_keys", "domain_watch"};
+constexpr const char* commands_without_thread[] = {"send",         "ping",        "remote",      "topic_publish",
+                                                   "topic_events", "domain_set",  "domain_put",  "domain_erase",
+                                                   "domain_get",   "domain_keys", "domain_watch"};
 
 /// A handler or a subscriber may keep its program from reading for any time.
 constexpr const char* commands_with_pauses[] = {"host_engine", "topic_subscribe"};

@@ -106,30 +106,34 @@ expected<json> decode_json_body(byte_view body) {
 
 } // namespace
 
-expected<bytes> body_in(const json& item, std::size_t size_max) {
-  const auto exact = item.find("msgpack"), plain = item.find("body");
-  if ((exact == item.end()) == (plain == item.end()) || (exact != item.end() && !exact->is_string()))
+expected<bytes> body_of(given_body given, std::size_t size_max) {
+  if (given.msgpack.has_value() == given.body.has_value())
     return error{errc::bad_value, R"(expected either "msgpack", in hexadecimal, or "body", a list)"};
-  HANSE_TRY(auto body, plain == item.end() ? from_hex(exact->get_ref<const std::string&>()) : encode_json_body(*plain));
+  HANSE_TRY(auto body, given.body ? encode_json_body(*given.body) : *std::move(given.msgpack));
   HANSE_CHECK(check_body(body, size_max));
   return body;
 }
 
-const json& read_body_keys(object_reader& in) {
-  if (in.has("msgpack"))
-    in.text("msgpack");
-  else
-    in.required_list("body");
-  return *in.whole(); // control_backend refuses a request that is no object
+expected<given_body> body_as(byte_view body, bool as_msgpack) {
+  given_body made;
+  if (as_msgpack) {
+    made.msgpack = to_bytes(body);
+  } else {
+    HANSE_TRY(made.body.emplace(), decode_json_body(body));
+  }
+  return made;
 }
 
-expected<unit> add_body(json& item, const char* key, byte_view body, bool as_msgpack) {
-  if (as_msgpack) {
-    item["msgpack"] = to_hex(body);
-    return ok();
+expected<unit> add_results(send_request::reply& sent, byte_view results, bool as_msgpack, bool adds_exact_reply) {
+  auto given = body_as(results, as_msgpack);
+  if (!given && !adds_exact_reply) return given.error();
+  if (adds_exact_reply) sent.exact_reply = to_bytes(results);
+  if (given) {
+    sent.plain = std::move(given->body);
+    sent.msgpack = std::move(given->msgpack);
+  } else {
+    sent.plain.emplace(nullptr);
   }
-  HANSE_TRY(auto plain, decode_json_body(body));
-  item[key] = std::move(plain);
   return ok();
 }
 

@@ -99,8 +99,8 @@ private:
                                                        .causal = e.is_causal});
     if (request_.msgpack)
       item.msgpack = to_bytes(arguments);
-    else if (json plain; add_body(plain, "body", arguments, false))
-      item.body.emplace(std::move(plain["body"]));
+    else if (auto plain = body_as(arguments, false))
+      item.body.emplace(*std::move(plain->body));
     else
       item.body.emplace("0x" + to_hex(e.body.view()));
   }
@@ -257,7 +257,7 @@ expected<topic_published> topic_publish(const node_parts& n, topic_publish_reque
   if (r.batch) return publish_batch(n, r.topic, r.from, *std::move(r.batch), context);
   HANSE_TRY(const auto topic, resolve_topic(n, r.topic));
   if (r.body) {
-    HANSE_TRY(r.msgpack, body_in({{"body", *std::move(r.body)}}, event_content_max));
+    HANSE_TRY(r.msgpack, body_of({.body = std::move(r.body)}, event_content_max));
   } else {
     HANSE_CHECK(check_body(*r.msgpack, event_content_max));
   }

@@ -106,10 +106,6 @@ failed_message dead_letter_of(const given_up_message& m) {
 
 } // namespace
 
-json describe_dead_letter(const given_up_message& m) {
-  return message_of(dead_letter_of(m));
-}
-
 failed_message describe_failed(const failed_object& turn) {
   return {.at_ms = turn.number / 1000,
           .reason = to_string(turn.why),

@@ -11,8 +11,6 @@
 
 namespace hanse::app {
 
-/// Describes a dead letter without its body.
-nlohmann::json describe_dead_letter(const given_up_message& m);
 failed_message describe_failed(const failed_object& turn);
 
 /// Returns a page of an engine's failed messages: those that were set aside, then those that are dead letters or hold

@@ -24,6 +24,7 @@ from .outcomes import Outcome, outcome_of
 from .process import OwnNode, start
 from .publishers import Publisher
 from .remotes import Remote
+from .senders import Sender
 from .settings import parameters
 from .signed import Collector, Group, Key, Signed, seal
 from .structs import Struct
@@ -32,5 +33,5 @@ from .values import Identity
 
 __all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps", "Failure",
            "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Publisher",
-           "Remote", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters",
+           "Remote", "Sender", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters",
            "seal", "sim", "start", "time_left"]

@@ -109,7 +109,11 @@ class Signature:
 
     def read(self, values: list[Any], memo: type[kinds.Memo] = dict) -> list[Any]:
         """Returns the values as the declared types. Raises ValueError or TypeError if one does not fit."""
-        return [read_as(self.kind_at(position), value, memo()) for position, value in enumerate(values)]
+        read = []
+        for position, value in enumerate(values):
+            kind = self.kind_at(position)
+            read.append(value if type(value) in kind.keeps else read_as(kind, value, memo()))
+        return read
 
     def kind_at(self, position: int) -> Kind:
         return self.arguments[position] if position < len(self.arguments) else self.rest or ANY

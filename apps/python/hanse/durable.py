@@ -23,7 +23,7 @@ from .remotes import Receiver, Remote
 from .session import Session
 from .topics import Gap, Topic
 from .turns import Turn, milliseconds, text_of
-from .values import Identity, pack, pack_results, unpack, utf8
+from .values import ENVELOPE_BYTES_MAX, Identity, pack, pack_results, unpack, utf8
 
 VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
 DOMAIN_KEY_BYTES_MAX = 256
@@ -90,7 +90,7 @@ class DomainWriter:
         data = utf8(value) if isinstance(value, str) else value
         if len(data) > DOMAIN_VALUE_BYTES_MAX:
             raise BadValue("too_long", f"a domain's value has at most 16 KiB; this one has {len(data)} bytes")
-        self._turn().add({**self._step("domain_set", key), "hex": data.hex()})
+        self._turn().add({**self._step("domain_set", key), "hex": data})
 
     def erase(self, key: str) -> None:
         """Removes a value. It is no error if the key has none."""
@@ -125,7 +125,7 @@ class _NodeRandom(random.Random):
     def getrandbits(self, k: int) -> int:
         size = (k + 7) // 8
         while len(self._unused) < size:
-            self._unused += bytes.fromhex(self._turn().ask({"do": "random"})[0]["bytes"])
+            self._unused += self._turn().ask({"do": "random"})[0]["bytes"]
         taken, self._unused = self._unused[:size], self._unused[size:]
         return int.from_bytes(taken) >> (8 * size - k)
 
@@ -154,7 +154,7 @@ class Context:
         """Sends the engine this message once, after `seconds`, or when it next runs after that. The message begins with
         the name of a handler. Replaces the timer of the same name."""
         self._turn().add({"do": "set_timer", "name": text_of(name, "a name"), "delay_ms": milliseconds(seconds),
-                          "msgpack": pack(message).hex()})
+                          "msgpack": pack(message, None, ENVELOPE_BYTES_MAX)})
 
     def cancel_timer(self, name: str) -> None:
         """Cancels the timer of this name, if there is one."""
@@ -163,7 +163,7 @@ class Context:
     def send(self, engine: str | Identity, protocol: str, *message: Any, handler: str | None = None) -> None:
         """Sends a reliable one-way message to the engine with this identity, when the turn has committed."""
         self._turn().add({"do": "send", "to": str(engine), "protocol": text_of(protocol, "a protocol"), "reliable": True,
-                          "msgpack": pack(message, handler).hex()})
+                          "msgpack": pack(message, handler)})
 
     def send_to_peers(self, protocol: str, *message: Any, handler: str | None = None) -> None:
         """Like `send`, to each of `peers`."""
@@ -173,7 +173,8 @@ class Context:
     def publish(self, topic: str | Topic, *event: Any, handler: str | None = None) -> None:
         """Publishes an event in the engine's name, when the turn has committed. It reaches a kept topic exactly once, unless
         an older backup of the engine is restored. It reaches any other topic at least once."""
-        self._turn().add({"do": "publish", "topic": str(getattr(topic, "identity", topic)), "msgpack": pack(event, handler).hex()})
+        self._turn().add({"do": "publish", "topic": str(getattr(topic, "identity", topic)),
+                          "msgpack": pack(event, handler, ENVELOPE_BYTES_MAX)})
 
     def domain(self, domain: str | Identity | Domain) -> DomainWriter:
         """Returns the writer of a domain's values. Writing needs the rights of the node's owner, which client.sock lacks."""
@@ -184,7 +185,7 @@ class Context:
         after = 0
         while page := self._turn().ask({"do": "given_up", "after": after}):
             for m in page:
-                yield GivenUp(m["number"], m["receiver"], m["protocol"], unpack(bytes.fromhex(m["msgpack"])), m["reason"], m["in_doubt"])
+                yield GivenUp(m["number"], m["receiver"], m["protocol"], unpack(m["msgpack"]), m["reason"], m["in_doubt"])
             after = page[-1]["number"]
 
     def hold_failed_objects(self) -> None:
@@ -195,7 +196,7 @@ class Context:
 
     def on_given_up(self, *message: Any) -> None:
         """Sends the engine this message whenever it has a new dead letter. Call it in the constructor."""
-        self._turn().add({"do": "on_given_up", "msgpack": pack(message).hex()})
+        self._turn().add({"do": "on_given_up", "msgpack": pack(message, None, ENVELOPE_BYTES_MAX)})
 
     def send_again(self, number: int) -> None:
         """Sends the dead letter with this number again."""
@@ -292,7 +293,7 @@ class DurableEngine(Engine):
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn:
                 try:
-                    commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()}
+                    commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message))}
                     if "start" in message and self._handlers.refuses_late_requests:
                         commit["refuses_late"] = True
                     if message.get("brings_objects"):
@@ -313,7 +314,7 @@ class DurableEngine(Engine):
         """A message that fits no handler is its sender's mistake. For a timer, that is this program."""
         is_own = message.get("from") == self._context.identity and "to" not in message
         if is_own and isinstance(failure, Unhandled) and failure.code == "schema_mismatch":
-            body = unpack(bytes.fromhex(message["msgpack"]))
+            body = unpack(message["msgpack"])
             report_failure(BadValue(failure.code, f"the engine's own timer or message {body!r:.200} fits no handler: {failure.detail}"))
 
     def _why_of(self, failure: BaseException) -> Line:

@@ -16,12 +16,15 @@ from .errors import BadType, Error
 from .event_fields import texts_of
 from .handlers import Handlers, log, log_failure, outcome_of_raising, pack_answer, why_of
 from .remotes import Receiver, Remote, Routes
+from .senders import Sender
 from .session import Session
 from .tasks import HandlerTasks
 from .values import DESCRIPTION_PROTOCOL
 
 CLOSE_SECONDS = 5.0  # how long to wait for the node to end an engine
 PROTOCOLS_MAX = 63  # in an advert, beside the one that marks a durable engine
+
+_USUAL_RESULTS = frozenset({type(None), bool, int, float, str, bytes, list, tuple, dict})  # `isawaitable` is slow
 
 
 class Engine:
@@ -37,6 +40,7 @@ class Engine:
             self._handlers.check_rules(self._rules)
         self._is_durable = bool(options.get("durable"))
         self._session: Session | None = None
+        self._ruled_session: Session | None = None  # whose kept rules are checked
         self._announcement: Line = {}
         self._settled = asyncio.Event()  # set unless the engine is connecting
         self._failure: Error | None = None
@@ -49,7 +53,7 @@ class Engine:
         earlier = named.get(name)
         if earlier and earlier._link is link:
             earlier._stop()
-        key = {"name": name} if name else {"seed": secrets.token_hex(32)}
+        key: Line = {"name": name} if name else {"seed": secrets.token_bytes(32)}
         described = (DESCRIPTION_PROTOCOL,) if 0 < len(self.protocols) < PROTOCOLS_MAX else ()
         request = {"command": "host_engine", "protocols": self.protocols + described, "msgpack": True, **key, **options}
         self._is_lasting = bool(name or "seed" in options)  # the program's next run has the same identity
@@ -83,6 +87,10 @@ class Engine:
         The receiver handles only one of this engine's calls with the same `idempotency_key`, and gives them all the same answer.
         That holds after the program's restart, too, so this engine needs a name or a key."""
         return Remote(lambda: self, engine, protocol, timeout, reliable, idempotency_key, hedged)
+
+    def sender(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = True) -> Sender:
+        """Like `Node.sender`, but this engine is the caller."""
+        return Sender(self.remote(engine, protocol, timeout=timeout, reliable=reliable))
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, and to the checks of a scenario. Raises "link_closed" while the
@@ -207,12 +215,13 @@ class Engine:
         traces.enter(call)
         began = time.monotonic()
         try:
-            if session.announced.done():
+            if session is not self._ruled_session and session.announced.done():  # a call may come before `_open` has seen that
                 self._take_rules(session.announced.result())
+                self._ruled_session = session
             result = self._handlers.answer(call, self._rules)
         except (Exception, asyncio.CancelledError) as e:
             result = e
-        if inspect.isawaitable(result):
+        if type(result) not in _USUAL_RESULTS and inspect.isawaitable(result):
             self._tasks.add(call, result, lambda handler: _answer_later(session, call, handler, self._label), session.count_begun)
         else:
             _answer(session, call, result, self._label)
@@ -239,7 +248,7 @@ def _answer(session: Session, call: Line, result: Any, engine: str) -> None:
     is_awaited, is_handled = "id" in call, not isinstance(result, BaseException)
     if is_awaited and is_handled:
         try:
-            session.add("answers", {"id": call["id"], "msgpack": pack_answer(result).hex()})
+            session.add("answers", {"id": call["id"], "msgpack": pack_answer(result)})
         except Error as e:
             result = e
     if isinstance(result, BaseException):

@@ -13,11 +13,11 @@ from .connection import Line
 from .declared import Signature
 from .description import describe
 from .errors import BadValue, Error, is_answer, leaves_of
-from .values import DESCRIPTION_PROTOCOL, msgpack, pack_results, unpack
+from .values import DESCRIPTION_PROTOCOL, msgpack, pack_results, unpack_checked
 
 log = logging.getLogger("hanse")
 
-_DESCRIPTION_NAME = DESCRIPTION_PROTOCOL.partition("/")[0]
+_DESCRIPTION_PREFIX = DESCRIPTION_PROTOCOL.partition("/")[0] + "/"
 
 
 class Unhandled(Error):
@@ -65,9 +65,9 @@ class Handlers:
     def answer(self, message: Line, with_rules: Collection[str]) -> Any:
         """Like `run`, but answers the request for the engine's description itself. That leaves out the handlers `with_rules`,
         because only the node knows whether they are open to the caller."""
-        if message.get("protocol", "").partition("/")[0] != _DESCRIPTION_NAME:
+        if not message.get("protocol", "").startswith(_DESCRIPTION_PREFIX):
             return self.run(message)
-        if message.get("by_operator") and len(request := unpack(bytes.fromhex(message["msgpack"]))) == 3:
+        if message.get("by_operator") and len(request := unpack_checked(message["msgpack"])) == 3:
             self.check_state(*request[1:])
             return None
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
@@ -75,7 +75,7 @@ class Handlers:
 
     def are_named_by(self, message: Line) -> bool:
         """Returns whether a message begins with the name of a handler. The rest of its body need not be readable."""
-        body = bytes.fromhex(message["msgpack"])
+        body = message["msgpack"]
         reader = msgpack.Unpacker(max_buffer_size=len(body), max_map_len=0)
         reader.feed(body)
         try:
@@ -105,7 +105,7 @@ class Handlers:
     def run(self, message: Line) -> Any:
         """Returns what the message's handler returns."""
         try:
-            body = unpack(bytes.fromhex(message["msgpack"]))
+            body = unpack_checked(message["msgpack"])
         except Error as e:
             raise Unhandled(e.code, e.detail) from None
         if body and isinstance(body[0], str) and body[0] in self._by_name and body[0] != "__call__":

@@ -58,8 +58,9 @@ class Kind:
     has_fields = False
     can_upgrade = False  # it has a function for the stored values of its earlier versions
 
-    def __init__(self, name: str = "any", arrives_as: type | tuple[type, ...] = object):
+    def __init__(self, name: str = "any", arrives_as: type | tuple[type, ...] = object, keeps: Iterable[type] = ()):
         self.name = name
+        self.keeps = frozenset(keeps)  # `read` returns the values of these classes as they are, so its callers may skip it
         self._arrives_as = arrives_as
 
     def fit(self, value: Any, memo: Memo) -> Fit:
@@ -81,7 +82,7 @@ class Kind:
         return self.name
 
 
-ANY = Kind()
+ANY = Kind(keeps=(type(None), bool, int, float, str, bytes, list, dict))
 NOTHING = Kind("nothing", type(None))
 
 
@@ -209,8 +210,8 @@ def _spelling(value: Any) -> bytes | int:
 
 
 SINGLE_VALUES: dict[Any, Kind] = {
-    None: NOTHING, type(None): NOTHING, bool: Boolean("bool", bool), int: WholeNumber("int64", int), float: Kind("double", (float, int)),
-    str: Text("text", str), bytes: Bytes("bytes", bytes),
+    None: NOTHING, type(None): NOTHING, bool: Boolean("bool", bool, [bool]), int: WholeNumber("int64", int, [int]),
+    float: Kind("double", (float, int), [float, int]), str: Text("text", str, [str]), bytes: Bytes("bytes", bytes, [bytes]),
     Identity: IdentityText("identity", Identity), Signed: SignedBytes("bytes", bytes)}
 
 
@@ -242,7 +243,7 @@ class Items(Kind):
             is_instance = isinstance(value, Iterable) and isinstance(value, self._arrives_as)
             return min(Fit.LOOSELY, _worst(self._item.fit(item, memo) for item in value)) if is_instance else Fit.NOT
         best = Fit.LOOSELY if self.make in (set, frozenset) else Fit.EXACTLY  # Python sends no sets
-        return min(best, _worst(self._item.fit(item, memo) for item in value))
+        return best if self._item.keeps.issuperset(map(type, value)) else min(best, _worst(self._item.fit(item, memo) for item in value))
 
     def read(self, value: Any, memo: Memo) -> Any:
         if not isinstance(value, (list, tuple)):
@@ -251,7 +252,8 @@ class Items(Kind):
         if self.is_bare and isinstance(value, list):
             return value
         is_key = isinstance(value, tuple) and self.make is EitherSequence
-        items = [self._item.read(item, memo) for item in value]
+        are_kept = self._item.keeps.issuperset(map(type, value))
+        items = value if are_kept else [self._item.read(item, memo) for item in value]
         if self.make in (set, frozenset):
             check_hashes(items)
         return (tuple if is_key else self.make)(items)
@@ -298,6 +300,8 @@ class Map(Kind):
         return min(best, _worst(min(self._key.fit(key, memo), self._item.fit(item, memo)) for key, item in pairs))
 
     def read(self, value: Any, memo: Memo) -> Any:
+        if type(value) is dict and self._key.keeps.issuperset(map(type, value)) and self._item.keeps.issuperset(map(type, value.values())):
+            return dict(value)
         pairs = _pairs_of(value)
         if pairs is None:
             raise TypeError(f"expected a dict, found {type(value).__name__}")
@@ -399,6 +403,8 @@ class Dataclass(Record):
         return max(kind._fit_fields(value, memo) for kind in self._classes_of(value))
 
     def read(self, value: Any, memo: Memo) -> Any:
+        if type(value) is dict and type(memo) is dict and not self._set_later and value.keys() == self.fields.keys():
+            return self._read_exact(value, memo)
         if isinstance(value, self._class):
             return value
         if not isinstance(value, (list, dict)):
@@ -434,6 +440,17 @@ class Dataclass(Record):
             if unknown := {name: item for name, item in given.items() if name not in kind.fields}:
                 memo.unknown[id(made)] = made, unknown
         return made
+
+    def _read_exact(self, value: dict[str, Any], memo: Memo) -> Any:
+        """Reads the usual value of a message, which has exactly the fields of this class."""
+        fields = {}
+        for name, field in self.fields.items():
+            item = value[name]
+            try:
+                fields[name] = item if type(item) in field.kind.keeps else field.kind.read(item, memo)
+            except (TypeError, ValueError) as e:
+                raise _in_field(self, name, e) from None
+        return self._class(**fields)
 
     def _classes_of(self, value: dict[str, Any]) -> list[Dataclass]:
         """Returns the subclasses that have exactly the fields of a value with further fields, or else this class."""

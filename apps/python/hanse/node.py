@@ -20,6 +20,7 @@ from .engines import Engine
 from .errors import BadType, Error
 from .publishers import Publisher, open_publisher
 from .remotes import ADVERT_SECONDS, EVENT_PROTOCOL, Receiver, Remote, is_identity
+from .senders import Sender
 from .signed import Key
 from .streams import Stream
 from .topics import Event, Subscription
@@ -129,7 +130,7 @@ class Node(Administration):
         engine without a name may have the identity of a `key`. It also takes calls to the domains that it `serves`.
         `callers` and `handler_callers` say who may call it, as in a node's configuration. A name keeps its rules until others
         replace them. Once it was used with a `secret`, other programs at this node need that secret to take it."""
-        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret), seed=key.seed.hex() if key else None)
+        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret), seed=key.seed if key else None)
 
         def host(handlers: Any) -> Engine:
             state = handlers() if inspect.isclass(handlers) else handlers
@@ -160,6 +161,11 @@ class Node(Administration):
         A call with an `idempotency_key` raises "bad_config", because this caller ends with the program. Use `remote` of an
         engine with a name for it."""
         return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key, hedged)
+
+    def sender(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = True) -> Sender:
+        """Returns a `Sender` to an engine, for many messages whose results you do not need. Use it in `async with`.
+        It fails if the engine takes longer than `timeout` from one message to the next."""
+        return Sender(self.remote(engine, protocol, timeout=timeout, reliable=reliable))
 
     async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, open: bool = False) -> Domain:
         """Creates a domain that this node owns, or returns the one that it has created under this name. A new domain is

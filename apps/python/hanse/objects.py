@@ -16,7 +16,7 @@ from .handlers import Handlers, Unhandled, methods_of, why_of
 from .kinds import StoredMemo
 from .states import StoredState, misfit_of
 from .turns import Turn, milliseconds, text_of
-from .values import Identity, identity_bytes, pack, pack_results, unpack
+from .values import ENVELOPE_BYTES_MAX, Identity, identity_bytes, pack, pack_results, unpack
 
 State = TypeVar("State")
 Engines = Iterable[str | Identity] | Mapping[str, str | Identity]
@@ -42,7 +42,7 @@ class Promise:
 
     def send(self, *results: Any) -> None:
         """Answers the caller with these results."""
-        self._answer({"msgpack": pack_results(results).hex()})
+        self._answer({"msgpack": pack_results(results, ENVELOPE_BYTES_MAX)})
 
     def fail(self, why: Exception) -> None:
         """Answers the caller with this error."""
@@ -120,7 +120,7 @@ class Object(Generic[State]):
 
     def ask_each(self, engines: Engines, protocol: str, *message: Any, handler: str | None = None) -> Conversation:
         """Prepares the same durable call to each of these engines, which may be `context.peers`."""
-        call = {"protocol": text_of(protocol, "a protocol"), "msgpack": pack(message, handler).hex()}
+        call = {"protocol": text_of(protocol, "a protocol"), "msgpack": pack(message, handler)}
         return Conversation(self, [{"to": str(engine), **call} for engine in _identities(engines)], {})
 
     def all(self, *questions: Conversation) -> Conversation:
@@ -135,7 +135,7 @@ class Object(Generic[State]):
 
     def _own_call(self, handler: Callable[..., Any], arguments: tuple[Any, ...], outcomes: int) -> Line:
         name = self._handlers.name_of(handler, len(arguments) + outcomes)
-        return {"handler": name, "msgpack": pack_results(arguments).hex()}
+        return {"handler": name, "msgpack": pack_results(arguments, ENVELOPE_BYTES_MAX)}
 
     def _add(self, step: Line) -> None:
         self._check().add(step)
@@ -204,7 +204,7 @@ class ObjectHandlers(Handlers):
 
     def run_own(self, message: Line) -> None:
         """Runs a timer or a continuation."""
-        name, values = message["handler"], unpack(bytes.fromhex(message["msgpack"]))
+        name, values = message["handler"], unpack(message["msgpack"])
         try:
             if name not in self._of_objects:
                 raise ValueError("the engine has no such method any more")
@@ -246,7 +246,7 @@ class ObjectHandlers(Handlers):
         finally:
             o._turn = None
         change = None if o._is_done else state.change_to(o.state)
-        turn.add({"do": "close_object", "done": o._is_done, **({"msgpack": change.hex()} if change else {})})
+        turn.add({"do": "close_object", "done": o._is_done, **({"msgpack": change} if change else {})})
         return result
 
 
@@ -255,7 +255,7 @@ def _outcome(item: Line, signature: Signature, position: int) -> Any:
         why = item["error"]
         return with_outcome(Failure(why["code"], why.get("detail", "")), why.get("outcome", "in_doubt"))
     try:
-        results = unpack(bytes.fromhex(item["msgpack"]))
+        results = unpack(item["msgpack"])
         kind, result = signature.kind_at(position), results[0] if len(results) == 1 else results or None
         if not kind.fit(result, {}):
             raise TypeError(f"expected {kind.name}, found {type(result).__name__}")

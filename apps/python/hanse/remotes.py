@@ -17,21 +17,20 @@ from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, BadValue, Error, with_outcome
 from .session import Session
 from .structs import Interface
-from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
+from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack, unpack_checked
 
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 STRANGER = 3  # the standing of an engine on a node that this node does not know
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # a message's longest time to live
-VERDICT_SECONDS = 0.25  # how long after its timeout a call waits for the node to report that it was never sent
 IDEMPOTENCY_KEY_MAX = 2**63 - 1
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "in_doubt", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
 
 # Only C++ engines accept this protocol, so the request never runs a program's `__call__`.
-_DESCRIPTION_REQUEST = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
+_DESCRIPTION_REQUEST = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?"), "timeout_ms": 30_000}
 _GONE = Interface([])  # stands for the handlers of an engine that has ended or is out of reach
 
 
@@ -110,30 +109,23 @@ class Remote:
                 if e.code != "unsupported_protocol":
                     raise
         try:
-            body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
-            if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
-                raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
+            body = self._pack(values, handler)
             caller = self._caller()
-            key = self._key_member(caller)
-            route = await caller._routes.to(self, caller)
-        except Error as e:  # other calls may have ended with the same object
-            raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
+            key = self._checked_key(caller) if self._idempotency_key is not None else None
+            route = caller._routes.known(self) or await caller._routes.to(self, caller)
+        except Error as e:
+            raise unsent(e) from e.__cause__
         timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
+        call = self._call_of(route, body, timeout)
+        if key:
+            call["idempotency_key"] = key
         try:
-            async with asyncio.timeout(timeout + min(timeout / 10, VERDICT_SECONDS)):
-                answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
-                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key,
-                                                   **({"hedged": True} if self._hedged else {}), **traces.member()})
-        except TimeoutError:
-            route.is_doubtful = True
-            if self._reliable:
-                raise Error("in_doubt", f"no answer within {timeout:g} s; the call may have been handled") from None
-            raise Error("timed_out", f"no answer within {timeout:g} s") from None
+            answer = await route.session.call(call)
         except Error as e:
             route.is_doubtful |= e.code in MAY_BE_GONE
             raise
-        results = unpack(bytes.fromhex(answer["msgpack"]))
-        if not route.engine and any(isinstance(result, list) for result in results):
+        results = unpack_checked(answer["msgpack"])
+        if not route.engine and list in map(type, results):
             interface = await caller._routes.interface_of(route, answer.get("from"), timeout)
             if not interface:
                 raise Error("in_doubt" if self._reliable else "timed_out", "the call was handled, but the engine has not described "
@@ -143,17 +135,36 @@ class Remote:
             results = self._interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
-    def _key_member(self, caller: OwnEngine) -> Line:
-        """Returns the idempotency key as a member of a call. Raises `Error` if it would not protect that call."""
+    def _pack(self, values: tuple[Any, ...], handler: str | None) -> bytes:
+        """Returns the body of a call. Raises `Error` if the values or the timeout are wrong."""
+        body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
+        if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
+            raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
+        return body
+
+    def _call_of(self, route: _Route, body: bytes, timeout: float) -> Line:
+        call = {"to": route.identity, "protocol": route.protocol, "msgpack": body, "timeout_ms": round(timeout * 1000)}
+        if self._reliable:
+            call["reliable"] = True
+        if self._hedged:
+            call["hedged"] = True
+        traces.join(call)
+        return call
+
+    def _checked_key(self, caller: OwnEngine) -> int:
+        """Returns the idempotency key. Raises `Error` if it would not protect a call."""
         key = self._idempotency_key
-        if key is None:
-            return {}
         if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
             raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**63 - 1")
         if not caller._is_lasting:
             raise Error("bad_config", "an idempotency key needs a caller that is the same after a restart; make one with "
                                       '`shop = await node.engine(name="shop")(object())`, and call through `shop.remote(…)`')
-        return {"idempotency_key": key}
+        return key
+
+
+def unsent(why: Error) -> Error:
+    """Returns the error of a call that has not left. It is a copy, because other calls may have ended with the same object."""
+    return with_outcome(copy.copy(why), "unhandled").with_traceback(why.__traceback__)
 
 
 @dataclasses.dataclass
@@ -176,6 +187,7 @@ class _Search:
 
     def __init__(self) -> None:
         self.lock = asyncio.Lock()
+        self.callers = 0  # that have the lock, or wait for it
         self.route: _Route | None = None
         self.failure: Error | None = None
 
@@ -214,7 +226,7 @@ class Routes:
             is_gone = not engines
             for engine in engines:
                 try:
-                    [text] = unpack(bytes.fromhex((await route.session.call({**_DESCRIPTION_REQUEST, "to": engine}))["msgpack"]))
+                    [text] = unpack((await route.session.call({**_DESCRIPTION_REQUEST, "to": engine}))["msgpack"])
                     return Interface(json.loads(text)["handlers"])
                 except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
                     if isinstance(e, Error) and e.code in (*MAY_BE_GONE, *MAY_BE_BUSY, "link_closed"):
@@ -238,21 +250,30 @@ class Routes:
                 return found
             await asyncio.sleep(0.05)
 
+    def known(self, remote: Remote) -> _Route | None:
+        """Returns the route of the last call, if it holds and no earlier call still waits for it."""
+        self._link.check_loop()
+        search = self._searches.get(remote)
+        return search.route if search and not search.callers and search.route and search.route.holds else None
+
     async def to(self, remote: Remote, caller: OwnEngine) -> _Route:
         """Waits for the caller's node if it is away, and finds the engine."""
-        self._link.check_loop()
         search = self._searches.get(remote) or self._searches.setdefault(remote, _Search())
         earlier = search.failure
-        async with search.lock:
-            if search.failure and search.failure is not earlier:
-                raise Error(search.failure.code, search.failure.detail)
-            if not search.route or not search.route.holds:
-                try:
-                    search.route = await self._find(await caller._connected(), remote._engine, remote._protocol, search.route)
-                except Error as e:
-                    search.failure = Error(e.code, e.detail)  # without the traceback, which would keep `remote` alive
-                    raise
-            return search.route
+        search.callers += 1
+        try:
+            async with search.lock:
+                if search.failure and search.failure is not earlier:
+                    raise Error(search.failure.code, search.failure.detail)
+                if not search.route or not search.route.holds:
+                    try:
+                        search.route = await self._find(await caller._connected(), remote._engine, remote._protocol, search.route)
+                    except Error as e:
+                        search.failure = Error(e.code, e.detail)  # without the traceback, which would keep `remote` alive
+                        raise
+                return search.route
+        finally:
+            search.callers -= 1
 
     async def _find(self, session: Session, wanted: Any, protocol: str, before: _Route | None) -> _Route:
         if wanted == "":

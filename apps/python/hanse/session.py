@@ -3,19 +3,41 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import copy
+import heapq
 import itertools
 import math
 import time
-import weakref
 from collections.abc import Callable
 
 from .connection import Channel, Connection, Line, encode, encode_lists, error_in
 from .errors import Error, with_outcome
+from .values import ENVELOPE_BYTES_MAX
 
 CALLS_MAX = 4096  # to one receiver, and to all unless the node announces more; others wait here
+LARGE_BYTES_MAX = 128 << 20  # of the open calls that travel in pieces; the node refuses more than twice that
 LINE_BYTES = 1 << 20  # longer lines are split
+OWN_LINE_BYTES = 1 << 16  # a larger body leaves at once in a line of its own, which saves a copy
 LINE_SECONDS = 0.002  # how long answers wait for further handlers; with less, fast handlers need more lines
+VERDICT_SECONDS = 0.25  # how long after its timeout a call waits for the node to report that it was never sent
+STALE_DEADLINES_MAX = 1024  # of calls that have ended, beyond as many as are open; with fewer, they are sorted out more often
+
+
+class _Call:
+    """A call of the program, until the node has answered it."""
+
+    __slots__ = "line", "answer", "large_bytes"
+
+    def __init__(self, line: Line, answer: asyncio.Future[Line]):
+        self.line = line
+        self.answer = answer
+        size = len(line["msgpack"])
+        self.large_bytes = size if size > ENVELOPE_BYTES_MAX else 0
+
+    def fail(self, why: Error) -> None:
+        if not self.answer.done():
+            self.answer.set_exception(why)
 
 
 class Session:
@@ -27,10 +49,16 @@ class Session:
         self._output: dict[str, list[bytes]] = {"events": [], "answers": [], "calls": []}
         self._output_bytes = 0
         self._output_since = 0.0
-        self._calls: dict[int, tuple[asyncio.Future[Line | Error], asyncio.Semaphore]] = {}
         self._ids = itertools.count(1)
-        self._slots = asyncio.Semaphore(CALLS_MAX)
-        self._slots_at: weakref.WeakValueDictionary[str, asyncio.Semaphore] = weakref.WeakValueDictionary()  # by receiver
+        self._open: dict[int, _Call] = {}  # the calls that were sent, by id
+        self._open_at: dict[str, int] = {}  # their number, by receiver
+        self._open_max = CALLS_MAX
+        self._large_bytes = 0
+        self._waiting: dict[int, _Call] = {}  # the calls that wait for room, by id
+        self._queues: dict[str, collections.deque[int]] = {}  # their order, by receiver
+        self._deadlines: list[tuple[float, int]] = []  # a heap, with ids; a timer for each call would cost a third of that call
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = math.inf
         self._is_closed = False
         self._is_called = bool(request["protocols"])
         self._begun = 0  # calls without an id
@@ -51,35 +79,26 @@ class Session:
         assert isinstance(why, Error)
         return why
 
-    async def call(self, call: Line) -> Line:
-        """Returns the answer. A cancelled call keeps its slot until the node has answered it."""
-        slots_at = self._slots_at.get(call["to"]) or self._slots_at.setdefault(call["to"], asyncio.Semaphore(CALLS_MAX))
-        await slots_at.acquire()
-        try:
-            await self._slots.acquire()
-        except asyncio.CancelledError:
-            slots_at.release()
-            raise
-        try:
-            if self.channel.ended.done():
-                raise self.failure
-            number = next(self._ids)
-            self.add("calls", {**call, "id": number})
-        except Error as e:
-            self._slots.release()
-            slots_at.release()
-            raise with_outcome(copy.copy(e), "unhandled") from None
-        answer = self._loop.create_future()
-        self._calls[number] = answer, slots_at
-        outcome: Line | Error = await answer
-        if isinstance(outcome, Error):
-            if call.get("reliable") and self.channel.ended.done() and outcome is self.failure:
-                raise Error("in_doubt", f"{outcome.detail}; the call may have been handled")
-            raise outcome
-        return outcome
+    def call(self, line: Line) -> asyncio.Future[Line]:
+        """Sends a call as soon as there is room, after the earlier ones to its receiver. Returns its answer, which may be an
+        `Error`. A call that is cancelled or times out keeps its room until the node has answered it."""
+        number = line["id"] = next(self._ids)
+        call, to = _Call(line, self._loop.create_future()), line["to"]
+        if to in self._queues or not self._has_room(call):
+            self._waiting[number] = call
+            self._queues.setdefault(to, collections.deque()).append(number)
+        else:
+            self._send(number, call)
+        timeout = line["timeout_ms"] / 1000
+        self._set_deadline(number, self._loop.time() + timeout + min(timeout / 10, VERDICT_SECONDS))
+        return call.answer
 
     def add(self, kind: str, item: Line) -> None:
         """Adds an item to the next line, which is sent at the end of this turn of the event loop."""
+        if len(item.get("msgpack", b"")) > OWN_LINE_BYTES and not self._is_closed:
+            line = encode({"channel": self.channel.number, kind: [item]})
+            self.flush()
+            return self.connection.write(line)
         text = encode(item)
         if self._output_bytes == 0:
             self._loop.call_soon(self.flush)
@@ -118,16 +137,69 @@ class Session:
         self._output = {kind: [] for kind in self._output}
         self._output_bytes = 0
 
+    def _has_room(self, call: _Call) -> bool:
+        return (len(self._open) < self._open_max and self._open_at.get(call.line["to"], 0) < CALLS_MAX
+                and self._large_bytes + call.large_bytes <= LARGE_BYTES_MAX)
+
+    def _send(self, number: int, call: _Call) -> None:
+        line = call.line
+        try:
+            if self.channel.ended.done():
+                raise self.failure
+            self.add("calls", line)
+        except Error as e:
+            return call.fail(with_outcome(copy.copy(e), "unhandled"))
+        del line["msgpack"]
+        self._open[number] = call
+        self._open_at[line["to"]] = self._open_at.get(line["to"], 0) + 1
+        self._large_bytes += call.large_bytes
+
+    def _send_waiting(self) -> None:
+        for to, queue in list(self._queues.items()):
+            while queue and (self._waiting[queue[0]].answer.done() or self._has_room(self._waiting[queue[0]])):
+                number = queue.popleft()
+                if not (call := self._waiting.pop(number)).answer.done():
+                    self._send(number, call)
+            if not queue:
+                del self._queues[to]
+
+    def _set_deadline(self, number: int, deadline: float) -> None:
+        if len(self._deadlines) > 2 * (len(self._open) + len(self._waiting)) + STALE_DEADLINES_MAX:
+            self._deadlines = sorted(entry for entry in self._deadlines if entry[1] in self._open or entry[1] in self._waiting)
+        heapq.heappush(self._deadlines, (deadline, number))
+        if deadline < self._timer_at:
+            self._set_timer(deadline)
+
+    def _set_timer(self, at: float) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer_at, self._timer = at, self._loop.call_at(at, self._expire) if at < math.inf else None
+
+    def _expire(self) -> None:
+        now = max(self._loop.time(), self._timer_at)  # the event loop may be early by its clock's resolution
+        while self._deadlines:
+            deadline, number = self._deadlines[0]
+            call = self._open.get(number) or self._waiting.get(number)
+            if call and deadline > now:
+                break
+            heapq.heappop(self._deadlines)
+            if call:
+                call.fail(silence(call.line["timeout_ms"] / 1000, "reliable" in call.line))
+        self._set_timer(self._deadlines[0][0] if self._deadlines else math.inf)
+        self._send_waiting()
+
     def _take(self, line: Line) -> None:
         if "identity" in line:
-            self._slots = asyncio.Semaphore(line.get("calls_max", CALLS_MAX))
+            self._open_max = line.get("calls_max", CALLS_MAX)
             self.announced.set_result(line)
             if self._is_called and line.get("takes_begun"):  # at once, because the first handler may never return
                 self._reported = -1
                 self.flush()
         for answer in line.get("answers", ()):
-            self._settle(answer["id"], error_in(answer) if "error" in answer else answer)
-        for call in [line] if line.keys() & {"turn", "read", "refused"} else line.get("calls", ()):  # the first for a durable engine
+            self._settle(answer)
+        if self._queues:
+            self._send_waiting()
+        for call in [line] if "turn" in line or "read" in line or "refused" in line else line.get("calls", ()):  # the first if durable
             if not self._is_closed:
                 self._called(self, call)
                 if "mark" in call:  # earlier requests that stay open need not hold up their callers' later ones
@@ -138,15 +210,30 @@ class Session:
             self.flush()
             self.connection.write(encode({"channel": self.channel.number, "started": number}))
 
-    def _settle(self, number: int, outcome: Line | Error) -> None:
-        if number not in self._calls:
+    def _settle(self, answer: Line) -> None:
+        call = self._open.pop(answer["id"], None)
+        if not call:
             return
-        answer, slots_at = self._calls.pop(number)
-        self._slots.release()
-        slots_at.release()
-        if not answer.done():
-            answer.set_result(outcome)
+        to = call.line["to"]
+        if others := self._open_at.pop(to) - 1:
+            self._open_at[to] = others
+        self._large_bytes -= call.large_bytes
+        if "error" in answer:
+            call.fail(error_in(answer))
+        elif not call.answer.done():
+            call.answer.set_result(answer)
 
     def _end(self, _: object) -> None:
-        for number in list(self._calls):
-            self._settle(number, self.failure)
+        why, sent, self._open = self.failure, self._open, {}
+        self._open_at, self._large_bytes = {}, 0
+        for call in sent.values():
+            call.fail(Error("in_doubt", f"{why.detail}; the call may have been handled") if "reliable" in call.line else why)
+        self._send_waiting()  # which fails them
+        self._set_timer(math.inf)
+
+
+def silence(timeout: float, is_reliable: bool) -> Error:
+    """Returns the error of a call that has got no answer."""
+    if is_reliable:
+        return Error("in_doubt", f"no answer within {timeout:g} s; the call may have been handled")
+    return Error("timed_out", f"no answer within {timeout:g} s")

@@ -16,7 +16,7 @@ from typing import Any
 from .declared import ObjectKey, read_as
 from .errors import BadValue, Error
 from .kinds import Kind, Loss, StateMemo
-from .values import pack_results, unpack
+from .values import ENVELOPE_BYTES_MAX, pack_results, unpack
 
 log = logging.getLogger("hanse")
 Path = tuple[Any, ...]
@@ -135,4 +135,4 @@ def _refuse_renamed_fields(value: Any, memo: StateMemo) -> None:
 
 
 def _bytes_of(value: Any) -> bytes:
-    return pack_results([value])[1:]  # without the list around it
+    return pack_results([value], ENVELOPE_BYTES_MAX)[1:]  # without the list around it

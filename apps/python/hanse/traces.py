@@ -14,7 +14,7 @@ def enter(message: Line) -> None:
     _parent.set(message.get("traceparent"))
 
 
-def member() -> Line:
-    """Returns what a call needs to join the current trace."""
-    parent = _parent.get()
-    return {"traceparent": parent} if parent else {}
+def join(call: Line) -> None:
+    """Puts a call into the current trace, if there is one."""
+    if parent := _parent.get():
+        call["traceparent"] = parent

@@ -65,9 +65,9 @@ class Turn:
             self.add({"do": "take_object"})
             if self.holds_failed_objects:  # if the program ends, the node must know whether a handler has had the object
                 self.flush()
-            return bytes.fromhex(self.message["state"])
+            return bytes(self.message["state"])
         found = self.ask({"do": "open_object", "key": key})
-        return bytes.fromhex(found[0]["msgpack"]) if found else None
+        return bytes(found[0]["msgpack"]) if found else None
 
     def promise(self) -> int:
         """Returns the number of the promise to answer the message, which is 0 if no caller waits."""
@@ -86,12 +86,12 @@ class Turn:
         values = {key: self._known.get(key) for key in keys}
         unknown = [key for key, value in values.items() if value is None]
         for key, found in zip(unknown, self._ask_all([{"do": "get", "key": key} for key in unknown])):
-            values[key] = self._remember(key, bytes.fromhex(found[0]["msgpack"]) if found else b"")
+            values[key] = self._remember(key, found[0]["msgpack"] if found else b"")
         return values
 
     def put(self, key: str, value: bytes) -> None:
         """An empty value erases the key."""
-        self.add({"do": "put", "key": key, "msgpack": value.hex()} if value else {"do": "erase", "key": key})
+        self.add({"do": "put", "key": key, "msgpack": value} if value else {"do": "erase", "key": key})
         self._remember(key, value)
         if self._end_of_scan and key >= self._end_of_scan[1]:
             self._end_of_scan = None
@@ -103,7 +103,7 @@ class Turn:
         page = self.ask({"do": "scan", "prefix": prefix, "from": start})
         if page and "is_last" in page[-1]:
             self._end_of_scan = prefix, page[-1]["key"] + "\0"
-        return [(item["key"], self._remember(item["key"], bytes.fromhex(item["msgpack"]))) for item in page]
+        return [(item["key"], self._remember(item["key"], item["msgpack"])) for item in page]
 
     def ask(self, step: Line) -> list[Line]:
         return self._ask_all([step])[0]

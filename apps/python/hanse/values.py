@@ -23,7 +23,8 @@ except ImportError:
     raise ImportError("hanse needs msgpack: `apt install python3-msgpack` or `pip install msgpack`") from None
 
 DEPTH_MAX = 320  # levels of lists and dicts, with the list of arguments; as in C++
-MESSAGE_BYTES_MAX = 960 << 10
+MESSAGE_BYTES_MAX = 64 << 20
+ENVELOPE_BYTES_MAX = 960 << 10  # of what never travels in pieces, such as a timer or an object's state
 EVENT_BYTES_MAX = 4 << 20
 DESCRIPTION_PROTOCOL = "hanse.description/1.0"  # a call with it asks an engine of a program for its handlers
 
@@ -33,6 +34,12 @@ _BECH32_DIGITS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l"
 _IDENTITY_HEAD = b"\xc4\x21"  # msgpack: 33 bytes follow
 _UNCHECKED_BYTES_MAX = 1024  # a shorter body cannot announce lists that would cost much
 _COMPARISONS_PER_KEY_MAX = 256  # on average, among keys with the same hash
+_SCANNED_BYTES_MAX = 4096  # a longer body is searched for identities only if its values do not rule them out
+_SUMMED_ITEMS_MIN = 16  # a loop is as quick for a shorter list
+_KEPT_PACKER_BYTES_MAX = 2 << 20  # a packer keeps the memory of its largest value
+
+_PACKED_AS_THEY_ARE = frozenset({str, bytes, int, bool, type(None)})
+_packers: list[Any] = []  # those that are not in use; any thread may pack
 
 
 class Identity(bytes):
@@ -117,15 +124,13 @@ def pack(values: Sequence[Any], handler: str | None = None, size_max: int = MESS
 
 def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> bytes:
     """Returns the body of an answer, which never names a handler."""
-    parts: list[bytes] = []
     try:
-        _write(values, msgpack.Packer(), parts, 1)
+        body = _packed(_canonical(values, 1))
     except UnicodeEncodeError as e:
         raise _no_text(e) from None
     except RecursionError:
         raise BadValue("too_deep", "the value has more levels than Python's stack has room for; raise the limit with "
                                    "sys.setrecursionlimit()") from None
-    body = b"".join(parts)
     if len(body) > size_max:
         limit = f"{size_max >> 10} KiB" if size_max % (1 << 20) else f"{size_max >> 20} MiB"
         raise BadValue("too_long", f"the body has {len(body)} bytes and may have {limit}; store larger data with put()")
@@ -149,41 +154,83 @@ def _looks_named(values: Sequence[Any]) -> bool:
             and bytes(values[0]).startswith(_HANDLER_PREFIX) and isinstance(values[1], (list, tuple)))
 
 
-def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
-    """The library writes each value. This function adds what makes msgpack canonical: sorted keys and a single NaN."""
-    if isinstance(value, (str, bytes, bytearray)) or value is None:
-        parts.append(packer.pack(value))
-    elif isinstance(value, int):
-        if not -(1 << 63) <= value < 1 << 64:
-            raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
-        parts.append(packer.pack(value))
-    elif isinstance(value, float):
-        parts.append(packer.pack(math.nan if math.isnan(value) else value))
-    elif isinstance(value, memoryview):
-        parts.append(packer.pack(value.tobytes()))
-    elif isinstance(value, enum.Enum):
-        _write(value.value, packer, parts, depth)
-    elif isinstance(value, collections.deque) and value.maxlen is not None:
-        raise BadValue("bad_value", "a deque would arrive without its maxlen; send a list, or a deque without that limit")
-    elif not isinstance(value, (list, tuple, dict, collections.deque, Mapping)):  # the last test is slow
-        _write(_fields_of(value), packer, parts, depth)
-    elif depth > DEPTH_MAX:
+def _packed(canonical: Any) -> bytes:
+    try:
+        packer = _packers.pop()
+    except IndexError:
+        packer = msgpack.Packer(default=_not_packed)
+    data: bytes = packer.pack(canonical)
+    if len(data) <= _KEPT_PACKER_BYTES_MAX:
+        _packers.append(packer)
+    return data
+
+
+def _not_packed(value: Any) -> Any:
+    """The library calls this for a number that is too large, and for what `_are_numbers` has taken for a number."""
+    if isinstance(value, int):
+        raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
+    return _canonical(value, 1)
+
+
+def _are_numbers(items: Sequence[Any]) -> bool:
+    """Whether a long list has only numbers, and no NaN. Adding them is several times as quick as looking at their types."""
+    if len(items) < _SUMMED_ITEMS_MIN or type(items[0]) not in (int, float):
+        return False
+    try:
+        total = sum(items)
+    except (TypeError, ValueError, ArithmeticError):
+        return False
+    return isinstance(total, (int, float)) and total == total
+
+
+def _canonical(value: Any, depth: int) -> Any:
+    """Returns a value that the library packs canonically: it has only the library's types, sorted keys and a single NaN."""
+    made_of: Any = type(value)
+    if made_of is not list and made_of is not tuple and made_of is not dict:
+        if isinstance(value, float):
+            return value if value == value else math.nan
+        if isinstance(value, (str, bytes, bytearray, int)) or value is None:
+            return value
+        if isinstance(value, memoryview):
+            return value.tobytes()
+        if isinstance(value, enum.Enum):
+            return _canonical(value.value, depth)
+        if isinstance(value, collections.deque) and value.maxlen is not None:
+            raise BadValue("bad_value", "a deque would arrive without its maxlen; send a list, or a deque without that limit")
+    if depth > DEPTH_MAX:
         raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
-    elif type(value) not in (list, tuple) and isinstance(value, (dict, Mapping)):
-        _write_map(value, packer, parts, depth)
-    else:
-        parts.append(packer.pack_array_header(len(value)))
-        for item in value:
-            _write(item, packer, parts, depth + 1)
-
-
-def _fields_of(value: Any) -> dict[str, Any]:
-    if isinstance(value, type) or not dataclasses.is_dataclass(value):
-        raise BadType("bad_type", f"{type(value).__name__} cannot be sent; convert it to None, bool, int, float, str, bytes, "
-                                  "list, dict, an enum or a dataclass")
+    if made_of is dict:
+        return _canonical_map(value, depth)
+    if isinstance(value, (list, tuple, collections.deque)):
+        if made_of is not list and made_of is not tuple:
+            value = list(value)
+        if len(value) >= _SUMMED_ITEMS_MIN and (_are_numbers(value) or _PACKED_AS_THEY_ARE.issuperset(map(type, value))):
+            return value
+        items = []
+        for item in value:  # a comprehension would take a second frame of the stack for each level
+            items.append(item if type(item) in _PACKED_AS_THEY_ARE else _canonical(item, depth + 1))
+        return items
+    names = _sorted_fields(made_of)
+    if names is None:
+        return _canonical_map(value, depth)
     if hasattr(value, "__post_init__"):
         _check_that_it_can_be_made_again(value)
-    return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    fields = {}
+    for name in names:
+        item = getattr(value, name)
+        fields[name] = item if type(item) in _PACKED_AS_THEY_ARE else _canonical(item, depth + 1)
+    return fields
+
+
+@functools.lru_cache(maxsize=1024)
+def _sorted_fields(made_of: type) -> list[str] | None:
+    """Returns the names of a dataclass's fields in their canonical order, or None for a mapping."""
+    if issubclass(made_of, Mapping):
+        return None
+    if not dataclasses.is_dataclass(made_of):
+        raise BadType("bad_type", f"{made_of.__name__} cannot be sent; convert it to None, bool, int, float, str, bytes, "
+                                  "list, dict, an enum or a dataclass")
+    return sorted((field.name for field in dataclasses.fields(made_of)), key=_packed)
 
 
 def _check_that_it_can_be_made_again(value: Any) -> None:
@@ -199,21 +246,34 @@ def _check_that_it_can_be_made_again(value: Any) -> None:
                                     "let it keep a value that it has made")
 
 
-def _write_map(value: Mapping[Any, Any], packer: Any, parts: list[bytes], depth: int) -> None:
+class _Entries(dict[Any, Any]):
+    """Shows the library a map whose keys no dict could hold, such as lists."""
+
+    def __init__(self, entries: list[tuple[Any, Any]]):
+        self._entries = entries
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def items(self) -> Any:
+        return self._entries
+
+
+def _canonical_map(value: Mapping[Any, Any], depth: int) -> dict[Any, Any]:
+    """Keys are in the order of their encodings. For ASCII, that is by length, and then by the alphabet."""
+    if type(value) is dict and {str}.issuperset(map(type, value)) and "".join(value).isascii():
+        ordered = {}
+        for key in sorted(sorted(value), key=len):
+            item = value[key]
+            ordered[key] = item if type(item) in _PACKED_AS_THEY_ARE else _canonical(item, depth + 1)
+        return ordered
     entries = {}
     for key, item in value.items():
-        if type(key) is str:
-            entries[packer.pack(key)] = item
-        else:
-            encoded: list[bytes] = []
-            _write(key, packer, encoded, depth + 1)
-            entries[b"".join(encoded)] = item
+        key = _canonical(key, depth + 1)
+        entries[_packed(key)] = key, _canonical(item, depth + 1)
     if len(entries) != len(value):
         raise BadValue("bad_value", "two keys of a dict would arrive as one; choose other keys")
-    parts.append(packer.pack_map_header(len(entries)))
-    for key in sorted(entries):
-        parts.append(key)
-        _write(entries[key], packer, parts, depth + 1)
+    return _Entries([entries[encoded] for encoded in sorted(entries)])
 
 
 def unpack(body: bytes) -> Any:
@@ -222,9 +282,26 @@ def unpack(body: bytes) -> Any:
         if len(body) > _UNCHECKED_BYTES_MAX:
             _check_complete(body)
         value = msgpack.unpackb(body, strict_map_key=False, object_pairs_hook=dict_of)
-        return _with_identities(value) if _IDENTITY_HEAD in body else value
+        return _with_identities(value) if _may_have_identities(value, body) else value
     except (TypeError, ValueError, RecursionError, msgpack.UnpackException) as e:
         raise Error("schema_mismatch", f"the body has no value in Python: {e}") from None
+
+
+def unpack_checked(body: bytes) -> Any:
+    """Like `unpack`, for a body that the node has found canonical. The library makes its dicts, if their keys are text or bytes."""
+    try:
+        value = msgpack.unpackb(body, strict_map_key=True)
+        return _with_identities(value) if _may_have_identities(value, body) else value
+    except (ValueError, RecursionError, msgpack.UnpackException):
+        return unpack(body)
+
+
+def _may_have_identities(value: Any, body: bytes) -> bool:
+    if len(body) > _SCANNED_BYTES_MAX and type(value) is list and len(value) < _SUMMED_ITEMS_MIN:
+        if all(_are_numbers(item) if type(item) is list else not isinstance(item, dict) and identity_if_possible(item) is item
+               for item in value):
+            return False
+    return _IDENTITY_HEAD in body
 
 
 def _check_complete(body: bytes) -> None:
@@ -261,7 +338,7 @@ def _key_of(key: Any) -> Any:
 
 def _with_identities(value: Any) -> Any:
     if isinstance(value, list):
-        return [_with_identities(item) for item in value]
+        return value if _are_numbers(value) else [_with_identities(item) for item in value]
     if isinstance(value, dict):
         return dict_of([(identity_if_possible(key), _with_identities(item)) for key, item in value.items()])
     return identity_if_possible(value)

@@ -1,6 +1,7 @@
 #include "hanse/text/json/body_text.hpp"
 
 #include "hanse/crypto/identity.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/text/json/json_document.hpp"
 
 #include <algorithm>
@@ -227,6 +228,13 @@ json read_spelt(msgpack_reader& in) {
   return nullptr;
 }
 
+expected<unit> check_arguments(byte_view body) {
+  msgpack_reader in{body, body.size()};
+  in.allow_arguments();
+  in.raw();
+  return in.finish();
+}
+
 } // namespace
 
 void write_json_scalar(msgpack_writer& out, const json& value) {
@@ -321,18 +329,22 @@ expected<unit> check_body(byte_view body, std::size_t size_max) {
   }
   if (msgpack_reader{body, size_max}.peek() != token_kind::array)
     return error{errc::bad_type, "a body is a list of arguments"};
-  const auto read = check_values(body);
+  const bool may_become_json = size_max < message_size_max;
+  const auto read = may_become_json ? check_values(body) : check_arguments(body);
   if (read) return ok();
   if (read.error() == errc::too_deep) return body_too_deep();
   if (read.error() == errc::too_long)
-    return error{errc::too_long,
-                 "a body has at most " + std::to_string(codec_tokens_max) + " values; send larger data as content"};
+    return error{errc::too_long, "a body has at most " +
+                                     std::to_string(may_become_json ? codec_tokens_max : arguments_tokens_max) +
+                                     " values; send larger data as content"};
   return error{read.code(), "the body is not canonical msgpack"};
 }
 
 void spell_out_body(json& answer, const char* key) {
   if (!answer.contains("msgpack")) return;
-  const auto body = from_hex(answer["msgpack"].get_ref<const std::string&>());
+  const auto& given = answer["msgpack"];
+  const auto body = given.is_binary() ? to_bytes(std::as_bytes(std::span{given.get_binary()}))
+                                      : from_hex(given.get_ref<const std::string&>());
   if (!body) return;
   auto value = body_to_json(*body);
   answer[key] = value ? *std::move(value) : spelling_of(*body);

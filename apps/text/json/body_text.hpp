@@ -36,6 +36,7 @@ byte_view arguments_of(byte_view body);
 expected<unit> check_values(byte_view body);
 
 /// Checks that `body` is a list in canonical msgpack of at most `size_max` bytes. The error names the limit.
+/// With `message_size_max`, it may have as many values as C++ engines send.
 expected<unit> check_body(byte_view body, std::size_t size_max);
 
 /// Replaces the member "msgpack" of a node's answer, if there is one, by the member `key` with the body as JSON. A body

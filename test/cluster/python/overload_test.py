@@ -217,7 +217,7 @@ class Overload(NodeTest):
     async def test_a_reliable_call_whose_answer_is_too_large_is_in_doubt(self):
         class Large:
             def make(self, caller):
-                return bytes(2 << 20)
+                return bytes(64 << 20)
         node = await self.start()
         engine = await node.engine("large/1.0")(Large)
         with self.assertLogs("hanse"):

@@ -10,7 +10,7 @@ from pathlib import Path
 import hanse
 from hanse import event_fields, kinds, process, signed, values
 
-SIZE = values.MESSAGE_BYTES_MAX
+SIZE = values.ENVELOPE_BYTES_MAX
 SECONDS_MAX = 5  # of the processor, for one input; a quadratic reader needs minutes
 resource.setrlimit(resource.RLIMIT_DATA, (400 << 20, 400 << 20))
 

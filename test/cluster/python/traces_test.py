@@ -140,7 +140,7 @@ class TraceTest(NodeTest):
     async def test_a_wrong_traceparent_fails_only_its_call(self):
         sums = self.nodes["b"].remote(self.sums, "calculator/1.0")
         for wrong in "", "00-" + 32 * "0" + "-" + 16 * "1" + "-01", "00-" + 32 * "1" + "-" + 16 * "x" + "-01":
-            with unittest.mock.patch.object(hanse.traces, "member", return_value={"traceparent": wrong}):
+            with unittest.mock.patch.object(hanse.traces, "join", lambda call: call.update(traceparent=wrong)):
                 self.assertEqual((await self.error_of(sums.add(1, 2))).code, "bad_value")
         self.assertEqual(await sums.add(1, 2), 3)
 

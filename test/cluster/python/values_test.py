@@ -280,7 +280,7 @@ class ValuesSurvive(NodeTest):
         endless = []
         endless.append(endless)
         for value, says in [(2**64, "65 bits"), (-(2**63) - 1, "64"), (math.factorial(2000), "bits"), ("\ud800", "surrogate"),
-                            ({1}, "set"), (1j, "complex"), (endless, "levels"), (bytes(960 << 10), "960 KiB"),
+                            ({1}, "set"), (1j, "complex"), (endless, "levels"), (bytes(64 << 20), "64 MiB"),
                             ({math.nan: 1, -math.nan: 2}, "two keys")]:
             self.assertIn(says, (await self.error_of(self.python.reflect(value))).detail)
             self.assertIsNone(self.mirror.seen)

@@ -1,0 +1,92 @@
+// The control command that sends messages.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/node/clients/large_messages.hpp"
+#include "hanse/node/commands/json_body.hpp"
+#include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/own_messages.hpp"
+#include "hanse/node/commands/runtime_commands.hpp"
+#include "hanse/protocols/routing/internal/trace_context.hpp"
+
+namespace hanse::app {
+
+namespace {
+
+/// Asks for a route first, because that costs much less than an explanation.
+expected<bool> is_unknown_destination(const node_parts& n, const identity& destination) {
+  const auto& core = *n.node->core();
+  route_request request;
+  request.destination = destination;
+  if (internal::ask<route>(core, core.router, resolve_atom_v, request).code() != errc::no_route) return false;
+  HANSE_TRY(const auto why, n.node->why(destination));
+  return why.kind == destination_kind::unknown;
+}
+
+/// Returns the idempotency key that stands for a script's key. All scripts send as the node, so the name of each one
+/// must keep its keys apart from those of the others.
+std::uint64_t key_of_script(const std::string& caller, std::uint64_t key) {
+  const auto hash = blake2b_256(
+      {as_byte_view("hanse-script-key-v1 "), as_byte_view(std::to_string(key) + ' '), as_byte_view(caller)});
+  std::uint64_t number = 0;
+  for (const auto b : hash.view().first(8)) number = number << 8 | std::to_integer<std::uint64_t>(b);
+  return number % wire_number_max + 1;
+}
+
+/// Returns the message of a request, with its sender and its route.
+expected<post> post_of_request(const node_parts& n, send_request& r) {
+  if (r.reliable && r.preferences.unreliable)
+    return error{errc::bad_value, "unreliable: a message is reliable or unreliable, not both"};
+  if (r.idempotency_key && !r.expect_reply)
+    return error{errc::bad_value,
+                 "idempotency_key: only a request takes an idempotency key; add \"expect_reply\": true"};
+  HANSE_TRY(auto body, body_of(std::move(r.arguments)));
+  HANSE_TRY(const auto way, route_of(r.preferences, [&n](const std::string& name) { return resolve_domain(n, name); }));
+  HANSE_TRY(const auto destination, resolve(n, r.destination));
+  HANSE_TRY(const auto sender, r.from.empty() ? engine_entry{} : local_engine(*n.node, r.from));
+  if (r.idempotency_key && !r.from.empty() && sender.name.empty())
+    return error{errc::bad_config, "an idempotency key needs a caller that is the same after a restart; send from an "
+                                   "engine that has a name"};
+  if (r.idempotency_key && r.from.empty() && r.caller.empty())
+    return error{errc::bad_config, "an idempotency key needs the name of its caller, or two scripts could swallow each "
+                                   "other's requests; add --caller NAME (\"caller\" at the control socket)"};
+  auto p = note_to(sender.id, destination, r.protocol, shared_bytes{std::move(body)});
+  p.reliable = r.reliable;
+  p.hedged = r.hedged;
+  auto& m = p.message;
+  m.kind = r.expect_reply ? message_kind::ask : message_kind::tell;
+  if (const auto key = r.idempotency_key)
+    m.set_idempotency_key(r.caller.empty() ? *key : key_of_script(r.caller, *key));
+  m.routing = way.routing;
+  m.transport = way.transport;
+  n.node->services().random().fill(m.trace.bytes);
+  if (!r.follow_trace) internal::end_at_first_receiver(m.trace);
+  return p;
+}
+
+expected<send_request::reply> send_message(const node_parts& n, const node_life& life, send_request r,
+                                           control_request& context) {
+  const bool as_msgpack = r.arguments.msgpack.has_value();
+  HANSE_TRY(auto p, post_of_request(n, r));
+  send_request::reply sent{.trace = p.message.trace, .destination = p.message.destination};
+  HANSE_TRY(const auto is_unknown, is_unknown_destination(n, sent.destination));
+  if (is_unknown) // it may be a domain that others know; the message waits
+    compat::anon_send(n.domains->handle(), find_domain_atom_v, sent.destination);
+  const auto began = steady_now();
+  HANSE_TRY(auto a, wait_for_answer_or_fault(*n.node, life, std::move(p), std::chrono::milliseconds{r.timeout_ms}));
+  const auto results = a.fault ? shared_bytes{} : take_results(*n.node->core()->proxies, a);
+  if (a.fault && r.report_failure && outcome_of(*a.fault) == request_outcome::failed)
+    context.progress(message_of(send_request::progress{"failed"}));
+  if (a.fault) return error_of(*a.fault);
+  sent.elapsed_us = static_cast<std::uint64_t>((steady_now() - began) / std::chrono::microseconds{1});
+  sent.id = std::to_string(a.id);
+  if (r.reliable) sent.acknowledged = a.acknowledged || r.expect_reply;
+  if (r.expect_reply) HANSE_CHECK(add_results(sent, results.view(), as_msgpack, r.exact_reply));
+  return sent;
+}
+
+} // namespace
+
+command_table send_commands(const node_parts& n, const node_life& life) {
+  return {serve<send_request>(send_message, n, life)};
+}
+
+} // namespace hanse::app
