@@ -1,3 +1,4 @@
+// The part of `ask` that lets a fiber wait for a response without blocking its thread.
 #include "hanse/actors/base/internal/ask.hpp"
 
 #include <atomic>

@@ -1,7 +1,9 @@
 // See control_client.hpp. The deadline covers connecting, writing and waiting together.
 #include "hanse/control/control_client.hpp"
 
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/topics.hpp"
 
 #include <cstdlib>
 #include <map>
@@ -33,8 +35,9 @@ control_result with_age_explained(const nlohmann::json& request, control_result 
 /// A node of 0.9 reports in a field of its result that it has fulfilled only a part of these requests.
 control_result with_rest_as_error(const nlohmann::json& request, control_result answer,
                                   const progress_watch& on_progress) {
-  static const std::map<std::string, const char*> fields{
-      {"topic_publish", "refused"}, {"domain_import", "problems"}, {reload_request::info.command, "needs_restart"}};
+  static const std::map<std::string, const char*> fields{{topic_publish_request::info.command, "refused"},
+                                                         {domain_import_request::info.command, "problems"},
+                                                         {reload_request::info.command, "needs_restart"}};
   const auto command = request.value("command", nlohmann::json{});
   const auto field = command.is_string() ? fields.find(command.get<std::string>()) : fields.end();
   if (!answer || !answer->is_object() || field == fields.end() ||

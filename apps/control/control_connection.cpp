@@ -41,8 +41,6 @@ control_connection::control_connection(unique_fd socket, control_service& servic
       messages_(std::move(socket), message_reader{request_depth_max, message_cost_max(service.backend)}, &service.stop),
       outbox_(messages_.socket(), service.stop) {}
 
-control_connection::~control_connection() = default;
-
 expected<unit> control_connection::serve(bool is_in_reserve) {
   bool has_delivered = false;
   HANSE_CHECK(service_.loop->start([this, &has_delivered, wake = service_.loop->waker()] {

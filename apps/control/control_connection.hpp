@@ -30,7 +30,6 @@ error too_many_clients(const control_service& service);
 class control_connection {
 public:
   control_connection(unique_fd socket, control_service& service);
-  ~control_connection();
 
   /// Answers requests until the client disconnects or the service stops. Then it cancels the requests under way, and
   /// waits for them. A client in the reserve gets one plain request answered, which must come at once.

@@ -5,14 +5,12 @@
 #include "hanse/text/text_file.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstring>
 #include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/uio.h>
 #include <sys/un.h>
 #include <utility>
 
@@ -41,31 +39,6 @@ expected<unique_fd> new_socket(const fs::path& path) {
   unique_fd fd{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (!fd) return io_failure(path, errno);
   return fd;
-}
-
-/// Some bytes and the place for an open file that travels with them.
-struct part_with_file {
-  part_with_file(const char* data, std::size_t size) : bytes{const_cast<char*>(data), size} {
-    message.msg_iov = &bytes;
-    message.msg_iovlen = 1;
-    message.msg_control = control.data();
-    message.msg_controllen = CMSG_LEN(sizeof(int));
-  }
-
-  iovec bytes;
-  std::array<std::size_t, CMSG_SPACE(sizeof(int)) / sizeof(std::size_t)> control{}; ///< aligned like a cmsghdr
-  msghdr message{};
-};
-
-/// Like send(2), but also sends an open file.
-ssize_t send_with_file(int socket, std::string_view data, int file) {
-  part_with_file part{data.data(), data.size()};
-  auto* c = CMSG_FIRSTHDR(&part.message);
-  c->cmsg_level = SOL_SOCKET;
-  c->cmsg_type = SCM_RIGHTS;
-  c->cmsg_len = CMSG_LEN(sizeof file);
-  std::memcpy(CMSG_DATA(c), &file, sizeof file);
-  return ::sendmsg(socket, &part.message, MSG_NOSIGNAL);
 }
 
 /// Removes the line that ends at `end` from `buffer`. A long line takes the buffer's memory along, so that it is not
@@ -171,15 +144,13 @@ expected<std::string> line_channel::read_line(steady_time deadline) {
     if (auto end = buffer_.find('\n', scanned_); end != std::string::npos && end <= line_max_) {
       auto line = take_line(buffer_, end);
       scanned_ = 0;
-      auto file = files_ahead_.extract(lines_read_++);
-      file_ = file ? std::move(file.mapped()) : unique_fd{};
       return line;
     }
     scanned_ = buffer_.size();
     if (buffer_.size() > line_max_) return error{errc::too_long, "a line over " + std::to_string(line_max_) + " bytes"};
     HANSE_CHECK(await_socket(socket_.get(), POLLIN, stop_, deadline));
     char chunk[65536];
-    auto n = read_some(chunk, sizeof chunk);
+    auto n = ::read(socket_.get(), chunk, sizeof chunk); // not recv, because it may be a pipe
     if (n < 0 && (errno == EINTR || errno == EAGAIN)) continue;
     if (n == 0 || (n < 0 && errno == ECONNRESET)) return errc::link_closed;
     if (n < 0) return error{errc::io_error, std::strerror(errno)};
@@ -187,34 +158,13 @@ expected<std::string> line_channel::read_line(steady_time deadline) {
   }
 }
 
-ssize_t line_channel::read_some(char* into, std::size_t size) {
-  if (!accepts_files_) return ::read(socket_.get(), into, size); // not recv, because it may be a pipe
-  part_with_file part{into, size};
-  const auto n = ::recvmsg(socket_.get(), &part.message, MSG_CMSG_CLOEXEC); // the kernel closes what does not fit
-  const auto* c = n < 0 ? nullptr : CMSG_FIRSTHDR(&part.message);
-  if (c && c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS) {
-    int fd = -1;
-    std::memcpy(&fd, CMSG_DATA(c), sizeof fd);
-    // A read ends with the bytes that brought a file, so the file belongs to the line of the last byte (unix(7)).
-    const auto lines_before = std::count(into, into + std::max<ssize_t>(n, 1) - 1, '\n');
-    files_ahead_[lines_read_ + static_cast<std::uint64_t>(lines_before)] = unique_fd{fd};
-  }
-  return n;
-}
-
-void line_channel::shut_down() noexcept {
-  ::shutdown(socket_.get(), SHUT_RDWR);
-}
-
-expected<unit> line_channel::write_line(std::string line, steady_time deadline, int file) {
+expected<unit> line_channel::write_line(std::string line, steady_time deadline) {
   line += '\n';
   std::string_view rest = line;
   while (!rest.empty()) {
-    auto n = file >= 0 ? send_with_file(socket_.get(), rest, file)
-                       : ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
+    auto n = ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
     if (n < 0 && errno == ENOTSOCK) n = ::write(socket_.get(), rest.data(), rest.size()); // a pipe
     if (n > 0) {
-      file = -1; // sent with the first bytes
       rest.remove_prefix(static_cast<std::size_t>(n));
       continue;
     }

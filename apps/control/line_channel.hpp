@@ -59,30 +59,15 @@ public:
   /// Returns the next line without its end. Errors: `too_long`, `timed_out`, `link_closed`, `cancelled`, `io_error`.
   expected<std::string> read_line(steady_time deadline);
 
-  /// Writes `line` and a line end. Also sends `file`, an open descriptor, unless it is -1: the receiver gets a copy
-  /// (SCM_RIGHTS). Errors: `timed_out`, `link_closed`, `cancelled`, `io_error`.
-  expected<unit> write_line(std::string line, steady_time deadline, int file = -1);
-
-  /// Ends the connection for both sides. Thread-safe.
-  void shut_down() noexcept;
-
-  /// From now on keeps the file that came with the line that was read last, for take_file(). Otherwise the kernel
-  /// closes such files.
-  void accept_files() noexcept { accepts_files_ = true; }
-  unique_fd take_file() noexcept { return std::move(file_); }
+  /// Writes `line` and a line end. Errors: `timed_out`, `link_closed`, `cancelled`, `io_error`.
+  expected<unit> write_line(std::string line, steady_time deadline);
 
 private:
-  ssize_t read_some(char* into, std::size_t size);
-
   unique_fd socket_;
   std::size_t line_max_;
   const stop_event* stop_;
   std::string buffer_;
   std::size_t scanned_ = 0;
-  std::uint64_t lines_read_ = 0;
-  std::map<std::uint64_t, unique_fd> files_ahead_; ///< by the number of their line, which is still in the buffer
-  unique_fd file_;
-  bool accepts_files_ = false;
 };
 
 } // namespace hanse::app

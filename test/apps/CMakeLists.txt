@@ -10,6 +10,7 @@ hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json
   SOURCES
     content_test.cpp
     control_test.cpp
+    socket_relay_test.cpp
     domain_command_test.cpp
     json_document_test.cpp
     interface_fit_test.cpp

@@ -120,14 +120,14 @@ std::string raw(const std::filesystem::path& socket, const std::string& text) {
 
 /// A connection that stays open.
 struct lasting_client {
-  line_channel lines;
+  message_channel lines;
 
-  explicit lasting_client(const served& s) : lines(connect_local(s.socket).value(), control_line_max, nullptr) {}
-  void say(const json& line, int file = -1) { REQUIRE(lines.write_line(line.dump(), steady_now() + 30s, file)); }
+  explicit lasting_client(const served& s) : lines(connect_local(s.socket).value(), message_reader{8}, nullptr) {}
+  void say(const json& line, int file = -1) { REQUIRE(lines.write(line, steady_now() + 30s, file)); }
   json hear() {
-    const auto line = lines.read_line(steady_now() + 30s);
+    const auto line = lines.read(steady_now() + 30s);
     REQUIRE(line);
-    return json::parse(*line);
+    return line->message;
   }
   json ask(const json& request) {
     say(request);

@@ -1,6 +1,7 @@
 // A request to an interpreter is one byte with a new socket. So any number of processes can share its socket.
 #include "hanse/lab/platforms/interpreters.hpp"
 
+#include "hanse/control/message_channel.hpp"
 #include "hanse/lab/platforms/standard_machine.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
@@ -95,8 +96,7 @@ expected<int> socket_of_interpreter(const command_words& words) {
 /// If the interpreter has ended, the new connection is closed already.
 expected<unique_fd> connect_through(int interpreter) {
   HANSE_TRY(auto ends, connected_sockets());
-  line_channel requests{unique_fd{::fcntl(interpreter, F_DUPFD_CLOEXEC, 0)}, 0, nullptr};
-  (void)requests.write_line("", steady_time::max(), ends.second.get());
+  (void)send_all(interpreter, as_byte_view(std::string_view{"\n"}), nullptr, steady_time::max(), ends.second.get());
   return std::move(ends.first);
 }
 

@@ -20,7 +20,7 @@ inline std::filesystem::path control_socket_of(const std::filesystem::path& dire
   return directory / node / "data" / "control.sock";
 }
 
-/// One end of a relay. It carries many connections over one pair of streams, line by line.
+/// One end of a relay. It carries many connections over one pair of streams.
 class socket_relay {
 public:
   /// Listens at a socket for each node, and passes connections to the other end. Errors: those of `listen_local`.

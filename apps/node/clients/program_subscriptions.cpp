@@ -13,17 +13,19 @@ constexpr std::size_t program_subscriptions_max = topic_subscriptions_max / 2;
 } // namespace
 
 expected<std::uint64_t> program_subscriptions::open(node_topics& topics, subscribe_request request, time_ms now) {
+  const auto holder = request.holder;
+  HANSE_TRY(const auto subscription, topics.open(std::move(request))); // unlocked, or `find` would block the socket
   const std::lock_guard lock{mutex_};
   std::erase_if(by_number_, [&](const auto& known) {
     const bool is_idle = known.second.holder.expired() && known.second.used_ms + 2 * time_ms{topic_fetch_idle_ms} < now;
     if (is_idle) topics.unsubscribe(known.second.subscription);
     return is_idle;
   });
-  if (by_number_.size() >= program_subscriptions_max)
+  if (by_number_.size() >= program_subscriptions_max) {
+    topics.unsubscribe(subscription);
     return error{errc::table_full, "the node's programs have " + std::to_string(program_subscriptions_max) +
                                        " subscriptions; end some of them"};
-  const auto holder = request.holder;
-  HANSE_TRY(const auto subscription, topics.open(std::move(request)));
+  }
   system_random random;
   while (true) {
     const auto number = 1 + random.below(subscription_number_max);

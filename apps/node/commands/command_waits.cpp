@@ -1,6 +1,12 @@
 #include "hanse/node/commands/command_waits.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/control/requests/messages.hpp"
+#include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/programs.hpp"
+#include "hanse/control/requests/routes.hpp"
+#include "hanse/control/requests/topics.hpp"
+#include "hanse/control/requests/values.hpp"
 #include "hanse/control/tasks/fiber_loop.hpp"
 
 namespace hanse::app {
@@ -8,12 +14,23 @@ namespace {
 
 /// These run as fibers on the one thread of their socket. Such a command may wait only in `internal::ask`, `wait_for`,
 /// `run_blocking` and the functions of its control_request, and must hold no mutex meanwhile. It must not use the disk.
-constexpr const char* commands_without_thread[] = {"send",         "ping",        "remote",      "topic_publish",
-                                                   "topic_events", "domain_set",  "domain_put",  "domain_erase",
-                                                   "domain_get",   "domain_keys", "domain_watch"};
+constexpr const char* commands_without_thread[] = {send_request::info.command,
+                                                   ping_request::info.command,
+                                                   remote_request::info.command,
+                                                   topic_publish_request::info.command,
+                                                   topic_publish_batch_request::info.command,
+                                                   topic_events_request::info.command,
+                                                   domain_set_request::info.command,
+                                                   domain_put_request::info.command,
+                                                   domain_erase_request::info.command,
+                                                   domain_update_request::info.command,
+                                                   domain_get_request::info.command,
+                                                   domain_keys_request::info.command,
+                                                   domain_watch_request::info.command};
 
 /// A handler or a subscriber may keep its program from reading for any time.
-constexpr const char* commands_with_pauses[] = {"host_engine", "topic_subscribe"};
+constexpr const char* commands_with_pauses[] = {host_engine_request::info.command,
+                                                topic_subscribe_request::info.command};
 
 constexpr internal::fiber_waits waits_of_loop{[] { return fiber_loop::current()->waker(); },
                                               [] { fiber_loop::current()->pause(); }};
@@ -21,10 +38,6 @@ constexpr internal::fiber_waits waits_of_loop{[] { return fiber_loop::current()-
 } // namespace
 
 void declare_waits(control_backend& backend) {
-  for (auto& [name, command] : backend.commands) {
-    command.needs_thread = true;
-    command.client_may_pause = false;
-  }
   for (const auto* name : commands_with_pauses) backend.commands.at(name).client_may_pause = true;
   for (const auto* name : commands_without_thread) {
     auto& command = backend.commands.at(name);
