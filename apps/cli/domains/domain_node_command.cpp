@@ -23,7 +23,7 @@ namespace {
 namespace fs = std::filesystem;
 using std::chrono::milliseconds;
 
-constexpr milliseconds join_poll_interval{100};
+constexpr milliseconds join_poll_min{2}, join_poll_max{100};
 constexpr std::chrono::seconds expel_pause{5}; // at a terminal; a question would stop scripts that have one
 constexpr milliseconds removal_timeout{15'000};
 constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
@@ -141,8 +141,9 @@ void await_role(command_context& c, domain_overview now, milliseconds timeout) {
     if (writes_by == std::chrono::steady_clock::time_point::max()) writes_by = asked + confirmation_timeout;
     return asked >= writes_by;
   };
-  while (!is_decided() && std::chrono::steady_clock::now() < end) {
-    std::this_thread::sleep_for(join_poll_interval);
+  for (auto pause = join_poll_min; !is_decided() && std::chrono::steady_clock::now() < end;
+       pause = std::min(pause + pause / 2, join_poll_max)) {
+    std::this_thread::sleep_for(pause);
     auto answer = c.ask("ask for the domain", domain_status_request{to_string(now.domain)});
     if (!answer) return;
     now = answer->domains.at(0);
