@@ -181,10 +181,10 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   roster.array(1);
   roster.blob(topic.wire());
   REQUIRE(forger.receive(b->node->id(), std::move(roster).take(), now, out));
+  out.clear();
+  // This also tells b that c takes part.
   REQUIRE(forger.add_publisher(topic, std::make_shared<key_event_signer>(key_of(107), random), 1, now, out));
   REQUIRE(forger.publish(topic, c->node->id(), text("forbidden"), event_mode::causal, now));
-  out.clear();
-  forger.tick(now, out); // tells b that c takes part
   forger.flush(now, out);
   const auto before = drops(*b->node, errc::permission_denied);
   std::size_t sent = 0;
