@@ -118,7 +118,8 @@ class EngineData(Case):
     def test_a_deleted_engine_leaves_nothing(self):
         a = self.node("a", engines=[{"name": "echo", "type": "echo"}])
         self.open_account(a)
-        self.ok(a, "engine", "delete", "ann")
+        self.refused("the only copy of undelivered messages", a, "engine", "delete", "ann")
+        self.ok(a, "engine", "delete", "ann", "--force")
         self.restart(a)
         self.refused("no engine", a, "engine", "keys", self.ann)
         self.assertEqual([*a.data.glob(f"engines/{self.ann}*"), *a.data.glob("engines/ann*")], [])
@@ -434,7 +435,7 @@ class EngineData(Case):
             self.restart(a, b)
             self.assertEqual([len(list(node.data.glob("engines/**/*.key"))) for node in (source, target)], [0, 2])
             self.assertEqual([target.state_of(self.ann), target.state_of(sums)], ["running", "running"])
-        self.ok(a, "engine", "delete", "ann")
+        self.ok(a, "engine", "delete", "ann", "--force")
         self.assertEqual([key.name for key in a.data.glob("engines/**/*.key")], ["sums.key"])
 
     def test_the_command_opens_the_files_that_the_user_names(self):
@@ -479,7 +480,7 @@ class EngineData(Case):
         file.write_bytes(file.read_bytes().replace(b"vbalance\xce", b"vbalance\xcd"))
         a.start()
         self.refused("a damaged row", a, "node", "backup", self.folder / "later")
-        self.ok(a, "engine", "delete", "ann")
+        self.ok(a, "engine", "delete", "ann", "--force")
         self.ok(a, "node", "backup", self.folder / "later")
 
     def test_a_backup_that_is_not_whole_is_not_restored(self):
