@@ -9,6 +9,7 @@
 #include "hanse/control/control_server.hpp"
 #include "hanse/control/descriptor_limit.hpp"
 #include "hanse/control/engine_move.hpp"
+#include "hanse/control/requests/catalogue.hpp"
 #include "hanse/control/requests/content.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/nodes.hpp"
@@ -434,6 +435,12 @@ void add_node_commands(CLI::App& program, command_context& context) {
       node, context, "schema", "Print the JSON Schema of configurations, for editors",
       [](command_context& c) { c.out << node_config_schema().dump(2) << '\n'; },
       "Example:\n  hanse node schema >config.schema.json");
+  add_command(
+      node, context, "requests", "Print the requests of the control socket and their results as JSON, for tools",
+      [](command_context& c) {
+        c.out << to_line({{"requests", request_catalogue()}}, 2) << '\n';
+      },
+      "Example:\n  hanse node requests >requests.json");
 
   add_question<status_request>(node, context, "status", "Show identity, addresses, ticket and counts of a running node",
                                "hanse node status --json", "ask the node", show_node_status);

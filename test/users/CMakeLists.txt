@@ -13,7 +13,7 @@ foreach(name bootstrap caf_choice lint)
   set_tests_properties(users_${name} PROPERTIES LABELS package TIMEOUT 180 SKIP_RETURN_CODE 77)
 endforeach()
 find_program(PYTHON_PROGRAM python3)
-foreach(name text_files awkward_names content_safety private_data limits reference dashboard_browser)
+foreach(name text_files awkward_names content_safety private_data limits reference python_requests dashboard_browser)
   if(PYTHON_PROGRAM)
     add_test(NAME users_${name}
       COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program>)

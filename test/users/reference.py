@@ -58,22 +58,19 @@ class Reference(Lab):
         for key, value in ("protocols", {UNKNOWN: 0}), ("permissions", {UNKNOWN: 0}), ("instances", [{UNKNOWN: 0}]):
             self.assertLessEqual(known({key: value}) or {UNKNOWN}, table[key], key)
 
-    def test_the_requests_of_the_control_socket(self):
-        arguments = {"host_engine": names_in(section("clients")) | {"protocols"}, "dial_engine": {"address"}}
-        for requests, keys, *_ in rows(section("control") + (SOURCES / "apps/control/requests.md").read_text()):
-            for request in names_in(requests):
-                arguments.setdefault(request, set()).update(names_in(keys))
-        arguments["send"] |= arguments["why"]  # the preferences
-        self.assertEqual(set(arguments), listed_in(refusal_at(self.node.socket, command=UNKNOWN)))
-        for request, documented in arguments.items():
-            known = listed_in(refusal_at(self.node.socket, command=request, **{UNKNOWN: 0}))
-            self.assertIn("command", known, request)
-            self.assertEqual(known - documented - {"command"}, set(), request)
+    def test_the_node_serves_exactly_the_requests_of_the_catalogue(self):
+        requests = json.loads(ok("node", "requests"))["requests"]
+        self.assertEqual(sorted(request["command"] for request in requests),
+                         sorted(listed_in(refusal_at(self.node.socket, command=UNKNOWN))))
+        for request in requests:
+            known = listed_in(refusal_at(self.node.socket, command=request["command"], **{UNKNOWN: 0}))
+            self.assertEqual(known - {"command"}, {field["key"] for field in request["arguments"]["fields"]}, request["command"])
 
     def test_the_requests_of_the_client_socket(self):
         documented = re.search("may use these commands(.*?)all other commands", section("clients"), re.S)[1]
         known = listed_in(refusal_at(Path(self.node.socket).with_name("client.sock"), command=UNKNOWN))
         self.assertEqual(names_in(documented), known)
+        self.assertEqual({r["command"] for r in json.loads(ok("node", "requests"))["requests"] if r["audience"] == "programs"}, known)
 
     def test_the_faults_of_scenarios(self):
         known = json.loads(ok("cluster", "schema"))["properties"]["faults"]["items"]["properties"]["do"]["anyOf"][0]["enum"]
