@@ -12,8 +12,6 @@
 
 namespace hanse::app {
 
-using nlohmann::json;
-
 namespace {
 
 psk_list new_keys(random_source& random) {
@@ -184,7 +182,7 @@ step_action domain_do(step_reader& r) {
     if (action == "put") {
       HANSE_TRY(const auto filled_key, w.nodes.fill_text(key, w.scope));
       HANSE_TRY(const auto filled_value, w.nodes.fill_text(value, w.scope));
-      return json{{"command", "domain_put"}, {"domain", domain}, {"key", filled_key}, {"value", filled_value}};
+      return request_message(domain_set_request{domain, {filled_key, filled_value}});
     }
     HANSE_TRY(const auto id, w.nodes.identity_of({member, ""}, w.scope));
     // Only the domain changes, so that the load of a scenario goes on.
