@@ -60,6 +60,7 @@ class Reference(Lab):
 
     def test_the_node_serves_exactly_the_requests_of_the_catalogue(self):
         requests = json.loads(ok("node", "requests"))["requests"]
+        requests = [request for request in requests if request["command"] != "agent"]  # only a test cluster's node has it
         self.assertEqual(sorted(request["command"] for request in requests),
                          sorted(listed_in(refusal_at(self.node.socket, command=UNKNOWN))))
         for request in requests:
