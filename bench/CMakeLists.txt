@@ -70,4 +70,9 @@ if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still
   set_tests_properties(bench_durable PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "peak memory")
   add_test(NAME bench_blocks COMMAND blocks 8 ${CMAKE_CURRENT_BINARY_DIR})
   set_tests_properties(bench_blocks PROPERTIES LABELS cluster TIMEOUT 120)
+  if(HANSE_BUILD_PROGRAM) # with python3-msgpack; skipped elsewhere
+    add_test(NAME bench_interfaces COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+      ../../../bench/interfaces.py $<TARGET_FILE:hanse_program> --scale 0.002)
+    set_tests_properties(bench_interfaces PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+  endif()
 endif()
