@@ -6,6 +6,7 @@
 #include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/text/json/json_members.hpp"
 
@@ -67,7 +68,7 @@ expected<node_answers> query_node(const fs::path& socket, milliseconds wait, con
   if (auto known = ask(peers_request{})) answers.peers = std::move(known->peers);
   if (auto counted = ask(counters_request{})) answers.counters = *std::move(counted);
   if (const auto known = ask(request_message(domain_status_request{}))) answers.domains = list_at(*known, "domains");
-  if (const auto known = ask(json{{"command", "topic_list"}})) answers.topics = list_at(*known, "topics");
+  if (const auto known = ask(request_message(topic_list_request{}))) answers.topics = list_at(*known, "topics");
   engines_request engines;
   if (answers.status.engines > watched_engines_max) engines.count = watched_engines_max;
   if (auto known = ask(engines)) answers.engines = std::move(known->engines);
