@@ -163,21 +163,22 @@ TEST_CASE("questions about routes and blocklaces go to the node that the page na
   s.b.backend.set("why", {{"kind", "engine"}, {"chosen", "hk1b"}});
   CHECK(s.ask("api/why?node=1&destination=echo")["chosen"] == "hk1b");
   CHECK(s.get(s.root + "api/why?node=0&destination=echo").status == 502);
-  s.b.backend.set("domain_graph",
-                  {{"domain", "hk1lab"},
-                   {"name", "lab"},
-                   {"creators", {{{"identity", "hk1a"}, {"name", "<b>a"}, {"level", 1}, {"forked", true}}}},
-                   {"blocks",
-                    {{{"id", "0"},
-                      {"creator", 0},
-                      {"seq", 1},
-                      {"height", 1},
-                      {"preds", json::array()},
-                      {"is_fork", true},
-                      {"kind", "put"},
-                      {"text", "x"}}}},
-                   {"members", json::array()},
-                   {"left_out", 0}});
+  s.b.backend.set(
+      "domain_graph",
+      {{"domain", test::watched_id("lab")},
+       {"name", "lab"},
+       {"creators", {{{"identity", test::watched_id("a")}, {"name", "<b>a"}, {"level", 1}, {"forked", true}}}},
+       {"blocks",
+        {{{"id", "0"},
+          {"creator", 0},
+          {"seq", 1},
+          {"height", 1},
+          {"preds", json::array()},
+          {"is_fork", true},
+          {"kind", "put"},
+          {"text", "x"}}}},
+       {"members", json::array()},
+       {"left_out", 0}});
   const auto lace = s.get(s.root + "api/lace.svg?node=1&domain=hk1lab");
   CHECK(lace.status == 200);
   CHECK(has(lace.get_header_value("Content-Type"), "image/svg+xml"));
