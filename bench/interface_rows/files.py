@@ -49,8 +49,10 @@ async def put(member: Member, source: Path, through: str) -> str:
 async def get(member: Member, capability: str, is_folder: bool, copy: Path, through: str) -> None:
     if through == "shell":
         await execute(*member.process.command("get", capability, "-o", copy))
+    elif is_folder:
+        await member.domain.get_folder(capability, copy)
     else:
-        await (member.domain.get_folder if is_folder else member.domain.get_file)(capability, copy)
+        await member.domain.get_file(capability, copy)
 
 
 async def our_put(make: Source, through: str, rig: Rig) -> None:
