@@ -124,8 +124,11 @@ struct encoded_leaves {
 /// `piece.bytes` is content that fills blocks of `piece.size`.
 encoded_leaves encode_leaves(const eris_key& secret, block_batch piece) {
   encoded_leaves result{std::move(piece), {}};
-  result.pairs = make_eris_leaves(secret, result.batch.size, result.batch.bytes);
-  for (const auto& pair : result.pairs) result.batch.names.push_back(pair.reference);
+  const auto size = bytes_of(result.batch.size);
+  for (std::span rest{result.batch.bytes}; rest.size() >= size; rest = rest.subspan(size)) {
+    result.pairs.push_back(make_eris_leaf(secret, rest.first(size), rest.first(size)));
+    result.batch.names.push_back(result.pairs.back().reference);
+  }
   return result;
 }
 

@@ -79,10 +79,9 @@ expected<eris_capability> parse_eris_urn(std::string_view text);
 /// Receives each block that the encoder makes. The view is valid during the call. An error stops the encoder.
 using eris_block_sink = std::function<expected<unit>(const digest& reference, byte_view block)>;
 
-/// Turns content that fills whole blocks into leaves, in place. Leaves are independent, so several threads can make
-/// them, in any order.
-std::vector<eris_pair> make_eris_leaves(const eris_key& convergence_secret, eris_block_size size,
-                                        std::span<std::byte> content);
+/// Makes a leaf from `content`, which fills a whole block. Writes the encrypted block to `block`, which has the same
+/// size and may be the same memory. Leaves are independent, so several can be made at once, in any order.
+eris_pair make_eris_leaf(const eris_key& convergence_secret, byte_view content, std::span<std::byte> block) noexcept;
 
 /// Encodes a stream. Memory: one block for the content and one per level, together less than 224 KiB. The sink gets
 /// children before their parents, and equal blocks each time they occur. Not thread-safe.
@@ -94,8 +93,8 @@ public:
   /// that error.
   expected<unit> update(byte_view content);
 
-  /// Adds the next content as a leaf that make_eris_leaves made under the same secret. The caller keeps the leaf's
-  /// block; the sink does not get it. Precondition: the content so far fills whole blocks. Errors: as for update.
+  /// Adds the next content as a leaf that make_eris_leaf made under the same secret. The caller keeps the leaf's block;
+  /// the sink does not get it. Precondition: the content so far fills whole blocks. Errors: as for update.
   expected<unit> add_leaf(const eris_pair& leaf);
 
   /// Ends the content. Call once. Errors: the sink's.

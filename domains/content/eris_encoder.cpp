@@ -2,22 +2,17 @@
 #include "hanse/domains/content/eris.hpp"
 
 #include "hanse/crypto/encryption/chacha20.hpp"
-#include "hanse/crypto/internal/hash_lanes.hpp"
 
 #include <algorithm>
 
 namespace hanse {
 
-std::vector<eris_pair> make_eris_leaves(const eris_key& convergence_secret, eris_block_size size,
-                                        std::span<std::byte> content) {
-  const auto block = [&](std::size_t i) { return content.subspan(i * bytes_of(size), bytes_of(size)); };
-  std::vector<byte_view> blocks(content.size() / bytes_of(size));
-  for (std::size_t i = 0; i < blocks.size(); ++i) blocks[i] = block(i);
-  const auto keys = internal::blake2b_256_of_each(blocks, convergence_secret);
-  for (std::size_t i = 0; i < blocks.size(); ++i) chacha20_xor(block(i), block(i), keys[i].bytes, 0);
-  std::vector<eris_pair> pairs;
-  for (const auto& name : internal::blake2b_256_of_each(blocks)) pairs.push_back({name, keys[pairs.size()].bytes});
-  return pairs;
+eris_pair make_eris_leaf(const eris_key& convergence_secret, byte_view content, std::span<std::byte> block) noexcept {
+  eris_pair pair;
+  pair.key = blake2b_256_keyed(convergence_secret, content).bytes;
+  chacha20_xor(block, content, pair.key, 0);
+  pair.reference = blake2b_256(block);
+  return pair;
 }
 
 eris_encoder::eris_encoder(eris_block_size size, const eris_key& convergence_secret, eris_block_sink sink)
@@ -48,8 +43,7 @@ expected<unit> eris_encoder::update(byte_view content) {
 }
 
 expected<unit> eris_encoder::leaf(byte_view content) {
-  std::ranges::copy(content, cipher_.begin());
-  const auto pair = make_eris_leaves(secret_, size_, cipher_).front();
+  const auto pair = make_eris_leaf(secret_, content, cipher_);
   HANSE_CHECK(sink_(pair.reference, cipher_));
   return add(0, pair);
 }

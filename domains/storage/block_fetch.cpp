@@ -1,8 +1,6 @@
 // The fetching half of blocks/1: which member to ask, for how much at once, and what to do when nobody answers.
 #include "hanse/domains/storage/block_exchange.hpp"
 
-#include "hanse/crypto/internal/hash_lanes.hpp"
-
 #include <algorithm>
 
 namespace hanse {
@@ -139,17 +137,13 @@ std::optional<bytes> block_exchange::take_recent(const digest& name) {
 
 expected<unit> block_exchange::on(const identity& from, const blocks_answer& m, time_ms now, block_effects& out) {
   auto& who = members_.at(from);
-  std::vector<byte_view> to_hash; // a block that is late, or was never requested, is not worth a hash
-  for (const auto& b : m.blocks) to_hash.push_back(wants_.contains(b.name) ? b.bytes : byte_view{});
-  const auto hashes = internal::blake2b_256_of_each(to_hash);
-  for (std::size_t i = 0; i < m.blocks.size(); ++i) {
-    const auto& b = m.blocks[i];
+  for (const auto& b : m.blocks) {
     const auto wanted = wants_.find(b.name);
-    if (wanted == wants_.end()) {
+    if (wanted == wants_.end()) { // late, or never requested: not worth a hash
       ++stats_.unasked;
       continue;
     }
-    if (hashes[i] != b.name) {
+    if (blake2b_256(b.bytes) != b.name) {
       misbehaved(from, error{errc::bad_checksum, "bytes of another block"}, now, out);
       pump(now, out);
       return errc::bad_checksum;

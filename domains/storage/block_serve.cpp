@@ -1,8 +1,6 @@
 // The serving half of blocks/1: delivers blocks, stores blocks for others, and forwards searches.
 #include "hanse/domains/storage/block_exchange.hpp"
 
-#include "hanse/crypto/internal/hash_lanes.hpp"
-
 #include <algorithm>
 
 namespace hanse {
@@ -63,36 +61,26 @@ std::size_t block_exchange::serve_one(const identity& to, std::size_t bytes_max,
   blocks_answer answer;
   std::vector<bytes> kept; // owns the bytes that the answer points to
   kept.reserve(message_blocks_max);
-  std::vector<std::optional<hanse::bytes>> read; // of the first names in the queue
-  std::size_t bytes = 0, looked = 0, next = 0;
+  std::size_t bytes = 0, looked = 0;
   while (!m.queue.empty() && kept.size() < message_blocks_max && answer.missing.size() < block_names_max &&
          bytes + looked < bytes_max) {
     const auto name = m.queue.front();
-    if (next == read.size()) {
-      const auto fitting = (bytes_max - bytes - looked - 1) / stored_block_size_max + 1;
-      const auto count =
-          std::min({m.queue.size(), internal::hash_lanes_max, fitting, message_blocks_max - kept.size()});
-      auto more =
-          store_->get_each(std::vector<digest>(m.queue.begin(), m.queue.begin() + static_cast<std::ptrdiff_t>(count)));
-      if (!more) {
-        fail(more.error(), out);
-        return bytes;
-      }
-      read = *std::move(more);
-      next = 0;
+    auto block = store_->get(name);
+    if (!block) {
+      fail(block.error(), out);
+      return bytes;
     }
-    auto& block = read[next++];
-    if (block && bytes + block->size() > message_bytes_max) break; // goes into the next answer
+    if (*block && bytes + (*block)->size() > message_bytes_max) break; // goes into the next answer
     m.queue.pop_front();
     m.queued.erase(name);
     waiting_names_.give_back(to);
-    if (!block) {
+    if (!*block) {
       answer.missing.push_back(name);
       looked += lookup_cost;
       continue;
     }
-    bytes += block->size();
-    kept.push_back(std::move(*block));
+    bytes += (*block)->size();
+    kept.push_back(std::move(**block));
     answer.blocks.push_back({name, kept.back()});
   }
   if (m.queue.empty()) waiting_.erase(to);
@@ -179,10 +167,9 @@ expected<unit> block_exchange::on(const identity& from, const blocks_put& m, tim
   if (!members_.at(from).may_store) return refuse(errc::permission_denied);
   if (acks_.size() >= config_.acks_max) return refuse(errc::queue_full);
   pending_ack ack{0, from, m.id, errc::none, wire_number_max, {}};
-  const auto names = internal::blake2b_256_of_each(m.blocks);
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    const auto& name = names[i];
-    auto end = store_->put({config_.domain, from}, name, m.blocks[i], m.until, now, block_check::trusted);
+  for (const auto& data : m.blocks) {
+    const auto name = blake2b_256(data);
+    auto end = store_->put({config_.domain, from}, name, data, m.until, now, block_check::trusted);
     if (!end && end.error() == errc::io_error) return end.error();
     if (!end) {
       ack.code = end.error().code;
@@ -260,8 +247,8 @@ expected<unit> block_exchange::push(const identity& to, std::uint64_t token, std
 expected<blocks_put> block_exchange::read_push(std::uint64_t id, const push_under_way& p, std::vector<bytes>& kept) {
   blocks_put m{id, p.until, {}};
   std::size_t bytes = 0;
-  HANSE_TRY(auto blocks, store_->get_each(p.names));
-  for (auto& block : blocks) {
+  for (const auto& name : p.names) {
+    HANSE_TRY(auto block, store_->get(name));
     if (!block) return error{errc::not_found, "block"};
     bytes += block->size();
     kept.push_back(std::move(*block));

@@ -1,7 +1,5 @@
 #include "hanse/domains/storage/block_store.hpp"
 
-#include "hanse/crypto/internal/hash_lanes.hpp"
-
 #include <algorithm>
 
 namespace hanse {
@@ -206,26 +204,12 @@ expected<unit> block_store::quarantine(const digest& name) {
 }
 
 expected<std::optional<bytes>> block_store::get(const digest& name) {
-  HANSE_TRY(auto found, get_each({&name, 1}));
-  return std::move(found.front());
-}
-
-expected<std::vector<std::optional<bytes>>> block_store::get_each(std::span<const digest> names) {
-  stats_.gets += names.size();
-  std::vector<std::optional<bytes>> blocks(names.size());
-  std::vector<byte_view> views(names.size());
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    HANSE_TRY(blocks[i], table_->get(names[i]));
-    if (blocks[i]) views[i] = *blocks[i];
-  }
-  const auto hashes = internal::blake2b_256_of_each(views);
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (blocks[i] && hashes[i] == names[i]) continue;
-    blocks[i].reset();
-    HANSE_TRY(const auto found, table_->find(names[i])); // only now, because most blocks are good
-    if (found && !found->bad) HANSE_CHECK(quarantine(names[i]));
-  }
-  return blocks;
+  ++stats_.gets;
+  HANSE_TRY(auto data, table_->get(name));
+  if (data && blake2b_256(*data) == name) return data;
+  HANSE_TRY(const auto found, table_->find(name)); // only now, because most blocks are good
+  if (found && !found->bad) HANSE_CHECK(quarantine(name));
+  return std::optional<bytes>{};
 }
 
 expected<bool> block_store::has(const digest& name) {

@@ -94,9 +94,6 @@ public:
   /// Returns the block, hashed again. Returns nothing if it is not here or damaged; take_lost reports damaged blocks.
   expected<std::optional<bytes>> get(const digest& name);
 
-  /// The same for several blocks, which it hashes together.
-  expected<std::vector<std::optional<bytes>>> get_each(std::span<const digest> names);
-
   /// Whether the block is here and not known to be damaged. Does not read it.
   expected<bool> has(const digest& name);
 

@@ -234,7 +234,7 @@ TEST_CASE("leaves that were encrypted elsewhere, in any order, give the same tre
   std::vector<eris_pair> leaves(whole);
   for (std::size_t i = whole; i-- > 0;) {
     auto block = to_bytes(byte_view{content}.subspan(i * size, size));
-    leaves[i] = make_eris_leaves(secret, eris_block_size::small, block).at(0); // encrypted in place
+    leaves[i] = make_eris_leaf(secret, block, block); // encrypted in place
     again[leaves[i].reference] = block;
   }
   eris_encoder encoder{eris_block_size::small, secret, [&](const digest& r, byte_view b) {
