@@ -85,7 +85,7 @@ public:
 /// Asks the node of this process.
 template <request_type Request>
 expected<typename Request::reply> ask(control_backend& node, const Request& request) {
-  return reply_of<Request>(node.answer(std::string_view{request_message(request).dump()}));
+  return reply_of<Request>(node.answer(json_document::of(request_message(request)), -1, {}));
 }
 
 /// The exit status of a node that has stopped as it was told to, but has lost messages or answers.

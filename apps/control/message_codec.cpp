@@ -11,6 +11,8 @@
 
 #define MSGPACK_NO_BOOST // nothing of Boost is used; version 4 of the header includes it otherwise
 #include <msgpack/null_visitor.hpp>
+#include <msgpack/pack.hpp>
+#include <msgpack/sbuffer.hpp>
 #include <msgpack/unpack.hpp>
 
 namespace hanse::app {
@@ -29,6 +31,15 @@ error too_many_values() {
                           "\"msgpack\", split the message, or raise limits.memory_bytes"};
 }
 
+/// A path need not be UTF-8, which `msgpack_writer::text` demands.
+void pack_text(msgpack_writer& out, std::string_view text) {
+  if (is_utf8(text)) return out.text(text);
+  msgpack::sbuffer packed;
+  msgpack::packer{packed}.pack_str(static_cast<std::uint32_t>(text.size()));
+  packed.write(text.data(), text.size());
+  out.raw(as_byte_view({packed.data(), packed.size()}));
+}
+
 void pack_value(msgpack_writer& out, const json& value) {
   switch (value.type()) {
   case json::value_t::boolean:
@@ -40,7 +51,7 @@ void pack_value(msgpack_writer& out, const json& value) {
   case json::value_t::number_float: // a line has null for what JSON lacks
     return std::isfinite(value.get<double>()) ? out.real(value.get<double>()) : out.nil();
   case json::value_t::string:
-    return out.text(value.get_ref<const std::string&>());
+    return pack_text(out, value.get_ref<const std::string&>());
   case json::value_t::binary:
     return out.blob(std::as_bytes(std::span{value.get_binary()}));
   case json::value_t::array:
@@ -50,7 +61,7 @@ void pack_value(msgpack_writer& out, const json& value) {
   case json::value_t::object:
     out.map(value.size());
     for (const auto& [key, item] : value.get_ref<const json::object_t&>()) {
-      out.text(key);
+      pack_text(out, key);
       pack_value(out, item);
     }
     return;

@@ -57,10 +57,9 @@ runtime_backend::~runtime_backend() {
 }
 
 void runtime_backend::add(command_table table) {
-  for (auto& named : table) {
-    auto& c = named.second;
+  for (auto& [name, c] : table) {
     c.answer = [this, run = std::move(c.answer)](control_request& request) { return life_.run(run, request); };
-    commands[named.first] = std::move(c);
+    commands[name] = std::move(c);
   }
 }
 
@@ -85,7 +84,7 @@ void runtime_backend::add_commands() {
   add({serve<findings_request>(&recent_findings::answer, findings_),
        serve<reload_request>(&runtime_backend::reload, *this),
        serve<shutdown_request>(&runtime_backend::shut_down, *this),
-       {remote_request::info.command, command_of(ask_remote, parts_, life_)}});
+       {remote_request::info.command, {[this](control_request& r) { return ask_remote(parts_, life_, r); }}}});
   declare_waits(*this);
 }
 

@@ -268,20 +268,6 @@ void print_blocks(command_context& c, const block_stat_request::reply& answer) {
         << ", under way: " << answer.gets_under_way << " gets, " << answer.puts_under_way << " puts\n";
 }
 
-/// Asks page by page, so that any number of entries can be listed, and calls `use` for each page. A page starts after
-/// the last entry of the page before, which is named by its member `next`. Returns false after an error.
-bool ask_pages(command_context& c, const char* doing, const char* command, const char* list, const char* next,
-               const std::function<void(const json& answer)>& use) {
-  for (std::string after; c.out;) {
-    const auto answer = c.ask(doing, {{"command", command}, {"after", after}, {"count", page_size}});
-    if (!answer) return false;
-    use(*answer);
-    if (answer->at(list).size() < page_size) return true;
-    after = answer->at(list).back().at(next).get<std::string>();
-  }
-  return false;
-}
-
 void list_blocks(command_context& c) {
   for (block_list_request request{.count = page_size}; c.out;) {
     const auto page = c.ask("list the blocks", request);

@@ -12,11 +12,7 @@ namespace hanse::app {
 class guarded_engines;
 class program_subscriptions;
 
-/// A command reads its arguments, calls `request.check()`, and acts.
-struct named_command : std::pair<const char*, control_backend::command> {
-  using pair::pair;
-  named_command(const char* name, std::function<control_result(control_request&)> run) : pair{name, {std::move(run)}} {}
-};
+using named_command = std::pair<const char*, control_backend::command>;
 using command_table = std::vector<named_command>;
 
 /// Each of these is in the file of its subject, such as runtime_topics.cpp.
@@ -55,20 +51,6 @@ named_command serve(Run run, Parts&... parts) {
     return message_of(*reply);
   };
   return {Request::info.command, control_backend::command{answer, Request::info.audience == audience::programs}};
-}
-
-/// Makes a command that calls `run` with `parts` and the request. If `run` takes no request, the command has no
-/// arguments.
-template <class Run, class... Parts>
-auto command_of(Run run, Parts&... parts) {
-  return [run, &parts...](control_request& request) -> control_result {
-    if constexpr (std::is_invocable_v<Run, Parts&..., control_request&>) {
-      return std::invoke(run, parts..., request);
-    } else {
-      HANSE_CHECK(request.check());
-      return std::invoke(run, parts...);
-    }
-  };
 }
 
 } // namespace hanse::app
