@@ -27,7 +27,7 @@ void report_unknown_keys(const json& from, const field_list& fields, const field
   for (const auto& [key, value] : from.get_ref<const json::object_t&>()) {
     const bool is_for_connection = !reading.parent && (key == "command" || key == "channel");
     if (is_for_connection || std::ranges::binary_search(known, key)) continue;
-    if (reading.problems.size() > problems_size_max) return;
+    if (reading.problems.size() > problems_size_max) return reading.problem("unknown key");
     auto advice = suggestion(key, known);
     if (advice.empty()) advice = known.empty() ? "; none is known here" : "; known here: " + alternatives(known);
     reading.at(key).problem("unknown key" + advice);
@@ -137,7 +137,10 @@ constexpr const char* type_name = std::is_same_v<T, bool>                    ? "
 } // namespace
 
 void field_reading::problem(const std::string& what) const {
-  if (problems.size() > problems_size_max) return;
+  if (problems.size() > problems_size_max) {
+    if (const std::string_view last = "\nthere are more problems"; !problems.ends_with(last)) problems += last;
+    return;
+  }
   const auto path = path_of(*this);
   problems += (problems.empty() ? "" : "\n") + (path.empty() ? "" : path + ": ") + what;
 }
