@@ -98,6 +98,21 @@ class Upgrade(Case):
         said = self.call("timeout", "10", *node.command("sub", "news", "--history", 1_000_000, "--count", len(self.events)), status=None)
         return sorted(int(part.partition('"')[0]) for part in said.split('"event ')[1:])
 
+    def pass_folder(self, giver, taker, text):
+        """A folder needs a client of the node's own release."""
+        source, fetched = Path(f"folder {text}"), Path(f"fetched {text}")
+        (source / "below").mkdir(parents=True)
+        (source / "below/file").write_text(text)
+        for private in source, source / "below":  # release 0.9 keeps only the second mode
+            private.chmod(0o700)
+        folder = self.call(giver.program, "--socket", giver.socket, "put", source, "--replicas", "0").split()[0]
+
+        def fetch():
+            self.call(taker.program, "--socket", taker.socket, "get", folder, "-o", fetched, status=None)
+            return fetched.exists() and ((fetched / "below").stat().st_mode & 0o777, (fetched / "below/file").read_text())
+
+        self.settles(f"the folder of {giver.name} at {taker.name}", fetch, (0o700, text))
+
     def do_work(self):
         running = [node for node in self.nodes if node.is_up()]
         for _ in range(self.draw.randint(2, 4)):
@@ -106,6 +121,7 @@ class Upgrade(Case):
             self.events.append(len(self.events))
         node, text = self.draw.choice(running), f"after {len(self.events)} events"
         node.own["contents"][self.at(node, "put", "-", "--replicas", "0", input=text).split()[0]] = text
+        self.pass_folder(node, running[running.index(node) - 1], text)
         node.own["count"] += 1
         self.assertEqual(self.count(self.draw.choice(running), node, 1), node.own["count"])
         for payer, payee in itertools.permutations(running, 2):  # so engines of both releases pay each other
