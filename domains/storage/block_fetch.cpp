@@ -40,6 +40,7 @@ expected<unit> block_exchange::add_wants(std::span<const digest> names, bool are
                                          std::span<const identity> providers, time_ms now, block_effects& out) {
   if (failed_) return errc::io_error;
   if (wants_.size() + names.size() > config_.wants_max) return error{errc::queue_full, "wanted blocks"};
+  const bool has_backlog = open_.size() >= search_names_max; // a search would take those first
   for (const auto& name : names) {
     auto here = store_->has(name);
     if (!here) {
@@ -63,7 +64,7 @@ expected<unit> block_exchange::add_wants(std::span<const digest> names, bool are
   for (const auto& p : providers)
     if (const auto m = members_.find(p); m != members_.end()) m->second.gives = true;
   pump(now, out);
-  look_around(now, out);
+  if (!has_backlog) look_around(now, out);
   return ok();
 }
 
@@ -171,7 +172,7 @@ expected<unit> block_exchange::on(const identity& from, const blocks_answer& m, 
   }
   if (store_->commit_due(now)) HANSE_CHECK(store_->commit());
   pump(now, out);
-  look_around(now, out);
+  if (!m.missing.empty()) look_around(now, out);
   return ok();
 }
 
