@@ -69,6 +69,7 @@ WORDS = {
     "replicas of one stored file": ["--replicas", "64"],
 }
 TESTS = {
+    "directories in a stored tree": "a tree that lists more folders than the limit is refused",
     "arguments of a message between engines": "a message beyond the limit fails at once",
     "nesting of the arguments between C++ engines": "a value that is nested too deeply is refused at the sender",
     "unanswered requests at one engine, counting unreliable requests and requests to a domain": "requests to a stuck engine stay bounded however old they are",

@@ -29,8 +29,6 @@ expected<typename Request::reply> ask_with_stream(const content_client& client, 
   ::shutdown(ours.get(), SHUT_RDWR); // the node removes an incomplete folder before it answers
   auto answer = asked.get();
   if (!used && (answer || used.error() != errc::link_closed)) return used.error();
-  if (answer.code() == errc::bad_value && answer.error().detail.starts_with("folder: unknown key"))
-    return error{errc::unsupported_version, "the node runs an earlier release; upgrade it to put and get directories"};
   return answer;
 }
 

@@ -88,6 +88,24 @@ TEST_CASE_FIXTURE(two_members, "a folder beyond a limit is refused before anythi
   CHECK(node(1).content.empty());
 }
 
+TEST_CASE_FIXTURE(two_members, "a tree that lists more folders than the limit is refused") {
+  constexpr std::size_t width = 8192;
+  const auto empty = put_folder({});
+  directory_manifest wide;
+  for (std::size_t i = 0; i < width; ++i)
+    wide.entries.push_back({std::to_string(10'000 + i), manifest_kind::directory, 0755, 0, empty});
+  const auto wire = *encode(wide);
+  std::vector<manifest_entry> folders;
+  for (eris_key secret{}; folders.size() < tree_folders_max / width;) { // another secret makes it another folder
+    secret[0] = static_cast<std::byte>(folders.size());
+    content_put put{*node(1).store, test_domain(), eris_block_size::large, secret, lease_forever};
+    REQUIRE(put.feed(wire, wall_start));
+    folders.push_back({std::to_string(folders.size()), manifest_kind::directory, 0755, 0, *put.finish(wall_start)});
+  }
+  REQUIRE(get(put_folder(folders)) == errc::too_long);
+  CHECK(node(1).get_failed->detail == tree_too_large().detail);
+}
+
 TEST_CASE_FIXTURE(two_members, "a folder may be nested as deeply as the limit says") {
   CHECK(get(put_tower(manifest_depth_max - 1, 1)) == errc::none);
 }
