@@ -7,5 +7,6 @@ hanse_test(domains_test LABEL unit USES hanse::domains hanse::sim_core nlohmann_
 set_tests_properties(domains_test PROPERTIES COST 90)
 hanse_vectors_test(eris_vectors domains_test "all test vectors of ERIS*" unit)
 
-# This test runs in the simulator.
-hanse_test(blocks_sim_test LABEL sim USES hanse::domains hanse::sim_core SOURCES storage/block_exchange_sim_test.cpp)
+# These tests run in the simulator.
+hanse_test(blocks_sim_test LABEL sim USES hanse::domains hanse::sim_core
+  SOURCES storage/block_exchange_sim_test.cpp content/folder_get_sim_test.cpp)

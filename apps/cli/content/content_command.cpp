@@ -244,10 +244,6 @@ void remove_content(command_context& c, const content_remove_request& request) {
           [&] { c.out << "removed " << answer->blocks << " blocks that no other content needs\n"; });
 }
 
-std::string size_of(const json& object, const char* key) {
-  return size_text(object.at(key).get<std::uint64_t>());
-}
-
 /// How much of the quota is used, in percent.
 std::string used(const block_stat_request::domain_blocks& d) {
   if (d.quota_bytes == 0) return d.bytes == 0 ? "" : "over";

@@ -1,5 +1,5 @@
 // Simulated members of a domain that exchange blocks. The production machines run in the simulator, and their disks
-// survive crashes. For block_exchange_sim_test.cpp.
+// survive crashes.
 #pragma once
 
 #include "domains/storage/faulty_block_table.hpp"

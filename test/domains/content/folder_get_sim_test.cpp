@@ -1,7 +1,7 @@
 // Fetching a folder over a simulated line: how many round trips it takes, and what a malicious manifest cannot do.
 #include "domains/storage/block_world.hpp"
 
-namespace folder_get_test {
+namespace folder_get_sim_test {
 
 using namespace hanse;
 using namespace hanse::test;
@@ -131,4 +131,4 @@ TEST_CASE_FIXTURE(two_members, "a folder with a file that nobody has is not foun
   CHECK(node(1).exchange->wanted() == 0);
 }
 
-} // namespace folder_get_test
+} // namespace folder_get_sim_test
