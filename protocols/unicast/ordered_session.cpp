@@ -207,6 +207,12 @@ void ordered_session::add(const session_frame& frame, std::initializer_list<byte
   write(head_, now);
   write(frame.body.view(), now);
   for (const auto& part : more) write(part, now);
+  using enum session_frame::kind;
+  chunks_.back().ends_message |= frame.is == tell || frame.is == reply || frame.is == fault || frame.is == forward;
+}
+
+bool ordered_session::has_unconfirmed_message() const {
+  return std::ranges::any_of(chunks_, &outgoing::ends_message);
 }
 
 void ordered_session::begin_burst(std::uint64_t key, const session_frame& frame, byte_view header, byte_view arguments,

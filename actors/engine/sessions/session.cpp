@@ -256,6 +256,11 @@ bool session::is_busy() {
   return open_requests_ != 0 || machine_.unconfirmed_bytes() != 0;
 }
 
+bool session::may_lose_messages() {
+  const std::lock_guard guard{mutex_};
+  return machine_.has_unconfirmed_message() || (machine_.unconfirmed_bytes() != 0 && !requests_.empty());
+}
+
 std::optional<time_ms> session::oldest_unconfirmed_ms() {
   const std::lock_guard guard{mutex_};
   return machine_.oldest_ms();

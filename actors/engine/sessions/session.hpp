@@ -109,6 +109,7 @@ public:
   bool has_ended() const noexcept override { return has_ended_; }
   bool is_busy(); ///< frames are unconfirmed, or the peer waits for answers
   std::optional<time_ms> oldest_unconfirmed_ms();
+  bool may_lose_messages(); ///< if it ends now
   bool has_spare_capacity() { return resources_->has_spare_capacity(peer); }
 
   // --- what the peer has said ---

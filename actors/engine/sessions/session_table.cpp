@@ -469,7 +469,7 @@ void session_table::end(const session_ptr& s, const error& why, bool tells_peer,
   const error as_peer_sees_it{errc::unreachable,
                               is_closed_ ? "its node has stopped" : "its node has taken this one for gone"};
   // A peer that ends the session itself wants nothing more. `close` ends the others, and its caller reports them.
-  if (tells_peer && !is_closed_ && router_->has_stop_begun() && s->oldest_unconfirmed_ms())
+  if (tells_peer && !is_closed_ && router_->has_stop_begun() && s->may_lose_messages())
     resources->services->note_loss_at_stop({{"peer", to_short_string(s->peer)}, {"reason", to_string(why)}});
   const auto [last_chunk, requests, spawn_server] = s->end(why, is_failure ? why : as_peer_sees_it);
   const auto state = std::exchange(peers_[s->peer], {});

@@ -114,6 +114,8 @@ public:
   bool has_waiting_chunks() const noexcept { return under_way_ < chunks_.size(); }
   std::size_t unconfirmed_bytes() const noexcept { return unconfirmed_bytes_; }
   std::optional<time_ms> oldest_ms() const; ///< when the first unconfirmed frame was added
+  /// Whether the peer may lack a one-way message or an answer. A request is left out, because its answer confirms it.
+  bool has_unconfirmed_message() const;
   session_chunk last_chunk(const error& why) const;
   void clear(); ///< drops all that waits, in both directions
 
@@ -135,6 +137,7 @@ private:
     time_ms since_ms = 0;
     bool is_sealed = false;
     std::uint64_t token = 0;
+    bool ends_message = false; ///< see has_unconfirmed_message
   };
   struct open_burst {
     std::uint64_t key = 0;

@@ -56,6 +56,21 @@ TEST_CASE("a message is not handled while its receiver awaits a response, nor if
   }
 }
 
+TEST_CASE("of the frames that a dead peer has not confirmed, only messages and answers count as lost") {
+  using kind = internal::session_frame::kind;
+  internal::ordered_session session{1, SIZE_MAX};
+  for (const auto other : {kind::hello, kind::ask, kind::watch}) session.add({.is = other}, {}, 0);
+  CHECK_FALSE(session.has_unconfirmed_message());
+  std::uint64_t token = 0;
+  for (const auto message : {kind::tell, kind::reply}) {
+    session.add({.is = message}, {}, 0);
+    REQUIRE(session.next_chunk(++token));
+    CHECK(session.has_unconfirmed_message());
+    session.confirm(token);
+    CHECK_FALSE(session.has_unconfirmed_message());
+  }
+}
+
 TEST_CASE("a burst beyond a node's bound on memory ends the session for both sides, after a prefix") {
   for (const auto* bounded : {"a", "hub"}) {
     INFO("the bound is at ", bounded);
