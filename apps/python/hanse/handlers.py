@@ -18,6 +18,7 @@ from .values import DESCRIPTION_PROTOCOL, msgpack, pack_results, unpack_checked
 log = logging.getLogger("hanse")
 
 _DESCRIPTION_PREFIX = DESCRIPTION_PROTOCOL.partition("/")[0] + "/"
+_NO_RESULTS = pack_results(())
 
 
 class Unhandled(Error):
@@ -124,8 +125,10 @@ class Handlers:
 
 
 def pack_answer(result: Any) -> bytes:
+    if result is None:
+        return _NO_RESULTS
     try:
-        return pack_results(() if result is None else result if isinstance(result, tuple) else (result,))
+        return pack_results(result if isinstance(result, tuple) else (result,))
     except Error as e:
         raise BadValue("engine_error", f"hanse.Error: the result cannot be sent: {e.detail}") from None
 

@@ -125,7 +125,8 @@ def pack(values: Sequence[Any], handler: str | None = None, size_max: int = MESS
 def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> bytes:
     """Returns the body of an answer, which never names a handler."""
     try:
-        body = _packed(_canonical(values, 1))
+        is_plain = type(values) is tuple and _PACKED_AS_THEY_ARE.issuperset(map(type, values))
+        body = _packed(values if is_plain else _canonical(values, 1))
     except UnicodeEncodeError as e:
         raise _no_text(e) from None
     except RecursionError:
