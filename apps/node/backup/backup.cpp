@@ -10,7 +10,12 @@
 #include "hanse/text/quoting.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
+#include "hanse/text/unique_fd.hpp"
 #include "hanse/transport/router/router.hpp"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
 
 namespace hanse::app {
 namespace {
@@ -262,13 +267,38 @@ void add_content_files(const fs::path& folder, const fs::path& data,
       if (fs::exists(folder / file, ignored)) files.emplace_back(file, data / file);
 }
 
+/// Makes or empties the hidden folder in which `backup` is written. It is locked until the result is closed.
+expected<unique_fd> claim_hidden_folder(const fs::path& hidden, const fs::path& backup) {
+  const bool is_new = ::mkdir(hidden.c_str(), S_IRWXU) == 0;
+  if (!is_new && errno != EEXIST) return io_failure(backup, errno);
+  unique_fd folder{::open(hidden.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
+  struct stat opened {
+  }, named{};
+  if (folder.get() < 0 || ::fstat(folder.get(), &opened) != 0) return io_failure(hidden, errno);
+  if (!is_new && (opened.st_uid != ::geteuid() || (opened.st_mode & 077) != 0))
+    return error{errc::already_exists, hidden.string() + " is not yours alone; remove it"};
+  const bool is_locked = ::flock(folder.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  // The backup that had the lock may just have given this folder its final name.
+  if (is_locked || ::lstat(hidden.c_str(), &named) != 0 || named.st_ino != opened.st_ino)
+    return error{errc::already_exists, backup.string() + ": another backup is writing it"};
+  std::error_code failed;
+  for (fs::directory_iterator i{hidden, failed}, end; !failed && i != end;) {
+    fs::remove_all(i->path(), failed);
+    if (!failed) i.increment(failed);
+  }
+  if (failed) return io_failure(hidden, failed.value());
+  return folder;
+}
+
 expected<unit> make_backup(const fs::path& folder, const std::string& origin, const backup_writer& write) {
   const auto place = folder.has_filename() ? folder : folder.parent_path();
   std::error_code failed;
   if (fs::exists(fs::symlink_status(place, failed))) return error{errc::already_exists, folder.string()};
   if (::access(place.parent_path().c_str(), W_OK) != 0) return io_failure(folder, errno);
-  const auto temporary = temporary_name_beside(place);
-  HANSE_CHECK(make_private_directory(temporary));
+  // The name follows from the target, so that the next backup replaces what a killed one has left.
+  const auto hash = blake2b_256(as_byte_view(place.filename().string()));
+  const auto temporary = place.parent_path() / (".hanse-" + to_hex(hash.view().first(8)) + ".tmp");
+  HANSE_TRY(const auto lock, claim_hidden_folder(temporary, folder));
   auto done = fill_backup(temporary, write, origin);
   if (done && ::rename(temporary.c_str(), place.c_str()) != 0) done = io_failure(folder, errno);
   if (done) return sync_tree(place);

@@ -1,6 +1,7 @@
 #include "hanse/node/commands/command_waits.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/control/requests/content.hpp"
 #include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/programs.hpp"
@@ -8,6 +9,7 @@
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/control/requests/values.hpp"
 #include "hanse/control/tasks/fiber_loop.hpp"
+#include "hanse/node/commands/transfer_queue.hpp"
 
 namespace hanse::app {
 namespace {
@@ -35,9 +37,22 @@ constexpr const char* commands_with_pauses[] = {host_engine_request::info.comman
 constexpr internal::fiber_waits waits_of_loop{[] { return fiber_loop::current()->waker(); },
                                               [] { fiber_loop::current()->pause(); }};
 
+/// Gets and puts have a queue each, because a put may read what a get writes.
+template <class Request>
+void queue_transfers(control_backend& backend) {
+  auto& command = backend.commands.at(Request::info.command);
+  const auto queue = std::make_shared<transfer_queue>(message_of(typename Request::progress{}));
+  command.needs_thread = false;
+  command.answer = [queue, answer = std::move(command.answer)](control_request& request) {
+    return fiber_loop::current() ? queue->run(request, answer) : answer(request); // the simulator has no sockets
+  };
+}
+
 } // namespace
 
 void declare_waits(control_backend& backend) {
+  queue_transfers<content_get_request>(backend);
+  queue_transfers<content_put_request>(backend);
   for (const auto* name : commands_with_pauses) backend.commands.at(name).client_may_pause = true;
   for (const auto* name : commands_without_thread) {
     auto& command = backend.commands.at(name);

@@ -27,6 +27,7 @@ STEP_BYTES = 1 << 18
 DEPTH_MAX = 64
 USUAL_ROOT_MODE = 0o755
 BELOW = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
+CODES: dict[int | None, str] = {errno.ENOENT: "not_found", errno.EEXIST: "already_exists", errno.EACCES: "permission_denied"}
 
 log = logging.getLogger("hanse")
 
@@ -40,9 +41,20 @@ def _opened(name: str | bytes | Path, flags: int, folder: int | None = None, mod
         os.close(descriptor)
 
 
+@contextlib.contextmanager
+def _naming(path: Path) -> Iterator[None]:
+    """Gives a failure of the file system the whole path, and the code that the command line has for it."""
+    try:
+        yield
+    except (Error, ConnectionError):
+        raise
+    except OSError as e:
+        raise FileFailed(CODES.get(e.errno, "io_error"), f"{path}: {e.strerror}") from e
+
+
 def send(path: Path, stream: BinaryIO) -> None:
     """Writes the stream of a folder. It leaves out links and devices, and logs their names."""
-    with _opened(path, os.O_RDONLY | os.O_DIRECTORY) as root:
+    with _naming(path), _opened(path, os.O_RDONLY | os.O_DIRECTORY) as root:
         _send_folder(root, b"", path, 0, stream)
     stream.flush()
 
@@ -55,12 +67,12 @@ def _send_folder(folder: int, own_name: bytes, path: Path, depth: int, stream: B
         for entry in entries:
             name = os.fsencode(entry.name)
             if len(name) > 255:
-                raise OSError(errno.ENAMETOOLONG, os.strerror(errno.ENAMETOOLONG), entry.name)
+                raise FileFailed("io_error", f"{path / entry.name}: {os.strerror(errno.ENAMETOOLONG)}")
             if entry.is_dir(follow_symlinks=False):
-                with _opened(name, BELOW, folder) as below:
+                with _naming(path / entry.name), _opened(name, BELOW, folder) as below:
                     _send_folder(below, name, path / entry.name, depth + 1, stream)
             elif entry.is_file(follow_symlinks=False):
-                with _opened(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, folder) as file:
+                with _naming(path / entry.name), _opened(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, folder) as file:
                     _send_file(file, name, path, stream)
             else:
                 log.warning("left out %r: neither a file nor a directory", str(path / entry.name))
@@ -83,9 +95,11 @@ def receive(path: Path, stream: BinaryIO) -> None:
     exists = os.path.lexists(path)
     # The name follows from the target, so that the next get finds what a killed one has left. `hanse get` uses it, too.
     name = f".hanse-{hashlib.blake2b(b'' if exists else os.fsencode(path.name), digest_size=32).hexdigest()[:16]}.part"
-    if exists and (not path.is_dir() or set(os.listdir(path)) - {name}):
-        raise FileFailed("already_exists", f"{path} already exists, and is not an empty directory")
-    with _opened(path if exists else path.parent, os.O_PATH | os.O_DIRECTORY) as home, _hidden_folder(name, home, path) as hidden:
+    with _naming(path):
+        if exists and (not path.is_dir() or set(os.listdir(path)) - {name}):
+            raise FileFailed("already_exists", f"{path} already exists, and is not an empty directory")
+    with (_naming(path), _opened(path if exists else path.parent, os.O_PATH | os.O_DIRECTORY) as home,
+          _hidden_folder(name, home, path) as hidden):
         umask = _umask()
         _, _, mode, _ = RECORD.unpack(_read(stream, RECORD.size))
         os.mkdir("folder", mode & ~umask | 0o700, dir_fd=hidden)

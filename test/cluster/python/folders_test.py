@@ -1,9 +1,11 @@
 """Python and the shell store and fetch the same folders. Usage: run.sh HANSE folders_test.py"""
 
 import asyncio
+import contextlib
 import json
 import os
 import random
+import shutil
 import socket
 import struct
 import unittest
@@ -139,10 +141,45 @@ class Folders(NodeTest):
         await self.assert_error("bad_value", self.a.put(b"", private=True, shared=True))
 
     async def test_a_put_that_fails_stores_nothing(self):
-        await self.assert_error("io_error", self.lab.put_folder(self.folder / "missing"))
+        await self.assert_error("not_found", self.lab.put_folder(self.folder / "missing"))
         self.make("source", {".hanse-root-mode": 1})
         await self.assert_error("bad_value", self.lab.put_folder(self.source))
         self.assertEqual(await self.blocks("a"), 0)
+
+    async def test_a_failed_put_names_the_whole_path(self):
+        missing = await self.error_of(self.lab.put_folder(self.source / "below/missing"))
+        self.assertEqual((missing.code, missing.detail), ("not_found", f"{self.source}/below/missing: No such file or directory"))
+
+    async def test_hundreds_of_gets_wait_for_their_turn(self):
+        content = await self.a.put(b"x" * 5000)
+        self.assertEqual(await asyncio.gather(*(self.a.get(content) for _ in range(500))), [b"x" * 5000] * 500)
+
+    async def test_a_client_that_reads_none_of_its_gets_leaves_room_for_others(self):
+        large, small = await self.a.put(random.Random(1).randbytes(10 * MIB)), await self.a.put(b"small")
+        stuck = self.enterContext(socket.socket(socket.AF_UNIX))
+        stuck.connect(str(self.folder / "a/data/client.sock"))
+        for channel in range(1, 71):
+            unread, given = socket.socketpair()
+            self.enterContext(unread)
+            with given:
+                request = {"channel": channel, "command": "content_get", "content": large}
+                socket.send_fds(stuck, [json.dumps(request).encode() + b"\n"], [given.fileno()])
+        with stuck.makefile() as lines:
+            last = next(line for line in map(json.loads, lines) if line["channel"] == 70)
+        self.assertFalse(last["done"], last)
+        self.assertEqual(await (await self.connect()).get(small), b"small")
+
+    async def test_a_backup_replaces_what_a_killed_one_has_left(self):
+        await self.a.put(random.Random(1).randbytes(20 * MIB))
+        killed = await asyncio.create_subprocess_exec(*self.command("node", "backup", self.out / "nightly"))
+        while not any(self.out.iterdir()):
+            await asyncio.sleep(0)
+        with contextlib.suppress(ProcessLookupError):
+            killed.kill()
+        await killed.wait()
+        shutil.rmtree(self.out / "nightly", ignore_errors=True)  # it may have been quicker
+        await self.shell("node", "backup", self.out / "nightly")
+        self.assertEqual([path.name for path in self.out.iterdir()], ["nightly"])
 
     async def test_the_node_refuses_a_wrong_stream_and_opens_nothing_in_a_folder_that_it_is_given(self):
         def put(descriptor):
