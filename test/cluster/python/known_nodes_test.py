@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[3]
 
 # A program of its own, because a node of the previous release needs that release's package.
 PAYER = """
-import asyncio, hanse, sys
+import asyncio, hanse, subprocess, sys
 
 class Payer:
     def __init__(self, context):
@@ -28,10 +28,10 @@ class Payer:
 
 async def main(program, directory, ticket, ledger):
     async with hanse.start("b", directory=directory, program=program) as node:
-        await node.add(ticket)
+        subprocess.run([program, "--socket", directory + "/data/control.sock", "add", ticket], check=True, stdout=sys.stderr)
         payer = await node.durable_engine("payer/1.0", name="payer")(Payer)
         for entry in [*range(20), "x" * 900_000, *range(20, 30)]:
-            await node.remote(payer.identity).pay(hanse.Identity(ledger), entry)
+            await node.remote(payer.identity).pay(ledger, entry)
         print((await node.status())["ticket"], flush=True)
         await asyncio.to_thread(input)
 
