@@ -372,6 +372,8 @@ TEST_CASE("a frame is refused if it is no MessagePack, too deep, or has more val
     CHECK(unpack(wrong).code() == errc::bad_value);
   CHECK(unpack("91919190").code() == errc::too_deep);
   CHECK(unpack("ddffffffff").code() == errc::too_long);
+  const json path{{"\xff", "caf\xe9"}};
+  CHECK(unpack_message(pack_message(path), 3, 10'000).value() == path);
 }
 
 TEST_CASE("a node that does not know a command or an argument is reported as older") {

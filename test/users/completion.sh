@@ -25,7 +25,7 @@ BASH
 bash "$work/ask" "$work" >"$work/bash_said"
 diff "$work/bash_said" - <<'SAID'
 node
-init run schema status reload stop doctor holders drain backup restore check
+init run schema requests status reload stop doctor holders drain backup restore check
 spawn rekey stop resume delete list keys get objects waiting object states set-states spread failed retry drop move export import restore describe fits
 --no-passphrase
 --relay-at --relay

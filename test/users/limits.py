@@ -69,6 +69,7 @@ WORDS = {
     "replicas of one stored file": ["--replicas", "64"],
 }
 TESTS = {
+    "[frame](control.md#frames) at a socket of a node": "a frame is refused if it is no MessagePack, too deep, or has more values than are allowed",
     "directories in a stored tree": "a tree that lists more folders than the limit is refused",
     "arguments of a message between engines": "a message beyond the limit fails at once",
     "nesting of the arguments between C++ engines": "a value that is nested too deeply is refused at the sender",

@@ -22,8 +22,10 @@ def public_parts() -> Iterator[tuple[str, Any]]:
         exported = [getattr(module, name) for name in module.__all__]
         for name, part in zip(module.__all__, exported):
             yield f"{module.__name__}.{name}", part
-            for owner in part.__mro__ if inspect.isclass(part) else ():
-                if owner is part or (owner.__module__.startswith("hanse") and owner not in [*exported, hanse.Error]):
+            owners = part.__mro__ if inspect.isclass(part) else ()
+            shown = {base for other in owners[1:] if other in [*exported, hanse.Error] for base in other.__mro__}  # with that class
+            for owner in owners:
+                if owner is part or (owner.__module__.startswith("hanse") and owner not in shown):
                     yield from ((f"{name}.{key}", value.fget if isinstance(value, property) else getattr(owner, key))
                                 for key, value in vars(owner).items() if key[0] != "_" and key not in GENERATOR_METHODS
                                 and (inspect.isroutine(value) or isinstance(value, property)))
