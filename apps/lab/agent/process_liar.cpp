@@ -98,11 +98,11 @@ private:
   }
 
   void write_unconfirmed() override {
-    with_parts([](const node_parts& parts) {
+    with_parts([name = agent_.orders.domain](const node_parts& parts) {
       const auto all = parts.domains->summaries();
       if (!all) return;
       for (const auto& d : *all)
-        if (d.name == sim::domain_rule::name && parts.domains->assume_current(d.domain))
+        if (d.name == name && parts.domains->assume_current(d.domain))
           (void)parts.domains->write(d.domain, {"workload.lie", std::to_string(lab_agent::now_ms())}, 0);
     });
   }

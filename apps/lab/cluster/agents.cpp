@@ -54,6 +54,7 @@ expected<unit> give_orders(cluster& nodes, step_scope& scope) {
   orders.key_seed = nodes.random().next_u64();
   orders.has_engine = needs_work_engine(plan);
   orders.has_domain = s.domain.has_value();
+  if (s.domain) orders.domain = s.domain->name;
   orders.gossip = s.gossip;
   orders.heal_ms = orders.has_engine || s.domain ? s.duration_ms : sim::duration_max_ms;
   orders.converge_ms = s.converge_ms;

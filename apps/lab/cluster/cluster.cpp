@@ -224,10 +224,7 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope,
                               const std::function<expected<unit>()>& set_up) {
   scope.involve(name);
   const auto& n = find(name);
-  std::vector<program_launch> programs;
-  for (const auto& program : n.programs) {
-    HANSE_TRY(programs.emplace_back(), launch_of(n, program, scope));
-  }
+  HANSE_TRY(const auto programs, launches_of(n, scope));
   HANSE_TRY(const auto ready, reply_of<status_request>(platform().start(name, programs, scope)));
   identities_.put(name, to_string(ready.id));
   tickets.put(name, ready.ticket);
@@ -235,6 +232,19 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope,
   if (state_of(name).starts == 1) learn_engines(n, scope);
   if (set_up) HANSE_CHECK(set_up());
   return run_start_hooks(name, scope);
+}
+
+expected<unit> cluster::start_programs(step_scope& scope) {
+  programs_wait_ = false;
+  return run_in_parallel(nodes_.size(), platform().starts_at_once, [&](std::size_t i) -> expected<unit> {
+    const auto& n = nodes_[i];
+    if (n.programs.empty() || plan_.late_nodes.contains(n.name)) return ok();
+    step_scope alone{scope.deadline, scope.abort}; // only the logs of nodes that fail are shown
+    HANSE_TRY(const auto programs, launches_of(n, alone));
+    auto started = platform().start_programs(n.name, programs, alone);
+    if (!started) scope.involve(n.name);
+    return started;
+  });
 }
 
 void cluster::after_each_start(start_hook hook) {
@@ -268,6 +278,15 @@ void cluster::renew_tickets(const std::string& name, step_scope& scope) {
         (void)ask(n.name, add_request{*tickets.get(other.name)}, briefly);
     }
   }
+}
+
+expected<std::vector<program_launch>> cluster::launches_of(const node& n, step_scope& scope) {
+  std::vector<program_launch> programs;
+  if (programs_wait_) return programs;
+  for (const auto& program : n.programs) {
+    HANSE_TRY(programs.emplace_back(), launch_of(n, program, scope));
+  }
+  return programs;
 }
 
 expected<program_launch> cluster::launch_of(const node& n, const engine_program& program, step_scope& scope) {

@@ -123,6 +123,9 @@ public:
   /// Starts one node. When it is ready, `set_up` runs, and then the hooks of `after_each_start`.
   expected<unit> start(const std::string& node, step_scope& scope, const std::function<expected<unit>()>& set_up = {});
 
+  /// Starts the programs that have waited for the domain (scenario_file::programs_wait), on all running nodes.
+  expected<unit> start_programs(step_scope& scope);
+
   /// From now on, calls `hook` whenever a node has started, also after a fault. Its error is that of the start.
   using start_hook = std::function<expected<unit>(const std::string& node, step_scope&)>;
   void after_each_start(start_hook hook);
@@ -205,6 +208,7 @@ private:
   expected<unit> share_peers(step_scope& scope);
   expected<unit> run_start_hooks(const std::string& name, step_scope& scope);
   void learn_engines(const node& n, step_scope& scope);
+  expected<std::vector<program_launch>> launches_of(const node& n, step_scope& scope);
   expected<program_launch> launch_of(const node& n, const engine_program& program, step_scope& scope);
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
 
@@ -213,6 +217,7 @@ private:
   system_random random_;
   std::mutex choices_mutex_;
   seeded_random choices_; ///< guarded by choices_mutex_
+  std::atomic<bool> programs_wait_ = plan_.programs_wait;
   std::mutex hooks_mutex_;
   std::vector<start_hook> start_hooks_;      ///< guarded by hooks_mutex_
   std::unique_ptr<app::platform> processes_; ///< null in a simulation

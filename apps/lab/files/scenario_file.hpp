@@ -91,6 +91,7 @@ struct scenario_file {
   std::vector<sim::action> actions = {}; ///< what this run performs: `schedule`, or that of the seed
   network_kind network = network_kind::loopback;
   bool steps_begin_with_faults = false;
+  bool programs_wait = false;    ///< a step starts them when the domains and topics are set up
   bool is_judged = false;        ///< a simulation performs work and judges it; processes have agents and steps for that
   bool is_plain = false;         ///< a simulation without steps, engines or plug-ins; its output is about the work
   bool shapes_links = false;     ///< a step or the start shapes them

@@ -188,6 +188,7 @@ private:
   }
 
   void check(const domain_rule& d) {
+    name("name", d.name);
     std::uint64_t members = 0;
     for (const auto& g : scenario_.groups)
       if (d.members == "*" || d.members == g.name) members += g.count;

@@ -126,6 +126,7 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
 }
 
 void visit_keys(auto& v, some<domain_rule> auto& d) {
+  v.key("name", d.name);
   v.group("members", d.members);
   v.number("introducers", d.introducers, 1, nodes_max);
   v.key("psk", d.psk);

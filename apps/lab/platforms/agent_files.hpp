@@ -24,6 +24,7 @@ struct agent_config {
   std::map<std::string, std::uint32_t> engines; ///< the nodes of the engines that a configuration names, by identity
   std::uint64_t key_seed = 0;                   ///< of the engines of the work
   bool has_engine = false, has_domain = false, gossip = true;
+  std::string domain;        ///< its name
   bool shapes_links = false; ///< the node shapes and blocks its links as the runner tells it
   time_ms heal_ms = 0;       ///< when the work and all misbehaviour end
   time_ms converge_ms = 0;

@@ -64,6 +64,10 @@ public:
   virtual control_result start(const std::string& node, const std::vector<program_launch>& programs,
                                step_scope& scope) = 0;
 
+  /// Starts the programs of a node that has started without them, and waits until they are ready.
+  virtual expected<unit> start_programs(const std::string& node, const std::vector<program_launch>& programs,
+                                        step_scope& scope) = 0;
+
   /// See the functions of `cluster` with these names.
   virtual expected<unit> end(const std::string& node, int signal, step_scope& scope) = 0;
   virtual void pause(const std::string& node, bool paused) = 0;

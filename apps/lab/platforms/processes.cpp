@@ -178,8 +178,14 @@ control_result local_processes::start(const std::string& name, const std::vector
   }
   if (links_) HANSE_CHECK(tell_links(links_->identify(name, ready.at("identity"))));
   HANSE_CHECK(tell_commit_time(name));
-  for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
+  HANSE_CHECK(start_programs(name, programs, scope));
   return ready;
+}
+
+expected<unit> local_processes::start_programs(const std::string& name, const std::vector<program_launch>& programs,
+                                               step_scope& scope) {
+  for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
+  return ok();
 }
 
 control_result local_processes::read_ready_line(const std::string& name, step_scope& scope) {

@@ -17,6 +17,8 @@ public:
   expected<unit> prepare(node_configs configs, step_scope& scope) override;
   control_result start(const std::string& name, const std::vector<program_launch>& programs,
                        step_scope& scope) override;
+  expected<unit> start_programs(const std::string& name, const std::vector<program_launch>& programs,
+                                step_scope& scope) override;
   expected<unit> end(const std::string& name, int signal, step_scope& scope) override;
   void pause(const std::string& name, bool paused) override;
   control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,

@@ -592,6 +592,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     f.steps = read_own_steps();
     link_peers(in, f, names);
   }
+  start_programs_after_set_up(f);
   f.used_engines = names.used_engines;
   f.late_nodes = names.late_nodes;
   f.shapes_links = names.shapes_links;

@@ -107,13 +107,13 @@ struct workload_rule {
 
 /// The domain that the nodes of one group join.
 struct domain_rule {
-  static constexpr const char* name = "domain";  ///< for steps and engines
   std::string members = "*";                     ///< the group that joins
   std::uint32_t introducers = 2;                 ///< the first nodes of the group are introducers
   bool psk = true;                               ///< newcomers must know a pre-shared key
   range enter_ms{0, 3'000};                      ///< when a node joins for the first time
   std::string dissemination = "full-mesh/1";     ///< the protocol of its topics
   std::map<std::string, std::string> parameters; ///< parameters of that protocol
+  std::string name = "domain";                   ///< for steps and engines
 };
 
 /// A topic of the domain. Publishers need not subscribe.

@@ -196,6 +196,17 @@ public:
     }
   }
 
+  expected<unit> start_programs(const std::string& name, const std::vector<program_launch>& programs,
+                                step_scope& scope) override {
+    for (const auto& copy : {name, test::twin_name(name)}) {
+      const auto h = hosts_.find(copy);
+      if (h == hosts_.end()) continue;
+      h->second.launches = programs;
+      if (h->second.backend) launch_programs(copy, h->second);
+    }
+    return await_programs(name, scope);
+  }
+
   expected<unit> end(const std::string& name, int signal, step_scope&) override {
     switch_off(name, signal == SIGKILL);
     return ok();
@@ -539,8 +550,12 @@ private:
     if (is_judged(name)) run_.node(h.index).board(backend->own_node());
     ++h.starts;
     h.backend = backend;
-    for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h, *backend), launch);
+    launch_programs(name, h);
     return ok();
+  }
+
+  void launch_programs(const std::string& name, host& h) {
+    for (const auto& launch : h.launches) h.programs.emplace_back(place_of_programs(name, h), launch);
   }
 
   /// Fails the run, unless an engine has done so before. The lines after the first explain the problem.
@@ -581,7 +596,7 @@ private:
         failed_at("the end of " + engine, {errc::engine_down, failed_engine_in_words(node, engine, reason)}));
   }
 
-  program_place place_of_programs(const std::string& name, const host& h, runtime_backend& backend) {
+  program_place place_of_programs(const std::string& name, const host& h) {
     const auto reads_fields = [](const sim::action& a) {
       return intercepts(a.what) || a.what == sim::action_kind::adversary;
     };
@@ -589,7 +604,7 @@ private:
       if (!driver_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
     };
     return {.world = world_,
-            .backend = backend,
+            .backend = *h.backend,
             .node = name,
             .directory = directory_ / name,
             .wall_ms = [&clock = h.backend->own_node().services()] { return clock.now_ms(); },

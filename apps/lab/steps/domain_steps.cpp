@@ -241,7 +241,7 @@ scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> me
   step.timeout *= patience_for(s.node_count());
   step.run = [s, members = std::move(members)](step_work& w) -> step_result {
     HANSE_TRY(const auto made, w.nodes.simulation()->open_domain(members, w.scope));
-    const std::string name = sim::domain_rule::name;
+    const auto& name = s.domain->name;
     cluster_domain d;
     d.owner = std::make_shared<const key_pair>(made.owner);
     d.is_judged = true;

@@ -13,7 +13,7 @@ constexpr time_ms ample_ttl_ms = 1000; // a message with less may expire on a bu
 
 /// Returns the number of the write that a node shows in a register, if the register has a value.
 expected<std::optional<std::uint64_t>> write_shown_at(const std::string& node, std::uint64_t key, step_work& w) {
-  HANSE_TRY(const auto domain, w.nodes.domains.get(sim::domain_rule::name));
+  HANSE_TRY(const auto domain, w.nodes.domains.get(w.nodes.plan().scenario.domain->name));
   const auto answer = w.nodes.ask(node, domain_get_request{domain.identity, sim::register_name(key)}, w.scope);
   if (!answer && answer.code() != errc::not_found) return answer.error();
   std::optional<std::uint64_t> number;
@@ -59,7 +59,7 @@ process_work::process_work(const scenario_file& plan)
 
 step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& w) {
   const auto name = node_name(w.nodes.plan().scenario, node);
-  HANSE_TRY(const auto domain, w.nodes.domains.get(sim::domain_rule::name));
+  HANSE_TRY(const auto domain, w.nodes.domains.get(w.nodes.plan().scenario.domain->name));
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
     const auto incarnation = w.nodes.state_of(name).starts;
     HANSE_TRY(const auto seen, write_shown_at(name, key, w));

@@ -19,8 +19,6 @@ using nlohmann::json;
 
 namespace {
 
-constexpr const char* domain_name = sim::domain_rule::name;
-
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {
   return steps.is_array() && std::ranges::any_of(steps, [&](const json& step) {
@@ -128,7 +126,8 @@ public:
     if (has_default_timeout() && schedule) file_.timeout += schedule->timeout;
     const auto is_beside = schedule && steps_begin_with_faults();
     file_.steps_begin_with_faults = is_beside;
-    if (rules_.domain && file_.is_judged && !file_.is_plain && in_.has("steps")) share_domain();
+    if (rules_.domain && file_.is_judged && !file_.is_plain && (in_.has("steps") || runs_programs(file_)))
+      share_domain();
     if (is_beside) {
       names_.backgrounds.push_back(schedule->name);
       names_.schedule_timeout = schedule->timeout;
@@ -165,20 +164,21 @@ private:
            (file_.schedule && std::ranges::any_of(*file_.schedule, needs_work));
   }
 
-  /// Lets the steps use the simulation's domain. They can rely on its members unless the file says when these enter.
-  /// A liar enters by the schedule, because it may lack the key.
+  /// Lets steps and programs use the simulation's domain. They can rely on its members unless the file says when these
+  /// enter. A liar enters by the schedule, because it may lack the key.
   void share_domain() {
     const auto is_planned = [this](sim::action_kind what, std::uint32_t node) {
       return std::ranges::any_of(file_.actions, [&](const sim::action& a) { return a.what == what && a.a == node; });
     };
-    const auto are_needed = file_.steps_begin_with_faults && !in_.find("domain")->contains("enter_ms");
+    const auto are_needed =
+        (file_.steps_begin_with_faults || runs_programs(file_)) && !in_.find("domain")->contains("enter_ms");
     auto members = domain_nodes(rules_);
     std::erase_if(members, [&](std::uint32_t node) {
       return is_planned(sim::action_kind::byzantine, node) ||
              (!are_needed && is_planned(sim::action_kind::enter, node));
     });
     file_.steps.push_back(offer_domain(rules_, std::move(members)));
-    names_.domains.emplace_back(domain_name);
+    names_.domains.emplace_back(rules_.domain->name);
     for (const auto& t : rules_.topics) names_.topics.push_back(t.name);
   }
 
@@ -232,7 +232,7 @@ private:
       if (unsteady_.contains(member)) file_.steps.push_back(come_back(member));
     if (expects_any({members_agree, values_kept}))
       add({{"do", "domain_check"},
-           {"domain", domain_name},
+           {"domain", rules_.domain->name},
            {"nodes", staying},
            {"members", gone_.empty() ? members_.size() : 0}, // a fault may have kept one from going
            {"timeout_s", timeout_s}});
@@ -288,14 +288,14 @@ private:
     auto parameters = json::array();
     for (const auto& [key, value] : d.parameters) parameters.push_back("dissemination." + key + "=" + value);
     add({{"do", "domain_create"},
-         {"domain", domain_name},
+         {"domain", rules_.domain->name},
          {"psk", d.psk},
          {"introducers", std::vector<std::string>(members_.begin(), members_.begin() + d.introducers)},
          {"protocols", json::array({"dissemination=" + d.dissemination})},
          {"parameters", parameters}});
-    add({{"do", "domain_join"}, {"domain", domain_name}, {"nodes", members_}});
+    add({{"do", "domain_join"}, {"domain", rules_.domain->name}, {"nodes", members_}});
     for (const auto& t : rules_.topics) {
-      add({{"do", "topic_create"}, {"topic", t.name}, {"domain", domain_name}, {"node", members_.front()}});
+      add({{"do", "topic_create"}, {"topic", t.name}, {"domain", rules_.domain->name}, {"node", members_.front()}});
       if (const auto nodes = subscribers_of(t); !nodes.empty())
         add({{"do", "topic_subscribe"}, {"topic", t.name}, {"nodes", nodes}});
     }
@@ -320,7 +320,7 @@ private:
 
   /// Returns a step that lets a member join again. It tries until the member has finished leaving.
   scenario_step come_back(const std::string& member) {
-    auto step = read({{"do", "domain_join"}, {"domain", domain_name}, {"node", member}});
+    auto step = read({{"do", "domain_join"}, {"domain", rules_.domain->name}, {"node", member}});
     step.run = [join = step.run, member](step_work& w) -> step_result {
       HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
         const auto joined = join(w);
@@ -364,7 +364,7 @@ private:
       return {{"do", "call"}, {"from", node},   {"to", to + "/echo"}, {"protocol", "echo/1.0"},
               {"body", body}, {"expect", body}, {"reliable", a.flag}, {"timeout_s", 1 + a.y / 1000}};
     }
-    json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
+    json step{{"do", "domain_do"}, {"domain", rules_.domain->name}, {"node", node}, {"action", to_string(a.what)}};
     if (form_of(a.what).has_target) step["member"] = to;
     if (a.what == sim::action_kind::promote) step["level"] = a.x;
     return step;
@@ -383,7 +383,7 @@ private:
 bool is_set_up_step(const std::string& kind) {
   static const std::set<std::string> kinds{"add",        "domain_create", "domain_join",     "shape_link",
                                            "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create",
-                                           "nat"};
+                                           "nat",        "start_programs"};
   return kinds.contains(kind);
 }
 

@@ -1,7 +1,9 @@
-// The steps that begin an experiment: start_engines, and start_nodes for nodes that join late.
+// The steps that begin an experiment: start_engines, start_nodes for nodes that join late, and the start of programs.
 #include "hanse/lab/steps/steps.hpp"
 
+#include "hanse/control/requests/domains.hpp"
 #include "hanse/control/requests/nodes.hpp"
+#include "hanse/control/requests/topics.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -143,7 +145,52 @@ step_action start_nodes(step_reader& r) {
   };
 }
 
+/// Names a node that lacks a topic which another member of the topic's domain has, or returns an empty text.
+expected<std::string> unspread_topic(step_work& w) {
+  std::map<identity, std::set<identity>> topics_of_domain;
+  std::map<std::string, std::set<identity>> known;
+  for (const auto& node : w.nodes.plan().nodes) {
+    if (!w.nodes.state_of(node.name).running) continue;
+    HANSE_TRY(const auto listed, w.nodes.ask(node.name, topic_list_request{}, w.scope));
+    auto& own = known[node.name];
+    for (const auto& topic : listed.topics) {
+      own.insert(topic.topic);
+      topics_of_domain[topic.domain].insert(topic.topic);
+    }
+  }
+  for (const auto& [node, own] : known) {
+    HANSE_TRY(const auto status, w.nodes.ask(node, domain_status_request{}, w.scope));
+    for (const auto& d : status.domains)
+      if (d.role == "member" && !std::ranges::includes(own, topics_of_domain[d.domain]))
+        return node + " does not know all topics of " + d.name;
+  }
+  return std::string{};
+}
+
+step_result start_programs(step_work& w) {
+  HANSE_CHECK(wait_until(w, [&w] { return unspread_topic(w); }));
+  HANSE_CHECK(w.nodes.start_programs(w.scope));
+  return step_outcome{1, "all ready"};
+}
+
 } // namespace
+
+bool runs_programs(const scenario_file& f) {
+  return std::ranges::any_of(f.nodes, [](const scenario_node& node) {
+    const auto engines = node.config.find("engines");
+    return engines != node.config.end() &&
+           std::ranges::any_of(*engines, [](const json& engine) { return engine.contains("command"); });
+  });
+}
+
+void start_programs_after_set_up(scenario_file& f) {
+  const auto end = std::ranges::find_if_not(f.steps, is_set_up_step, &scenario_step::kind);
+  const auto makes_domain = [](const scenario_step& step) { return step.kind == "domain_create"; };
+  f.programs_wait = runs_programs(f) && std::any_of(f.steps.begin(), end, makes_domain);
+  if (f.programs_wait)
+    f.steps.insert(
+        end, {"start the programs", "start_programs", 0, scenario_step{}.timeout + f.ready_timeout, start_programs});
+}
 
 step_kinds start_steps() {
   return {{"start_engines", {start_engines, "Calls an engine on all nodes at one instant, and after each restart."}},

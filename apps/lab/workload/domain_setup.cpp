@@ -42,7 +42,7 @@ void domain_setup::seal(const run_state& w) {
   domain_config c;
   c.domain = domain();
   c.version = 1;
-  c.name = domain_rule::name;
+  c.name = rule.name;
   c.auth = rule.psk ? auth_mechanism::psk : auth_mechanism::none;
   const auto slash = rule.dissemination.find('/');
   c.stack.dissemination.id = {rule.dissemination.substr(0, slash), 1, 0};
