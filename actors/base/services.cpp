@@ -210,6 +210,21 @@ void node_services::note_trouble(std::string_view event, const std::string& subj
   log(log_level::error, event, {{"subject", subject}, {"reason", to_string(why)}});
 }
 
+void node_services::note_dropped_field(const std::string& type, const std::string& field) {
+  constexpr std::size_t dropped_fields_max = 64; // callers choose the names
+  std::unique_lock guard{state_mutex_};
+  if (std::ranges::count(dropped_fields_, std::pair{type, field}) != 0) return;
+  if (dropped_fields_.size() == dropped_fields_max) dropped_fields_.pop_front();
+  dropped_fields_.emplace_back(type, field);
+  guard.unlock();
+  log(log_level::warning, "field_dropped", {{"type", type}, {"field", field}});
+}
+
+std::deque<std::pair<std::string, std::string>> node_services::dropped_fields() const {
+  const std::lock_guard guard{state_mutex_};
+  return dropped_fields_;
+}
+
 std::vector<node_services::trouble> node_services::troubles() const {
   const std::lock_guard guard{state_mutex_};
   return troubles_;

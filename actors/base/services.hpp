@@ -189,6 +189,10 @@ public:
   void note_order_given_up(internal::order_loss why, const identity& other);
   std::map<internal::order_loss, given_up_order> given_up_orders() const;
 
+  /// Logs that a struct has skipped a field of a later version, unless that is known, and keeps it for the doctor.
+  void note_dropped_field(const std::string& type, const std::string& field);
+  std::deque<std::pair<std::string, std::string>> dropped_fields() const;
+
   /// Logs that the node's stop has lost messages or answers, and makes node::stop say so.
   void note_loss_at_stop(const log_fields& fields);
   bool has_lost_at_stop() const noexcept { return has_lost_at_stop_; }
@@ -257,6 +261,7 @@ private:
   mutable std::mutex state_mutex_; ///< guards the members below
   internal::incarnation incarnation_;
   std::vector<trouble> troubles_;
+  std::deque<std::pair<std::string, std::string>> dropped_fields_; ///< the latest ones, with their types
   std::map<internal::order_loss, given_up_order> given_up_orders_;
   std::array<caf::telemetry::int_counter*, 4> order_counters_{}; ///< by order_loss; null until it has happened
 };

@@ -54,7 +54,7 @@ std::string numbered_key(std::string_view prefix, std::uint64_t number) {
 
 bool engine_store::load_whole(std::string_view key, byte_view body, const std::type_info& type,
                               const loader& load) const {
-  internal::unknown_fields unknown;
+  internal::skipped_fields unknown;
   if (!internal::read_without_loss(body, load, &unknown)) return false;
   if (!unknown.paths.empty() || !unknown.can_be_kept)
     engine_->notes.partly_read.insert_or_assign(std::string{key}, std::pair{std::type_index{type}, std::move(unknown)});
@@ -63,12 +63,12 @@ bool engine_store::load_whole(std::string_view key, byte_view body, const std::t
 
 void engine_store::load_part(std::string_view key, byte_view body, const std::type_info& type,
                              const loader& load) const {
-  if (const auto done = internal::read_body(body, 1, load, true); !done)
+  if (const auto done = internal::read_body(body, 1, load); !done)
     throw store_error{
         {errc::schema_mismatch, "the stored value of \"" + std::string{key} +
                                     "\" does not fit the type that reads it: " + to_string(done.error())}};
   engine_->notes.partly_read.insert_or_assign(std::string{key},
-                                              std::pair{std::type_index{type}, internal::unknown_fields{{}, false}});
+                                              std::pair{std::type_index{type}, internal::skipped_fields{{}, false}});
 }
 
 /// A value of another type replaces all that is stored.

@@ -150,7 +150,7 @@ expected<unit> internal::check_state_types(node& n, const identity& engine, cons
     bytes body{std::byte{0x91}};
     append(body, state);
     const auto read_with = [&body](new_state_reader read) {
-      unknown_fields unknown;
+      skipped_fields unknown;
       return read_without_loss(
           body, [read](caf::deserializer& f, std::size_t&) { return read(f); }, &unknown);
     };

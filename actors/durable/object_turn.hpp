@@ -114,7 +114,7 @@ private:
   std::span<const question_outcome> outcomes_;
   bytes state_before_;
   bytes stored_body_;
-  unknown_fields unknown_;
+  skipped_fields unknown_;
   bool keeps_message_ = false, is_done_ = false;
 };
 

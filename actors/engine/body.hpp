@@ -2,7 +2,7 @@
 // ("add" for add_atom). Every type with an `inspect` for CAF can be sent. Objects, tuples and sequences are arrays,
 // maps are arrays of pairs, bytes are binary, absent optionals are nil, and variants are [type name, value]. The guide
 // docs/reference/values.md has the format. A struct may gain optional fields at its end: a reader takes missing ones
-// as absent, and skips those that it does not know.
+// as absent, and skips those that it does not know, or keeps them in `unknown_fields`.
 #pragma once
 
 #include "hanse/actors/base/type_ids.hpp"
@@ -39,10 +39,21 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
 /// `schema_mismatch`; the detail lists the handlers that fit, or says why the closest one does not.
 expected<caf::message> decode_message(std::span<const handler_types> handlers, byte_view body);
 
+/// The fields that a later version has added to a struct. A struct with this member keeps them when it is sent on or
+/// stored. Name the member in `inspect` like a field: `f.field("unknown", x.unknown)`. Other formats than Hanse's leave
+/// it out. Assign `{}` to drop the fields.
+struct unknown_fields {
+  bytes encoded;                  ///< as they came: a list from C++, or a map from Python and the shell
+  std::vector<std::string> known; ///< with a map: the names of the struct's own fields, so that it leaves as a map, too
+
+  bool empty() const noexcept { return encoded.empty(); }
+  friend auto operator<=>(const unknown_fields&, const unknown_fields&) = default;
+};
+
 namespace internal {
 
 /// Says where a stored value has fields that its type does not know. internal/body_loader.hpp finds and keeps them.
-struct unknown_fields {
+struct skipped_fields {
   std::vector<std::vector<std::size_t>> paths; ///< the places of the fields that lead to each struct
   bool can_be_kept = true; ///< false if a struct is in a list or a variant, where its place says nothing about it
 };
@@ -57,7 +68,14 @@ bool note_shape(caf::deserializer& f, std::string_view kind);
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});
 expected<unit> read_body(byte_view body, std::size_t arguments,
-                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool = false);
+                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read);
+
+/// Like read_body with one argument, for what a person has written: an unknown name of a field is a mistake.
+expected<unit> read_setting(byte_view body, const std::function<bool(caf::deserializer&, std::size_t&)>& read);
+
+/// Tell the reader or writer of a body where the open struct has its unknown fields. Other inspectors ignore that.
+void keep_unknown_fields(caf::deserializer& f, unknown_fields& x) noexcept;
+void add_unknown_fields(caf::serializer& f, const unknown_fields& x) noexcept;
 
 /// Reads a `char` from a machine of either kind. CAF takes it for an `int8_t` on x86, and for a `uint8_t` on ARM.
 bool read_char(caf::deserializer& f, char& x) noexcept;
@@ -167,6 +185,24 @@ template <>
 [[gnu::always_inline]] inline bool caf::deserializer::value<char>(char& x) noexcept {
   return hanse::internal::read_char(*this, x);
 }
+
+/// The member is no field of its own, so it may stand anywhere among the others.
+template <>
+struct caf::inspector_access<hanse::unknown_fields> {
+  template <class Inspector, class Name, class IsValid, class SyncValue>
+  static bool load_field([[maybe_unused]] Inspector& f, Name, hanse::unknown_fields& x, IsValid&, SyncValue&) {
+    static_assert(std::is_empty_v<SyncValue>, "name the member hanse::unknown_fields itself, without a setter");
+    x = {};
+    if constexpr (std::is_same_v<Inspector, caf::deserializer>) hanse::internal::keep_unknown_fields(f, x);
+    return true;
+  }
+
+  template <class Inspector, class Name>
+  static bool save_field([[maybe_unused]] Inspector& f, Name, [[maybe_unused]] const hanse::unknown_fields& x) {
+    if constexpr (std::is_same_v<Inspector, caf::serializer>) hanse::internal::add_unknown_fields(f, x);
+    return true;
+  }
+};
 
 /// Writes bytes in one piece. CAF would call a virtual function for each of them.
 template <class Byte>

@@ -20,13 +20,15 @@ std::string with_whole_numbers(std::string_view text);
 template <class Parameters>
 expected<Parameters> read_parameters(std::string_view json) {
   HANSE_TRY(const auto body, internal::body_of_json(json));
-  auto read = decode_body<Parameters>(body);
+  Parameters parameters{};
+  const auto load = [&parameters](caf::deserializer& f, std::size_t&) { return f.apply(parameters); };
+  auto read = internal::read_setting(body, load);
   if (!read) {
     HANSE_TRY(const auto with_integers, internal::body_of_json(internal::with_whole_numbers(json)));
-    read = decode_body<Parameters>(with_integers);
+    read = internal::read_setting(with_integers, load);
   }
   if (!read) return error{errc::bad_config, "the parameters " + std::string{json} + ": " + read.error().detail};
-  return std::get<0>(std::move(*read));
+  return parameters;
 }
 
 /// Maps type names to functions that spawn engines. Not thread-safe during changes.

@@ -141,7 +141,7 @@ public:
   struct actor_notes {
     std::map<identity, std::function<void(const topic_notice&)>> gap_handlers; ///< by topic
     /// By key, the type that has skipped fields, and where they are.
-    std::map<std::string, std::pair<std::type_index, internal::unknown_fields>, std::less<>> partly_read;
+    std::map<std::string, std::pair<std::type_index, internal::skipped_fields>, std::less<>> partly_read;
     bool has_quit = false; ///< it has ended on purpose, whatever its exit reason says
   };
   actor_notes notes;

@@ -19,8 +19,12 @@ namespace {
 /// Structs inside of each other that are given by the names of their fields. Each level reads its bytes once more.
 constexpr std::size_t named_struct_depth_max = 32;
 constexpr std::size_t message_types_max = 1024; ///< of a caf::message inside of a body
-constexpr std::size_t place_size_max = 100;     ///< bytes of the path to a field in an error
-constexpr std::byte real_head{0xcb};            ///< the first byte of a double in msgpack
+constexpr std::size_t kept_fields_max =
+    4096; ///< unknown ones in one struct, whose count has 16 bits when it is written
+constexpr std::size_t dropped_fields_max = 8; ///< that one body reports
+constexpr std::size_t place_size_max = 100;   ///< bytes of the path to a field in an error
+constexpr std::byte nil_head{0xc0};
+constexpr std::byte real_head{0xcb}; ///< the first byte of a double in msgpack
 
 /// Levels of objects and lists around a signed value, counted through the signed values that contain it. Each has a
 /// body of its own, which the limits of the outer body do not see. Each signed value takes up to 20 KiB of stack.
@@ -56,6 +60,9 @@ struct loading_object : internal::inspected_object {
   std::vector<caf::type_id_t> types;                          ///< of a caf::message
   bool has_fields = false;                                    ///< its `inspect` has named one
   std::size_t fields_read = 0;
+  unknown_fields* keeper = nullptr;    ///< its member for the fields that it does not know
+  std::vector<std::string_view> names; ///< of its own fields, if it came as a map
+  bool has_known_name = false;         ///< the map had one of them
   const std::byte* value_at = nullptr; ///< where the value of its open field begins
   bool is_in_variant = false;
   bool is_argument = false;
@@ -78,10 +85,12 @@ public:
   body_loader(const body_loader&) = delete;
   body_loader& operator=(const body_loader&) = delete;
 
-  bool as_oldest = false;                      ///< see load_message
-  bool is_exact = true;                        ///< see body_fit
-  bool refuses_loss = false;                   ///< see read_without_loss
-  internal::unknown_fields* unknown = nullptr; ///< likewise
+  bool as_oldest = false;                       ///< see load_message
+  bool is_exact = true;                         ///< see body_fit
+  std::vector<internal::dropped_field> dropped; ///< likewise
+  bool refuses_unknown_names = false;           ///< see read_setting
+  bool refuses_loss = false;                    ///< see read_without_loss
+  internal::skipped_fields* unknown = nullptr;  ///< likewise
 
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
 
@@ -91,6 +100,10 @@ public:
   bool is_next_char_signed() noexcept {
     if (!lists_.empty() && lists_.back().form == list::binary) return std::is_signed_v<char>;
     return in().peek() == token_kind::negative_integer;
+  }
+
+  void keep_in(unknown_fields& member) noexcept {
+    if (!objects_.empty()) objects_.back().keeper = &member;
   }
 
   /// An empty value travels as an empty struct. Skips that struct if `inspect` has read nothing since `at`.
@@ -151,18 +164,11 @@ public:
   }
   bool end_object() override {
     const auto& ended = objects_.back();
-    if (ended.named && !ended.named->empty())
-      return refuse({errc::schema_mismatch, "there is no field \"" + std::string{ended.named->begin()->first} + '"'});
     const bool is_atom = ended.is_argument && !ended.has_fields; // it must not fit every struct
+    if (ended.named && !ended.named->empty() && !take_unknown_names(ended)) return false;
     if ((ended.named && !ended.has_fields) || (ended.fields != 0 && (is_atom || ended.is_wrapper)))
       return refuse(errc::schema_mismatch);
-    if (ended.fields != 0) is_exact = false; // a later version of the type has added these fields
-    for (auto left = ended.fields; left > 0 && in().good(); --left) {
-      if (in().nil()) continue; // it equals its fallback
-      if (refuses_loss && !unknown) return refuse({errc::schema_mismatch, "the value has more fields than its type"});
-      if (unknown) note_unknown_field();
-      (void)in().raw();
-    }
+    if (ended.fields != 0 && !take_further_fields(ended)) return false;
     const bool is_handle = ended.type == caf::type_id_v<caf::strong_actor_ptr>;
     objects_.pop_back();
     return is_handle ? end_detour() : in().good();
@@ -327,7 +333,55 @@ private:
     return false;
   }
 
-  void note_unknown_field() {
+  /// Keeps or skips the fields that a later version of the type has added to a list.
+  bool take_further_fields(const loading_object& ended) {
+    is_exact = false;
+    if (ended.keeper && ended.fields > kept_fields_max) return refuse_too_many_fields();
+    const auto* first = position();
+    for (std::size_t i = 0; i < ended.fields && in().good(); ++i) {
+      if (in().nil()) continue; // it equals its fallback
+      (void)in().raw();
+      if (ended.keeper) continue;
+      if (refuses_loss && !unknown) return refuse({errc::schema_mismatch, "the value has more fields than its type"});
+      if (unknown) note_skipped_field();
+      note_dropped(ended, "number " + std::to_string(ended.fields_read + i + 1));
+    }
+    if (!ended.keeper || !in().good()) return in().good();
+    msgpack_writer out;
+    out.array(ended.fields);
+    out.raw({first, position()});
+    ended.keeper->encoded = std::move(out).take();
+    return true;
+  }
+
+  /// The same for a map. One that has none of the struct's names is another type, or a misspelling.
+  bool take_unknown_names(const loading_object& ended) {
+    is_exact = false;
+    const auto& further = *ended.named;
+    if (refuses_unknown_names || !ended.has_known_name || ended.is_wrapper || (refuses_loss && !ended.keeper))
+      return refuse({errc::schema_mismatch, "there is no field \"" + std::string{further.begin()->first} + '"'});
+    if (!ended.keeper) {
+      for (const auto& [name, value] : further)
+        if (value.front() != nil_head) note_dropped(ended, '"' + std::string{name} + '"');
+      return true;
+    }
+    if (further.size() > kept_fields_max) return refuse_too_many_fields();
+    ended.keeper->encoded = internal::map_of_fields({further.begin(), further.end()});
+    ended.keeper->known = {ended.names.begin(), ended.names.end()};
+    return true;
+  }
+
+  bool refuse_too_many_fields() {
+    return refuse({errc::too_long, "it has more than " + std::to_string(kept_fields_max) + " unknown fields"});
+  }
+
+  void note_dropped(const loading_object& from, std::string field) {
+    internal::dropped_field found{std::string{from.name}, std::move(field)};
+    if (dropped.size() < dropped_fields_max && std::ranges::count(dropped, found) == 0)
+      dropped.push_back(std::move(found));
+  }
+
+  void note_skipped_field() {
     std::vector<std::size_t> path;
     unknown->can_be_kept &= lists_.empty() && detours_.empty();
     for (std::size_t i = 0; i + 1 < objects_.size(); ++i) {
@@ -412,7 +466,9 @@ private:
     if (!within.named) return within.fields-- == 0 ? missing() : in().good();
     const auto given = within.named->extract(name);
     if (!given && !is_optional) return missing();
-    static constexpr std::array nil{std::byte{0xc0}};
+    within.names.push_back(name);
+    within.has_known_name |= !given.empty();
+    static constexpr std::array nil{nil_head};
     detours_.emplace_back(given ? given.mapped() : byte_view{nil});
     within.value_at = position();
     return true;
@@ -516,15 +572,34 @@ bool internal::read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const
 }
 
 expected<unit> internal::read_body(byte_view body, std::size_t arguments,
-                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool) {
+                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read) {
   body_loader f{body, arguments};
+  std::size_t done = 0;
+  HANSE_CHECK(read_arguments(f, done, read));
+  report_dropped(f.dropped);
+  return ok();
+}
+
+expected<unit> internal::read_setting(byte_view body,
+                                      const std::function<bool(caf::deserializer&, std::size_t&)>& read) {
+  body_loader f{body, 1};
+  f.refuses_unknown_names = true;
   std::size_t done = 0;
   return read_arguments(f, done, read);
 }
 
+void internal::keep_unknown_fields(caf::deserializer& f, unknown_fields& x) noexcept {
+  if (reader_of(f)) static_cast<body_loader&>(f).keep_in(x);
+}
+
+void internal::report_dropped(const std::vector<dropped_field>& fields) {
+  for (const auto& [type, field] : fields)
+    if (handle_scope::now) handle_scope::now->note_dropped_field(type, field);
+}
+
 expected<unit> internal::read_without_loss(byte_view body,
                                            const std::function<bool(caf::deserializer&, std::size_t&)>& read,
-                                           unknown_fields* unknown) {
+                                           skipped_fields* unknown) {
   body_loader f{body, 1};
   f.unknown = unknown;
   f.refuses_loss = true;
@@ -601,6 +676,7 @@ expected<caf::message> internal::load_message(caf::type_id_list types, byte_view
   f.as_oldest = as_oldest;
   HANSE_CHECK(read_arguments(f, fit.arguments, load));
   fit.is_exact = f.is_exact;
+  fit.dropped = std::move(f.dropped);
   return result;
 }
 
@@ -608,6 +684,7 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
   internal::body_fit fit;
   auto content = internal::load_message(types, body, fit);
   if (fitting) *fitting = fit.arguments;
+  internal::report_dropped(fit.dropped);
   return content;
 }
 

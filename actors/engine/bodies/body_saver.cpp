@@ -1,5 +1,6 @@
 // Writes message bodies (body.hpp). Uses the functions that CAF keeps for each type id, so this is compiled once and
 // not for every interface.
+#include "hanse/actors/engine/bodies/body_loader.hpp"
 #include "hanse/actors/engine/bodies/handle_scope.hpp"
 #include "hanse/actors/engine/bodies/inspected_object.hpp"
 #include "hanse/actors/engine/bodies/plain_locale.hpp"
@@ -57,7 +58,7 @@ public:
       out.text(internal::short_name(ended.name));
     else
       out.array(0);
-    return true;
+    return !ended.unknown || ended.fields == 0 || add_kept_fields(ended);
   }
   bool begin_field(string_view_type name) override {
     auto& in = objects_.back();
@@ -163,6 +164,10 @@ public:
     return true;
   }
 
+  void add_at_end(const unknown_fields& member) noexcept {
+    if (!objects_.empty()) objects_.back().unknown = &member;
+  }
+
   /// A value whose `inspect` has written nothing since `at` travels as a struct without fields.
   void fill_if_empty(std::size_t at) {
     if (out.size() == at) out.array(0);
@@ -177,6 +182,7 @@ private:
     bool is_argument = false;
     bool is_in_variant = false;
     std::size_t value_at = 0; ///< where the value of its open field begins
+    const unknown_fields* unknown = nullptr;
   };
   /// The list that has begun last, while it is open.
   struct list {
@@ -214,6 +220,18 @@ private:
       raw.insert(head + 1, count.begin(), count.end());
     }
     out = msgpack_writer::appending_to(std::move(raw));
+  }
+
+  bool add_kept_fields(const object& ended) {
+    auto raw = std::move(out).take();
+    const auto whole = internal::with_kept_fields(byte_view{raw}.subspan(ended.at), *ended.unknown);
+    if (whole) raw.resize(ended.at);
+    out = msgpack_writer::appending_to(std::move(raw));
+    if (!whole) return refuse(whole.error());
+    out.raw(*whole);
+    last_list_ = {}; // its places have moved
+    present_at_ = 0;
+    return true;
   }
 
   template <class Text>
@@ -298,6 +316,10 @@ bool write_argument(caf::serializer& f, caf::type_id_t type, const internal::typ
 
 msgpack_writer* internal::writer_of(caf::serializer& f) noexcept {
   return typeid(f) == typeid(body_saver) ? &static_cast<body_saver&>(f).out : nullptr; // quicker than dynamic_cast
+}
+
+void internal::add_unknown_fields(caf::serializer& f, const unknown_fields& x) noexcept {
+  if (!x.empty() && writer_of(f)) static_cast<body_saver&>(f).add_at_end(x);
 }
 
 bool internal::write_handle(caf::serializer& f, const caf::strong_actor_ptr& x, const engine_interface* interface) {

@@ -38,6 +38,8 @@ public:
   /// Returns the result of `decode`, whose handles are read as null. So a dry run leaves no proxies behind.
   virtual bool dry_run(const std::function<bool()>& decode) = 0;
 
+  virtual void note_dropped_field(const std::string& type, const std::string& field) = 0;
+
   identity peer; ///< the node that is charged for what decoding keeps
 
 protected:

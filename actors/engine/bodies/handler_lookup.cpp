@@ -101,6 +101,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
   const handler_types* closest_handler = nullptr;
   std::optional<decoded_call> found;
   bool is_exact = false;
+  std::vector<internal::dropped_field> dropped;
   std::string fitting_handlers;
   for (const auto& h : handlers) {
     if (!is_candidate(h) || (found && !h.has_lookalike)) continue;
@@ -109,6 +110,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
     if (content && (!found || (fit.is_exact && !is_exact))) {
       found = {std::move(*content), &h};
       is_exact = fit.is_exact;
+      dropped = std::move(fit.dropped);
       fitting_handlers.clear();
       if (!h.has_lookalike) break;
     } else if (content && fit.is_exact == is_exact) {
@@ -124,6 +126,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
     return error{errc::schema_mismatch, "the body fits several handlers; choose one with --handler in the shell, or "
                                         "handler= in Python: " +
                                             fitting_handlers};
+  internal::report_dropped(dropped);
   if (found) return std::move(*found);
   if (!closest_handler && handlers.size() == 1) closest_handler = &handlers.front();
   if (closest_handler)

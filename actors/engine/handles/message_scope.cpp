@@ -24,6 +24,10 @@ bool message_scope::is_peer_established() const {
   return context_.services->capacity().nodes->is_established(peer);
 }
 
+void message_scope::note_dropped_field(const std::string& type, const std::string& field) {
+  if (!is_dry_run_) context_.services->note_dropped_field(type, field);
+}
+
 // --- encoding ---
 
 expected<actor_address> message_scope::address_of(const caf::strong_actor_ptr& actor,

@@ -27,6 +27,7 @@ public:
   expected<actor_address> address_in_registry(const caf::node_id& node, caf::actor_id id, bool is_stream_end) override;
   caf::actor_id put_in_registry(const caf::strong_actor_ptr& actor) override;
   bool dry_run(const std::function<bool()>& decode) override;
+  void note_dropped_field(const std::string& type, const std::string& field) override;
 
   // --- set these before encoding or decoding ---
 

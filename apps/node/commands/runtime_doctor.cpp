@@ -580,6 +580,14 @@ expected<unit> examine_topics(const node_parts& n, const std::vector<peer_info>&
   return ok();
 }
 
+void examine_dropped_fields(const node_parts& n, node_findings& findings) {
+  for (const auto& [type, field] : n.node->services().dropped_fields())
+    findings.push_back(as_note(
+        finding("dropped_field", false,
+                "the struct " + type + " drops the field " + printable(field) + ", which it does not know",
+                "If an engine stores this struct or sends it on, give it a member hanse::unknown_fields.", type)));
+}
+
 expected<doctor_request::reply> doctor(const node_parts& n, const node_config& config, guarded_engines& engines,
                                        const doctor_request&) {
   HANSE_TRY(const auto peers, n.node->peers());
@@ -597,6 +605,7 @@ expected<doctor_request::reply> doctor(const node_parts& n, const node_config& c
   HANSE_CHECK(examine_replicas(n, findings));
   for (const auto& t : n.node->services().troubles())
     findings.push_back(finding(t.event.c_str(), false, t.why.detail, "", t.subject));
+  examine_dropped_fields(n, findings);
   examine_stopped_engines(*engines.lock(), findings);
   examine_durable_engines(n, findings);
   return doctor_request::reply{std::move(findings)};

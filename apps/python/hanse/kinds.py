@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from . import unknown_fields
 from .errors import Error
 from .signed import Signed
 from .structs import Shape, Struct
@@ -329,7 +330,7 @@ class Field:
 
 
 class Record(Kind):
-    """A class with named fields. Types may grow: fields that the class lacks are ignored, and those that the value lacks take
+    """A class with named fields. Types may grow: fields that the class lacks are kept aside, and those that the value lacks take
     their defaults."""
 
     is_bare = False
@@ -360,7 +361,9 @@ class Record(Kind):
         equals its fallback."""
         if isinstance(value, dict):
             return value
-        given = value._asdict() if isinstance(value, Struct) else dict(zip(self.fields, value))
+        given = dict(zip(self.fields, value))
+        if isinstance(value, Struct):  # its engine has no names for the fields of a later version
+            given = dict(list(given.items())[len(value._fields):]) | value._asdict()
         if self._is_in_pairs(value) and not self._fit_fields(given, memo):
             return dict(value)
         return {name: item for name, item in given.items()
@@ -377,11 +380,23 @@ class Record(Kind):
 
     def _is_in_pairs(self, value: list[Any]) -> bool:
         """Whether it is a list of the names and values of fields, which is how the shell and scenarios send an object."""
-        return bool(value) and all(isinstance(pair, list) and len(pair) == 2 and isinstance(pair[0], str) and pair[0] in self.fields
-                                   for pair in value)
+        return (all(isinstance(pair, list) and len(pair) == 2 and isinstance(pair[0], str) for pair in value)
+                and any(name in self.fields for name, _ in value))
+
+    def _unknown_in(self, value: Any, given: dict[str, Any]) -> unknown_fields.Unknown:
+        """Returns the fields of a later version. In a list, None stands for a field that equals its fallback."""
+        named = {name: item for name, item in given.items() if name not in self.fields and isinstance(name, str)}
+        if isinstance(value, Struct):
+            named = {name: item for name, item in named.items() if item is not None} if len(value) == len(value._fields) else {}
+        further = [] if named or isinstance(value, dict) else list(value[len(self.fields):])
+        return further if any(item is not None for item in further) else named
+
+    def _is_none_if_absent(self, field: Field, memo: Memo) -> bool:
+        return False
 
     def _fit_fields(self, given: dict[str, Any], memo: Memo) -> Fit:
-        if any(name not in given and not field.has_default for name, field in self.fields.items()):
+        if any(name not in given and not field.has_default and not self._is_none_if_absent(field, memo)
+               for name, field in self.fields.items()):
             return Fit.NOT
         if given and given.keys().isdisjoint(self.fields):
             return Fit.NOT
@@ -394,6 +409,10 @@ class Dataclass(Record):
         super().__init__(made, find_fields)
         self._find_subclasses = find_subclasses
         self._set_later = [field.name for field in dataclasses.fields(made) if not field.init]
+
+    def _is_none_if_absent(self, field: Field, memo: Memo) -> bool:
+        """An optional field is that in both languages. A state that lacks one may need `upgrade_stored`."""
+        return isinstance(field.kind, OneOf) and field.kind.admits_none and not isinstance(memo, StateMemo)
 
     def fit(self, value: Any, memo: Memo) -> Fit:
         if isinstance(value, list):
@@ -409,6 +428,9 @@ class Dataclass(Record):
             return value
         if not isinstance(value, (list, dict)):
             raise TypeError(f"expected {self.name} with the fields {', '.join(self.fields)}, found {type(value).__name__}")
+        carried: unknown_fields.Unknown = {}
+        if isinstance(value, dict) and isinstance(value.get(unknown_fields.STORED_KEY), (dict, list)):
+            value, carried = unknown_fields.unfolded(value, list(self.fields))
         given = self._given(value, memo)
         kinds = self._classes_of(value) if isinstance(value, dict) else [self]
         if len(kinds) > 1:
@@ -421,19 +443,23 @@ class Dataclass(Record):
         fields = {}
         for position, (name, field) in enumerate(kind.fields.items()):
             if name in given:
-                is_of_cpp = isinstance(value, list) and isinstance(field.kind, OneOf)
+                is_of_cpp = isinstance(field.kind, OneOf) and (isinstance(value, list) or not field.kind.fit(given[name], memo))
                 try:
                     fields[name] = _read_variant(field.kind, given[name], memo) if is_of_cpp else field.kind.read(given[name], memo)
                 except (TypeError, ValueError) as e:
                     if isinstance(e, Loss) or not (isinstance(memo, StateMemo) and memo.keeps_misfits):
                         raise _in_field(kind, name, e) from None
                     fields[name] = given[name]
+            elif not field.has_default and kind._is_none_if_absent(field, memo):
+                fields[name] = None
             elif not field.has_default and isinstance(value, list) and position < len(value) and value[position] is None:
                 raise ValueError(f"{self.name}.{name} is absent; give it the fallback of C++ as its default, or admit None")
         later = [(name, fields.pop(name)) for name in kind._set_later if name in fields]
         made = kind._class(**fields)
         for name, item in later:
             object.__setattr__(made, name, item)  # the class may be frozen
+        if carried := carried or ({} if isinstance(memo, StateMemo) else kind._unknown_in(value, given)):
+            unknown_fields.keep(made, carried)
         if isinstance(memo, StateMemo) and given.keys() != kind.fields.keys():
             memo.new_fields += [(f"{kind.name}.{name}", field.kind, getattr(made, name, None))
                                 for name, field in kind.fields.items() if name not in given]
@@ -506,6 +532,8 @@ class NamedTuple(Record):
             return self._refuse(value, memo)
         given = dict(zip(self.fields, value))
         self._check_loss(value, given, memo)
+        if unknown := self._unknown_in(value, given):
+            unknown_fields.warn_of_loss(self._class, unknown)
         return self._class(**{name: self.fields[name].kind.read(item, memo) for name, item in given.items()
                               if item is not None or not isinstance(value, Struct) or self.fields[name].kind.fit(None, memo)})
 

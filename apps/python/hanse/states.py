@@ -13,6 +13,7 @@ import logging
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from . import unknown_fields
 from .declared import ObjectKey, read_as
 from .errors import BadValue, Error
 from .kinds import Kind, Loss, StateMemo
@@ -66,6 +67,8 @@ class StoredState:
             original = self._originals.get(path)
             is_replacement = id(value) not in self._unknown and type(original) is type(value)
             _, unknown = self._unknown.get(id(original if is_replacement else value), (None, {}))
+            if carried := getattr(value, unknown_fields.ATTRIBUTE, None):
+                unknown = unknown | {unknown_fields.STORED_KEY: carried}
             value = unknown | {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Mapping):
             return {key: self._with_unknown_fields(item, None if path is None else (*path, key)) for key, item in value.items()}
@@ -135,4 +138,8 @@ def _refuse_renamed_fields(value: Any, memo: StateMemo) -> None:
 
 
 def _bytes_of(value: Any) -> bytes:
-    return pack_results([value], ENVELOPE_BYTES_MAX)[1:]  # without the list around it
+    before = unknown_fields.is_storing.set(True)
+    try:
+        return pack_results([value], ENVELOPE_BYTES_MAX)[1:]  # without the list around it
+    finally:
+        unknown_fields.is_storing.reset(before)

@@ -15,6 +15,7 @@ import math
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
+from . import unknown_fields
 from .errors import BadType, BadValue, Error
 
 try:
@@ -216,6 +217,8 @@ def _canonical(value: Any, depth: int) -> Any:
         return _canonical_map(value, depth)
     if hasattr(value, "__post_init__"):
         _check_that_it_can_be_made_again(value)
+    if unknown := getattr(value, unknown_fields.ATTRIBUTE, None):
+        return _canonical(unknown_fields.with_unknown(value, unknown), depth)
     fields = {}
     for name in names:
         item = getattr(value, name)

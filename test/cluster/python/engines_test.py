@@ -172,8 +172,10 @@ class Engines(NodeTest):
     async def test_dataclasses_travel_by_the_names_of_their_fields(self):
         queue = self.node.remote(self.node.engine("queue/1.0")(Queue))
         self.assertEqual(await hurry(queue), Job("print", 1))
-        for job in (["print"], {"text": "print"}, {"text": "print", "newer": 1}, ["print", 0, "newer"]):
+        for job in ["print"], {"text": "print"}:
             self.assertEqual(await queue.urgent(job), {"text": "print", "priority": 1})
+        self.assertEqual(await queue.urgent({"text": "print", "newer": 1}), {"text": "print", "priority": 1, "newer": 1})
+        self.assertEqual(await queue.urgent(["print", 0, "newer"]), ["print", 1, "newer"])
         for job, says in [(7, "text, priority"), ({"priority": 1}, "'text'")]:
             refusal = await self.error_of(queue.urgent(job))
             self.assertEqual(refusal.code, "schema_mismatch")
