@@ -179,19 +179,6 @@ std::vector<caf::strong_actor_ptr> node_core::locals() const {
   return all;
 }
 
-std::uint8_t node_core::level_of(const identity& domain, const identity& node) const {
-  std::lock_guard guard{mutex_};
-  const auto members = levels_.find(domain);
-  if (members == levels_.end()) return 255;
-  const auto member = members->second.find(node);
-  return member == members->second.end() ? 255 : member->second;
-}
-
-void node_core::set_levels(const identity& domain, std::map<identity, std::uint8_t> levels) const {
-  std::lock_guard guard{mutex_};
-  levels_.insert_or_assign(domain, std::move(levels));
-}
-
 void node_core::own(const caf::strong_actor_ptr& actor) const {
   std::lock_guard guard{mutex_};
   if (owned_.size() == owned_.capacity()) {

@@ -152,7 +152,15 @@ struct remote_options {
 /// The sender of a message. Remote senders are identified by their signature, not by what the message says.
 struct caller_info {
   identity id;   ///< the engine that sent it, or the node; of an event: its publisher
-  identity node; ///< the node that hosts it; none for events, whose publisher is usually a node
+  identity node; ///< the node that hosts it; none for an event of an engine that several nodes claim to host
+};
+
+/// A node as a member of a domain.
+struct member_info {
+  identity node;
+  /// What the node calls itself. If another member has the same name, both get "#" and their identity after it.
+  std::string name;
+  std::uint8_t level = 0; ///< from 0 for the owner to 254
 };
 
 namespace internal {
@@ -279,6 +287,12 @@ public:
   /// The level of a caller's node in a domain of this node, from 0 for the owner to 254. It is 255 if the node is no
   /// member, or is not known (see caller_info).
   std::uint8_t level_of(const caller_info& who, const identity& domain) const;
+
+  /// Returns the caller's node as a member of a domain of this node. The domain is given by its identity or its name.
+  /// Errors: `permission_denied` (the caller's node is no member), `not_found`, `bad_value` (several domains have this
+  /// name).
+  expected<member_info> member_of(const caller_info& who, const identity& domain) const;
+  expected<member_info> member_of(const caller_info& who, std::string_view domain) const;
 
   /// The next four need <hanse/actors/signed.hpp>. They use the engine's key, like the free functions of that header.
   template <class T>

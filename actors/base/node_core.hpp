@@ -107,11 +107,30 @@ struct node_core : std::enable_shared_from_this<node_core> {
 
   /// What a node may do in a domain of this node: 0 for its owner, 254 the least, 255 if it is no member.
   std::uint8_t level_of(const identity& domain, const identity& node) const;
-  void set_levels(const identity& domain, std::map<identity, std::uint8_t> levels) const;
+
+  /// The members of a domain, for engines that ask who calls. A domain that has an heir has no name.
+  struct member_list {
+    std::string name;
+    std::map<identity, std::pair<std::uint8_t, std::string>> members; ///< with level and name
+  };
+  void set_members(const identity& domain, member_list members) const;
+  void rename_member(const identity& domain, const identity& node, std::string_view name) const;
+  std::uint64_t member_changes() const noexcept { return member_changes_; }
+
+  /// Returns what `node` is in each domain that this node is in, or was in since its start.
+  struct place_in_domain {
+    identity domain;
+    std::string domain_name;
+    std::optional<member_info> member;
+  };
+  std::vector<place_in_domain> places_of(const identity& node) const;
 
   /// The nodes that say that an engine publishes from them. An event counts as coming from the best of them.
   std::vector<identity> hosts_of(const identity& publisher) const;
   void set_hosts(const identity& publisher, std::vector<identity> nodes) const;
+
+  /// Returns the node of a sender whose message has come without one: an event, or a timer. See caller_info.
+  identity node_of(const identity& sender) const;
 
   /// Ends `actor` with the node: an engine that the node has spawned, or a handle to a remote engine together with the
   /// requests that wait for its answers.
@@ -122,7 +141,8 @@ private:
   mutable std::mutex mutex_;
   mutable std::unordered_map<identity, caf::weak_actor_ptr> locals_;
   mutable std::set<identity> passing_;
-  mutable std::map<identity, std::map<identity, std::uint8_t>> levels_; ///< of members, by domain
+  mutable std::map<identity, member_list> member_lists_; ///< by domain
+  mutable std::atomic<std::uint64_t> member_changes_ = 0;
   mutable std::map<identity, std::vector<identity>> hosts_; ///< of the engines that topics list as publishers
   mutable std::vector<caf::weak_actor_ptr> owned_;
 };

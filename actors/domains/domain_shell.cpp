@@ -366,16 +366,36 @@ void domain_shell::set_roster(const identity& domain, std::vector<bytes> roster)
   schedule();
 }
 
-void domain_shell::set_view(domain_members view) {
-  std::map<identity, std::uint8_t> levels;
+/// Lets engines and their rules know the members' levels and names.
+void domain_shell::share_members(const domain_members& view) {
+  if (node().present_of(view.domain) != view.domain) return; // rules that name a predecessor mean its heir
+  node_core::member_list list;
   if (const auto* membership = node().membership(view.domain))
-    for (const auto& member : view.members) levels.emplace(member, membership->level_of(member));
-  if (node().present_of(view.domain) == view.domain) { // rules that name a predecessor mean its heir
-    for (const auto& r : node().summaries())
-      for (const auto& old : r.domain == view.domain ? r.predecessors : std::vector<identity>{})
-        if (node().present_of(old) == view.domain || levels.empty()) core_->set_levels(old, levels);
-    core_->set_levels(view.domain, std::move(levels));
+    for (const auto& m : membership->members())
+      if (view.contains(m.view.member))
+        list.members.try_emplace(list.members.end(), m.view.member, m.view.level, claimed_name(m.view.value));
+  if (const auto* advert = node().advert(view.domain)) // the founder's advert is only there
+    for (const auto& i : introducers_of(advert->value))
+      if (const auto member = list.members.find(i.node); member != list.members.end() && member->second.second.empty())
+        member->second.second = claimed_name(i.advert);
+  const auto all = node().summaries();
+  if (const auto own = std::ranges::find(all, view.domain, &domain_report::domain); own != all.end()) {
+    for (const auto& old : own->predecessors)
+      if (node().present_of(old) == view.domain || list.members.empty()) core_->set_members(old, list);
+    list.name = own->name;
   }
+  core_->set_members(view.domain, std::move(list));
+}
+
+/// A member's value is its advert, which may come after its admission.
+void domain_shell::share_name(const domain_change& c) {
+  const auto* changed = std::get_if<value_changed>(&c.what);
+  const auto* member = changed ? std::get_if<identity>(&changed->key) : nullptr;
+  if (member && changed->value) core_->rename_member(c.domain, *member, claimed_name(*changed->value));
+}
+
+void domain_shell::set_view(domain_members view) {
+  share_members(view);
   compat::anon_send(core_->router, set_members_atom_v, std::move(view));
   tell_topics();
   core_->changes->raise();
@@ -496,6 +516,7 @@ void domain_shell::perform(domain_effects effects) {
       set_view(std::move(v->members));
     } else if (auto* c = std::get_if<domain_change>(&effect)) {
       note_value(*c);
+      share_name(*c);
       tell([&](const auto& l) { compat::send(self_, l, *c); });
     } else if (auto* role = std::get_if<domain_role_changed>(&effect)) {
       core_->services->log(log_level::info, "domain_role",

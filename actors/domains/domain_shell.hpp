@@ -42,6 +42,8 @@ private:
   void look_up_advert(const identity& peer, std::function<void()> then);
   void set_roster(const identity& domain, std::vector<bytes> roster);
   void set_view(domain_members view);
+  void share_members(const domain_members& view);
+  void share_name(const domain_change& c);
   void tell_topics();
   template <class Act>
   caf::result<void> act(Act&& act);

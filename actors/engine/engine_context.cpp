@@ -50,20 +50,6 @@ void report_event(const node_core& core, const identity& engine, const std::stri
 
 } // namespace
 
-std::vector<identity> node_core::hosts_of(const identity& publisher) const {
-  const std::lock_guard guard{mutex_};
-  const auto known = hosts_.find(publisher);
-  return known == hosts_.end() ? std::vector<identity>{} : known->second;
-}
-
-void node_core::set_hosts(const identity& publisher, std::vector<identity> nodes) const {
-  const std::lock_guard guard{mutex_};
-  if (nodes.empty())
-    hosts_.erase(publisher);
-  else
-    hosts_.insert_or_assign(publisher, std::move(nodes));
-}
-
 internal::peer_list::peer_list(std::map<std::string, identity> peers) : by_name(std::move(peers)) {
   for (const auto& [name, id] : by_name) names.push_back(name);
 }
@@ -123,13 +109,6 @@ const identity& engine_context::node() const noexcept {
 
 const std::string& engine_context::node_name() const noexcept {
   return core_->advert.value.name;
-}
-
-std::uint8_t engine_context::level_of(const caller_info& who, const identity& domain) const {
-  if (who.node) return core_->level_of(domain, who.node);
-  auto level = core_->level_of(domain, who.id);
-  for (const auto& node : core_->hosts_of(who.id)) level = std::min(level, core_->level_of(domain, node));
-  return level;
 }
 
 const std::map<std::string, identity>& engine_context::peers() const noexcept {

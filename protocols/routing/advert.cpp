@@ -171,6 +171,15 @@ std::optional<advert_claim> read_claim(byte_view wire) {
   return fields.good() ? std::optional{claim} : std::nullopt;
 }
 
+std::string_view claimed_name(byte_view wire) {
+  msgpack_reader in{wire, advert_size_max};
+  in.array_exactly(2);
+  msgpack_reader fields{in.blob(advert_size_max), advert_size_max};
+  fields.array_exactly(7);
+  for (int before = 0; before < 6; ++before) (void)fields.raw();
+  return fields.text(advert_name_size_max);
+}
+
 bytes encode_adverts(std::span<const bytes> wires) {
   msgpack_writer out;
   internal::write_values(out, wires);

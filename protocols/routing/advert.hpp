@@ -130,6 +130,9 @@ struct advert_claim {
 /// Empty if `wire` is no advert.
 std::optional<advert_claim> read_claim(byte_view wire);
 
+/// Returns the name in a node's advert without verifying anything, or nothing if `wire` is no such advert.
+std::string_view claimed_name(byte_view wire);
+
 /// For a composite engine: the hash that its members sign (sign_member), and the advert with their combined signature.
 /// Preconditions: `check(advert)`, and the result is within advert_size_max.
 digest hash_to_sign(const engine_advert& advert);

@@ -56,6 +56,8 @@ public:
   /// `context` owns the table.
   handle_table(proxy_context& context, node_core& core, handle_rules rules);
 
+  std::shared_ptr<node_core> core() const { return core_.lock(); }
+
   std::uint64_t epoch() const noexcept { return epoch_; } ///< changes with each sweep, and differs between tables
 
   // --- from addresses to handles ---

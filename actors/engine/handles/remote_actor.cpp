@@ -231,8 +231,12 @@ bool remote_actor::speak_for(const caller_info& who, const caf::weak_actor_ptr& 
 }
 
 caller_info remote_actor::caller() {
-  const std::lock_guard guard{mutex_};
-  return who_.value_or(caller_info{where.at, where.ref ? where.at : identity{}});
+  std::unique_lock guard{mutex_};
+  if (!who_) return {where.at, where.ref ? where.at : identity{}};
+  auto who = *who_;
+  guard.unlock();
+  if (const auto core = who.node ? nullptr : context_->handles.core()) who.node = core->node_of(who.id);
+  return who;
 }
 
 caf::weak_actor_ptr remote_actor::gateway() {

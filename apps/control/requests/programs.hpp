@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/control/requests/messages.hpp"
+#include "hanse/control/requests/origins.hpp"
 
 namespace hanse::app {
 
@@ -102,6 +103,7 @@ struct call_for_program {
   caller_deadline deadline = {};
   std::optional<std::string> traceparent = {};
   std::optional<bool> mark = {};
+  std::optional<sender_origin> origin = {};
 
   void fields(field_list& f) {
     f("id", id, "only if the call needs an answer");
@@ -111,6 +113,7 @@ struct call_for_program {
     deadline.fields(f);
     f("traceparent", traceparent);
     f("mark", mark, "the program may report `started` for this call");
+    f("origin", origin, "missing if it is that of the call before");
   }
 };
 

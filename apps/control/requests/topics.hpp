@@ -1,7 +1,7 @@
 // The requests about topics and their events.
 #pragma once
 
-#include "hanse/control/requests/request.hpp"
+#include "hanse/control/requests/origins.hpp"
 #include "hanse/protocols/topics/topic_cursor.hpp"
 #include "hanse/protocols/topics/topic_keeping.hpp"
 
@@ -350,6 +350,7 @@ struct subscription_item {
   std::optional<bytes> msgpack = {};
   std::optional<std::vector<bytes>> following = {};
   std::optional<gap_entry> gap = {};
+  std::optional<sender_origin> origin = {};
 
   void fields(field_list& f) {
     f("topic", topic);
@@ -365,6 +366,9 @@ struct subscription_item {
     f("gap", gap, "makes the item a [gap notice](control.md#cursors-and-gaps)");
     f("kept", kept, "of a gap");
     f("missed", missed, "of a gap");
+    f("origin", origin,
+      "with `origins`: [the publisher's node](clients.md#the-origin-of-a-call), unless it is that of the event before "
+      "in this result");
   }
 };
 
@@ -372,7 +376,7 @@ struct topic_events_request {
   static constexpr request_info info{"topic_events", audience::programs, "Fetches the next events of a subscription."};
   std::uint64_t subscription = 1;
   std::uint32_t count = 256, wait_ms = 0;
-  bool msgpack = false, runs = false;
+  bool msgpack = false, runs = false, origins = false;
 
   void fields(field_list& f) {
     f("subscription", subscription).range(1, subscription_number_max);
@@ -380,6 +384,7 @@ struct topic_events_request {
     f("wait_ms", wait_ms, "how long to wait for the first event").range(0, topic_wait_max_ms);
     f("msgpack", msgpack, "gives each event the field `msgpack` in place of `body`");
     f("runs", runs, "with `msgpack`: makes one item of consecutive events that differ only in `seq` and their body");
+    f("origins", origins, "adds the field `origin` to events");
   }
 
   struct reply {

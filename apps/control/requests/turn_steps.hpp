@@ -62,6 +62,7 @@ struct message_turn {
   std::optional<std::vector<durable_call_outcome>> outcomes = {};
   std::optional<bytes> state = {};
   std::optional<std::uint64_t> promise = {};
+  std::optional<sender_origin> origin = {};
 
   void fields(field_list& f) {
     f("from", from);
@@ -78,6 +79,7 @@ struct message_turn {
     f("outcomes", outcomes);
     f("state", state, "of the object that the turn brings along");
     f("promise", promise, "the number for `take_promise`");
+    f("origin", origin, "missing if it is that of the turn before");
   }
 };
 
@@ -98,6 +100,17 @@ struct value_read {
     f("key", key);
     f("msgpack", msgpack);
     f("is_last", is_last);
+  }
+};
+
+/// What `domain_get` and `domain_keys` read.
+struct domain_value_read {
+  std::string key = {};
+  std::optional<bytes> value = {};
+
+  void fields(field_list& f) {
+    f("key", key);
+    f("hex", value);
   }
 };
 
@@ -341,8 +354,7 @@ struct publish {
   }
 };
 
-struct domain_erase : keyed_step {
-  static constexpr const char* kind = "domain_erase";
+struct domain_key : keyed_step {
   std::string domain = {};
 
   void fields(field_list& f) {
@@ -351,12 +363,31 @@ struct domain_erase : keyed_step {
   }
 };
 
-struct domain_set : domain_erase {
+struct domain_get : domain_key {
+  static constexpr const char* kind = "domain_get";
+};
+
+struct domain_keys {
+  static constexpr const char* kind = "domain_keys";
+  std::string domain = {}, prefix = {}, after = {};
+
+  void fields(field_list& f) {
+    f("domain", domain).required();
+    f("prefix", prefix);
+    f("after", after);
+  }
+};
+
+struct domain_erase : domain_key {
+  static constexpr const char* kind = "domain_erase";
+};
+
+struct domain_set : domain_key {
   static constexpr const char* kind = "domain_set";
   bytes value = {};
 
   void fields(field_list& f) {
-    domain_erase::fields(f);
+    domain_key::fields(f);
     f("hex", value).required();
   }
 };

@@ -49,7 +49,8 @@ private:
 program_calls::program_calls(const node_core& core, const key_pair& key, bool as_msgpack,
                              std::shared_ptr<const engine_access> access)
     : system_(core.system), proxies_(core.proxies), services_(core.services), posts_(core.posts), key_(key),
-      id_(key.identity()), as_msgpack_(as_msgpack), access_(std::move(access)), open_(services_->capacity()) {}
+      id_(key.identity()), as_msgpack_(as_msgpack), access_(std::move(access)), open_(services_->capacity()),
+      origins_(core) {}
 
 // --- to the program ---
 
@@ -125,6 +126,7 @@ std::vector<call_for_program> program_calls::next_line() {
                           .arguments = *std::move(arguments),
                           .deadline = deadline_of(in, *services_),
                           .traceparent = traceparent_of(m)};
+    item.origin = origins_.news_of(m.source, in.peer);
     if (id != 0) item.id = id;
     if (is_marked) item.mark = true;
     if (call) call->is_written = true;

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/engine/gateways/sender_numbers.hpp"
 #include "hanse/control/requests/programs.hpp"
+#include "hanse/node/commands/origin_teller.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 
 #include <deque>
@@ -81,6 +82,7 @@ private:
   bool reports_begun_ = false;
   internal::sender_numbers numbers_;
   time_ms next_tick_ms_ = 0;
+  origin_teller origins_;
   identity last_caller_;
   std::string last_caller_text_;
 };

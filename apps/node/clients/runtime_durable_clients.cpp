@@ -14,6 +14,7 @@
 #include "hanse/node/clients/object_steps.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/origin_teller.hpp"
 #include "hanse/protocols/routing/load_shedder.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/failed_turns.hpp"
@@ -28,6 +29,7 @@ namespace {
 
 constexpr std::size_t program_scan_values = 64;         ///< in one line
 constexpr std::size_t program_scan_bytes = 1024 * 1024; ///< a line ends after values of this size
+constexpr std::uint32_t program_domain_keys = 1024;     ///< in one line
 constexpr std::size_t program_random_bytes = 256;       ///< in one line
 
 /// Receives messages from the router, and a tick_atom when a turn may be ready.
@@ -171,6 +173,7 @@ private:
 
   void give_turn(message_turn given) {
     turn_ = turn::message;
+    given.origin = origins_.news_of(given.from, given.from == id_ ? host_.id() : message_.peer);
     program_.progress(message_of(turn_line<message_turn>{std::move(given)}));
   }
 
@@ -276,10 +279,11 @@ private:
     static const auto known =
         table_of<steps::get, steps::scan, steps::put, steps::erase, steps::set_timer, steps::cancel_timer, steps::now,
                  steps::random, steps::send, steps::on_given_up, steps::given_up, steps::send_again,
-                 steps::drop_given_up, steps::subscribe, steps::unsubscribe, steps::publish, steps::domain_set,
-                 steps::domain_erase, steps::event, steps::commit, steps::abort, steps::open_object, steps::take_object,
-                 steps::close_object, steps::postpone, steps::hold_failed_objects, steps::promise, steps::take_promise,
-                 steps::answer, steps::ask, steps::set_object_timer, steps::cancel_object_timer>();
+                 steps::drop_given_up, steps::subscribe, steps::unsubscribe, steps::publish, steps::domain_get,
+                 steps::domain_keys, steps::domain_set, steps::domain_erase, steps::event, steps::commit, steps::abort,
+                 steps::open_object, steps::take_object, steps::close_object, steps::postpone,
+                 steps::hold_failed_objects, steps::promise, steps::take_promise, steps::answer, steps::ask,
+                 steps::set_object_timer, steps::cancel_object_timer>();
     if (line.size() != 1 || !line.contains("steps") || !line["steps"].is_array())
       return error{errc::bad_value, "expected an object with only a list of \"steps\""};
     for (auto& step : line["steps"]) {
@@ -423,11 +427,28 @@ private:
     return ok();
   }
 
+  expected<std::vector<domain_value_read>> perform(steps::domain_get step) {
+    HANSE_TRY(const auto domain, resolve_domain(parts_, step.domain));
+    const auto value = parts_.domains->get(domain, step.key);
+    if (value) return std::vector<domain_value_read>{{std::move(step.key), to_bytes(as_byte_view(*value))}};
+    if (value.code() != errc::not_found || host_.core()->level_of(domain, host_.id()) == level_none)
+      return value.error();
+    return std::vector<domain_value_read>{};
+  }
+
+  expected<std::vector<domain_value_read>> perform(steps::domain_keys step) {
+    HANSE_TRY(const auto domain, resolve_domain(parts_, step.domain));
+    HANSE_TRY(auto page, parts_.domains->keys({domain, step.prefix, step.after, program_domain_keys}));
+    std::vector<domain_value_read> keys;
+    for (auto& key : page.keys) keys.push_back({std::move(key)});
+    return keys;
+  }
+
   expected<unit> perform(steps::domain_set step) { return write_value(step, std::string{as_text(step.value)}); }
   expected<unit> perform(steps::domain_erase step) { return write_value(step, std::nullopt); }
 
   /// Needs the same rights as the command domain_set. A simulated program has no socket with these rights.
-  expected<unit> write_value(const steps::domain_erase& where, std::optional<std::string> value) {
+  expected<unit> write_value(const steps::domain_key& where, std::optional<std::string> value) {
     if (program_.is_program && !host_.services().is_simulated())
       return error{errc::permission_denied, "a program at the client socket may not write the values of a domain; "
                                             "the node's owner can run the engine at control.sock"};
@@ -594,6 +615,7 @@ private:
   program_mutex mutex_; ///< for what follows, and for writing to the program
   turn turn_ = turn::none;
   post_maker maker_;
+  origin_teller origins_{*host_.core()};
   inbound message_;                        ///< of the open turn
   std::optional<std::string> brought_key_; ///< of the object that the open turn has brought, until the program takes it
   handler_names object_handlers_;          ///< their turns bring their objects; one line of the program names them

@@ -8,6 +8,7 @@
 #include "hanse/node/commands/await_domain.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/names.hpp"
+#include "hanse/node/commands/origin_teller.hpp"
 #include "hanse/node/commands/paged_list.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
@@ -61,7 +62,7 @@ topic_entry topic_entry_of(const topic_report& r, const std::set<identity>& hold
 /// Makes the items of one reply to `topic_events`. It prints each identity once, because that is slow.
 class fetched_items {
 public:
-  explicit fetched_items(const topic_events_request& request) : request_(request) {}
+  fetched_items(const topic_events_request& request, const node_core& core) : request_(request), origins_(core) {}
 
   /// `e` must live until the last call.
   void add(const topic_delivery& e) {
@@ -97,6 +98,7 @@ private:
                                                        .seq = e.seq,
                                                        .published_ms = e.published_ms,
                                                        .causal = e.is_causal});
+    if (request_.origins) item.origin = origins_.news_of(e.publisher, {});
     if (request_.msgpack)
       item.msgpack = to_bytes(arguments);
     else if (auto plain = body_as(arguments, false))
@@ -112,6 +114,7 @@ private:
   }
 
   const topic_events_request& request_;
+  origin_teller origins_;
   std::vector<subscription_item> items_;
   const topic_delivery* last_event_ = nullptr; ///< null after a notice
   std::map<identity, std::string> texts_;
@@ -325,7 +328,7 @@ expected<topic_events_request::reply> topic_events(const node_parts& n, program_
   if (context.is_program && found.code() == errc::not_found) // the node has ended it
     of_programs.close(*n.topics, r.subscription);
   HANSE_TRY(const auto fetched, std::move(found));
-  fetched_items items{r};
+  fetched_items items{r, *n.node->core()};
   for (const auto& e : fetched.events) items.add(e);
   return topic_events_request::reply{items.take(), fetched.missed};
 }

@@ -2,7 +2,8 @@
 
 namespace hanse::app {
 
-control_result transfer_queue::run(control_request& request, const std::function<control_result(control_request&)>& answer) {
+control_result transfer_queue::run(control_request& request,
+                                   const std::function<control_result(control_request&)>& answer) {
   std::unique_lock lock{mutex_};
   const auto own = transfers_.emplace(transfers_.end());
   own->connection = request.connection.lock().get();
@@ -31,24 +32,24 @@ control_result transfer_queue::run(control_request& request, const std::function
   return result;
 }
 
-  void transfer_queue::admit() {
-    std::size_t running = 0, of_programs = 0;
-    std::map<const void*, std::size_t> of_connection;
-    const auto count = [&](const transfer& t) {
-      ++running;
-      ++of_connection[t.connection];
-      if (t.is_program) ++of_programs;
-    };
-    for (const auto& t : transfers_)
-      if (t.is_admitted) count(t);
-    for (auto& t : transfers_) {
-      if (running == transfers_max) return;
-      if (t.is_admitted || (t.is_program && of_programs == program_transfers_max)) continue;
-      if (of_connection[t.connection] == connection_transfers_max) continue;
-      count(t);
-      t.is_admitted = true;
-      t.admitted.notify_all();
-    }
+void transfer_queue::admit() {
+  std::size_t running = 0, of_programs = 0;
+  std::map<const void*, std::size_t> of_connection;
+  const auto count = [&](const transfer& t) {
+    ++running;
+    ++of_connection[t.connection];
+    if (t.is_program) ++of_programs;
+  };
+  for (const auto& t : transfers_)
+    if (t.is_admitted) count(t);
+  for (auto& t : transfers_) {
+    if (running == transfers_max) return;
+    if (t.is_admitted || (t.is_program && of_programs == program_transfers_max)) continue;
+    if (of_connection[t.connection] == connection_transfers_max) continue;
+    count(t);
+    t.is_admitted = true;
+    t.admitted.notify_all();
   }
+}
 
 } // namespace hanse::app

@@ -12,6 +12,7 @@
 """
 
 from . import sim
+from .callers import Caller, Member
 from .deadlines import time_left
 from .declared import convert
 from .domains import Domain
@@ -31,7 +32,7 @@ from .structs import Struct
 from .topics import Event, Events, EventsAndGaps, Gap, Topic
 from .values import Identity
 
-__all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps", "Failure",
-           "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Publisher",
-           "Remote", "Sender", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters",
-           "seal", "sim", "start", "time_left"]
+__all__ = ["Caller", "Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps",
+           "Failure", "Gap", "GivenUp", "Group", "Identity", "Key", "Member", "Node", "Object", "Outcome", "OwnNode", "Promise",
+           "Publisher", "Remote", "Sender", "Signed", "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of",
+           "parameters", "seal", "sim", "start", "time_left"]

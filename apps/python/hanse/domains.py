@@ -80,7 +80,7 @@ class Domain:
 
     async def get(self, key: str) -> str | None:
         """Returns a value as text, or None if the key has none."""
-        return _text_of(key, await self.get_bytes(key))
+        return text_of_value(key, await self.get_bytes(key))
 
     async def get_bytes(self, key: str) -> bytes | None:
         """Returns a value as bytes, or None if the key has none."""
@@ -108,7 +108,7 @@ class Domain:
 
     def watch(self, prefix: str = "") -> AsyncGenerator[tuple[str, str | None], None]:
         """Yields key and text of each present value, and then of each change. None means that it was erased."""
-        return Stream((key, _text_of(key, value)) async for key, value in self._changes(prefix))
+        return Stream((key, text_of_value(key, value)) async for key, value in self._changes(prefix))
 
     def watch_bytes(self, prefix: str = "") -> AsyncGenerator[tuple[str, bytes | None], None]:
         """Like `watch`, with the values as bytes. After a restart of the node, it yields what has changed meanwhile."""
@@ -190,7 +190,7 @@ def _bytes_in(item: Line) -> bytes | None:
     return None if item["value"] is None else str(item["value"]).encode()
 
 
-def _text_of(key: str, value: bytes | None) -> str | None:
+def text_of_value(key: str, value: bytes | None) -> str | None:
     try:
         return None if value is None else value.decode()
     except UnicodeDecodeError:

@@ -13,7 +13,7 @@ from typing import Any
 
 from . import deadlines
 from .connection import Line, Link, error_in
-from .domains import Domain
+from .domains import Domain, text_of_value
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
@@ -74,14 +74,30 @@ class Store:
             start = page[-1][0] + "\0"
 
 
-class DomainWriter:
-    """Writes the values of a domain as part of the turn. `Context.domain` returns it, and the engine may keep it.
+class DomainValues:
+    """Reads and writes the values of a domain as part of the turn. `Context.domain` returns it, and the engine may keep it.
 
-    The node performs the writes after the commit, in their order. A write that the domain refuses for good is a dead letter."""
+    The node performs the writes after the commit, in their order, and reads see them only then. A write that the domain refuses for good is a dead letter."""
 
     def __init__(self, turn: Callable[[], Turn], domain: str):
         self._turn = turn
         self._domain = domain
+
+    def get(self, key: str) -> str | None:
+        """Returns a value as text, or None if the key has none at this node."""
+        return text_of_value(key, self.get_bytes(key))
+
+    def get_bytes(self, key: str) -> bytes | None:
+        """Returns a value as bytes, or None if the key has none at this node."""
+        found = self._turn().ask(self._step("domain_get", key))
+        return bytes(found[0]["hex"]) if found else None
+
+    def keys(self, prefix: str = "") -> Iterator[str]:
+        """Yields the keys that begin with `prefix`, in ascending order."""
+        step = {"do": "domain_keys", "domain": self._domain, "prefix": text_of(prefix, "a prefix")}
+        while page := self._turn().ask(step):
+            yield from (item["key"] for item in page)
+            step["after"] = page[-1]["key"]
 
     def set(self, key: str, value: str | bytes) -> None:
         """Sets a value that all members see. Text is stored as UTF-8."""
@@ -176,9 +192,9 @@ class Context:
         self._turn().add({"do": "publish", "topic": str(getattr(topic, "identity", topic)),
                           "msgpack": pack(event, handler, ENVELOPE_BYTES_MAX)})
 
-    def domain(self, domain: str | Identity | Domain) -> DomainWriter:
-        """Returns the writer of a domain's values. Writing needs the rights of the node's owner, which client.sock lacks."""
-        return DomainWriter(self._turn, str(getattr(domain, "identity", domain)))
+    def domain(self, domain: str | Identity | Domain) -> DomainValues:
+        """Returns the values of a domain. Writing needs the rights of the node's owner, which client.sock lacks."""
+        return DomainValues(self._turn, str(getattr(domain, "identity", domain)))
 
     def given_up(self) -> Iterator[GivenUp]:
         """Yields the dead letters: messages that were refused for good, or not confirmed for seven days."""

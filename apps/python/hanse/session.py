@@ -11,6 +11,7 @@ import math
 import time
 from collections.abc import Callable
 
+from .callers import Callers
 from .connection import Channel, Connection, Line, encode, encode_lists, error_in
 from .errors import Error, with_outcome
 from .values import ENVELOPE_BYTES_MAX
@@ -46,6 +47,7 @@ class Session:
     def __init__(self, connection: Connection, request: Line, called: Callable[[Session, Line], None]):
         self._loop = asyncio.get_running_loop()
         self._called = called
+        self._callers = Callers()
         self._output: dict[str, list[bytes]] = {"events": [], "answers": [], "calls": []}
         self._output_bytes = 0
         self._output_since = 0.0
@@ -201,6 +203,8 @@ class Session:
             self._send_waiting()
         for call in [line] if "turn" in line or "read" in line or "refused" in line else line.get("calls", ()):  # the first if durable
             if not self._is_closed:
+                if "from" in (message := call.get("turn", call)):
+                    self._callers.name(message, "from")
                 self._called(self, call)
                 if "mark" in call:  # earlier requests that stay open need not hold up their callers' later ones
                     self._loop.call_soon(self._report_started, call["id"])

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, Protocol, TypeVar, overload
 
+from .callers import Caller, Callers
 from .connection import RETRY_SECONDS, Connection, Line, Link, result_of
 from .errors import BadType, BadValue, Error
 from .publishers import Publisher, open_publisher
@@ -35,7 +36,7 @@ class Event:
     """An event of a topic."""
 
     topic: str
-    publisher: str
+    publisher: Caller
     seq: int
     published_ms: int
     body: Any  # the published list of values, or its bytes if they are no msgpack
@@ -207,7 +208,7 @@ class Subscription:
         connection, number = opened
         try:
             channel = connection.open({"command": "topic_events", "subscription": number, "count": count, "wait_ms": WAIT_MS,
-                                       "msgpack": True, "runs": True})
+                                       "msgpack": True, "runs": True, "origins": True})
             # The items must be here before `resume` looks at them, and this task may wake up later than that.
             channel.ended.add_done_callback(functools.partial(_add_items, self._fetched))
             await result_of(channel)
@@ -247,7 +248,10 @@ def _place_of(item: Line, seq: int) -> tuple[str, int, int] | None:
 def _add_items(fetched: collections.deque[Fetched], ended: asyncio.Future[Line | Error]) -> None:
     if isinstance(answer := ended.result(), Error):
         return
+    publishers = Callers()
     for item in answer["events"]:
+        if "publisher" in item:
+            publishers.name(item, "publisher")
         bodies = item.pop("msgpack", b""), *item.pop("following", ())
         fetched.extend([(item, seq, body) for seq, body in enumerate(bodies, item.get("seq", 0))])
 

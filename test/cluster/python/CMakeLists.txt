@@ -1,7 +1,9 @@
 # The package hanse against real nodes. With python3-msgpack; skipped elsewhere.
-hanse_add_plugin(python_mirror SOURCES mirror.cpp)
-target_link_libraries(python_mirror PRIVATE hanse_build_options)
-hanse_compile_quickly(python_mirror)
+foreach(plugin mirror stations)
+  hanse_add_plugin(python_${plugin} SOURCES ${plugin}.cpp)
+  target_link_libraries(python_${plugin} PRIVATE hanse_build_options)
+  hanse_compile_quickly(python_${plugin})
+endforeach()
 
 function(hanse_python_test name)
   add_test(NAME cluster_python_${name}
@@ -11,6 +13,9 @@ endfunction()
 hanse_python_test(values $<TARGET_FILE:python_mirror>)
 hanse_python_test(declared $<TARGET_FILE:python_mirror>)
 hanse_python_test(large $<TARGET_FILE:python_mirror>)
+hanse_python_test(evolution $<TARGET_FILE:python_stations>)
+hanse_python_test(origins $<TARGET_FILE:python_stations>)
+hanse_python_test(deployed)
 hanse_python_test(packing)
 hanse_python_test(senders)
 hanse_python_test(clients)
