@@ -1,5 +1,5 @@
 # Hanse: one static library per layer, the program, tests and benchmarks. Start at README.md.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(hanse VERSION 0.10.0 LANGUAGES CXX)
 
 # Part of another project (add_subdirectory, FetchContent) are the libraries only, unless it asks for more.
@@ -9,9 +9,10 @@ option(HANSE_BUILD_BENCH "Build the benchmarks" ${PROJECT_IS_TOP_LEVEL})
 set(HANSE_SANITIZE "" CACHE STRING "Sanitizers to build with: '', 'address,undefined' or 'thread'")
 set(HANSE_VECTORS_DIR "${PROJECT_SOURCE_DIR}/../shared/vectors" CACHE PATH "Where external test vectors are, if anywhere")
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # no source has any, and scanning would end the unity builds
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(HANSE_SANITIZE STREQUAL thread)

@@ -5,13 +5,13 @@ channels:
   - nodefaults
 dependencies:
   - cxx-compiler
-  - gxx 12.* # a wheel needs the C++ library of its compiler, and no distribution has that of the newest
-  - cmake >=3.25
+  - gxx >=16
+  - cmake >=4.4
   - ninja
   - pkg-config
   - openssl >=3,<5
   - libsodium
-  - libsqlite 3.53.4 # later builds bring ICU into a wheel, and with it the need for a newer C++ library
+  - libsqlite 3.53.4 # later builds bring ICU into a wheel
   - msgpack-cxx <8
   - libboost-headers # for msgpack-cxx
   - nlohmann_json >=3.11,<4

@@ -39,7 +39,7 @@ BUGS = {
         ("if (++i > last_index() || log(i).term != e.term) write_last(i, e);", "if (++i > last_index()) write_last(i, e);")],
 }
 
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(raft_bugs LANGUAGES CXX)
 find_package(hanse REQUIRED)
 """

@@ -37,8 +37,7 @@ endforeach()
 
 if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   add_compile_options(-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/unchecked_pointers.txt -D_GLIBCXX_ASSERTIONS)
-  if(CMAKE_CXX_COMPILER_VERSION MATCHES "^14" AND HANSE_SANITIZE MATCHES address)
-    add_compile_options(-fsanitize-address-use-after-return=never) # its runtime leaves this check off anyway
+  if(HANSE_SANITIZE MATCHES address)
     add_compile_options(-fsanitize-address-outline-instrumentation) # checks are calls: a fifth less to compile
   endif()
 endif()

@@ -15,17 +15,14 @@ macro(hanse_check_version name version)
   endif()
 endmacro()
 
-hanse_glibc_version(hanse_glibc)
-hanse_check_version(glibc "${hanse_glibc}")
+hanse_check_standard_libraries()
 hanse_check_version("${CMAKE_CXX_COMPILER_ID}" "${CMAKE_CXX_COMPILER_VERSION}")
 if(hanse_problems) # nothing else can be tried with these
   message(FATAL_ERROR "${hanse_problems} Name another compiler in CXX.")
 endif()
 
 # A macro keeps the policies of the place where it is defined.
-if(POLICY CMP0167) # msgpack-cxx looks for Boost, whose headers may come without files for CMake
-  cmake_policy(SET CMP0167 OLD)
-endif()
+cmake_policy(SET CMP0167 OLD) # msgpack-cxx looks for Boost, whose headers may come without files for CMake
 
 # hanse_find(PACKAGE ARGUMENTS…) is find_package, but goes on if the package is missing.
 macro(hanse_find package)
@@ -43,9 +40,6 @@ find_package(Threads REQUIRED)
 include(${CMAKE_CURRENT_LIST_DIR}/caf.cmake)
 hanse_find(OpenSSL)
 hanse_find(SQLite3)
-if(TARGET SQLite::SQLite3) # CMake 4 deprecates this name, but it is the only one in CMake 3
-  set_property(TARGET SQLite::SQLite3 PROPERTY DEPRECATION)
-endif()
 hanse_find(nlohmann_json)
 # Debian 12 installs msgpack-cxx 4 as folder msgpackc-cxx with msgpack-config.cmake; upstream calls it msgpack-cxx.
 hanse_find(msgpack NAMES msgpack-cxx msgpackc-cxx msgpack)

@@ -19,6 +19,14 @@ if(NOT hanse_caf_type STREQUAL SHARED_LIBRARY)
   set(HANSE_BUNDLE_CAF OFF)
 endif()
 
+find_library(hanse_cxx_library libstdc++.so.6 PATHS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} NO_DEFAULT_PATH NO_CACHE)
+if(hanse_cxx_library)
+  file(REAL_PATH ${hanse_cxx_library} hanse_cxx_library)
+endif()
+if(hanse_cxx_library MATCHES "^(/usr)?/lib")
+  set(hanse_cxx_library "")
+endif()
+
 # The program.
 set_target_properties(hanse_program PROPERTIES INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/hanse")
 if(NOT HANSE_BUNDLE_CAF) # it finds CAF where that is installed
@@ -71,6 +79,9 @@ endif()
 if(CAF_CONFIG AND (HANSE_BUNDLE_CAF OR hanse_caf_type STREQUAL STATIC_LIBRARY))
   list(APPEND hanse_program_libraries caf=${CAF_CONFIG})
 endif()
+if(hanse_cxx_library)
+  list(APPEND hanse_program_libraries libstdc++=${hanse_cxx_library})
+endif()
 if(SKBUILD) # a wheel leaves out the folder share
   hanse_install_licences(runtime licences ${hanse_program_libraries})
 else()
@@ -78,10 +89,16 @@ else()
   hanse_install_licences(development ${CMAKE_INSTALL_DATAROOTDIR}/doc/libhanse-dev/licences)
 endif()
 
+# A distribution's C++ library may be older than the compiler's. Then the program takes that of the compiler along.
+if(hanse_cxx_library)
+  install(FILES ${hanse_cxx_library} RENAME libstdc++.so.6 DESTINATION ${CMAKE_INSTALL_LIBDIR}/hanse COMPONENT runtime)
+endif()
 if(HANSE_BUNDLE_CAF)
   install(IMPORTED_RUNTIME_ARTIFACTS CAF::core
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR}/hanse COMPONENT runtime)
-  # CMake does not strip imported libraries, and CAF's debug information has 60 MB.
+endif()
+if(HANSE_BUNDLE_CAF OR hanse_cxx_library)
+  # CMake does not strip these libraries, and CAF's debug information has 60 MB.
   install(CODE "if(CMAKE_INSTALL_DO_STRIP)
     file(GLOB libraries \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_LIBDIR}/hanse/*.so*\")
     foreach(library IN LISTS libraries)

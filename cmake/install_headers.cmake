@@ -1,6 +1,6 @@
 # Installs the headers of the interface, and all that these include.
 # install.cmake runs it with `source` as the folder include/hanse of the build, and `destination` as that of the installation.
-cmake_policy(VERSION 3.25)
+cmake_policy(VERSION 4.4)
 
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/interface.txt rows REGEX "^[a-z]")
 string(REPLACE " " ";" wanted "${rows};build_stamp.hpp")

@@ -25,18 +25,13 @@ set(HANSE_LAB_NODES world workload replicas)
 set(HANSE_LAB_PROGRAM files reader cluster runner steps platforms record figures search)
 
 add_library(hanse_build_options INTERFACE)
-target_compile_features(hanse_build_options INTERFACE cxx_std_20)
+target_compile_features(hanse_build_options INTERFACE cxx_std_23)
 target_compile_options(hanse_build_options INTERFACE -Wall -Wextra -Wpedantic)
 if(NOT CAF_VERSION VERSION_LESS 1 OR NOT CAF_VERSION) # a bundled CAF may not tell its version
   target_compile_options(hanse_build_options INTERFACE # 0.18 has only what 1.x deprecates
     $<$<NOT:$<BOOL:$<TARGET_PROPERTY:HANSE_WITHOUT_CAF>>>:-Wno-deprecated-declarations>)
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  # GCC 12 at -O3 wrongly warns of uninitialised members in inactive alternatives of a std::variant, and of overlapping
-  # copies and endless comparisons in std::string (GCC bug 105329).
-  target_compile_options(hanse_build_options INTERFACE -Wno-maybe-uninitialized -Wno-restrict -Wno-stringop-overread)
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # GCC is quicker if it makes no functions of std::move and its like, and collects its garbage only beyond 1 GB.
   target_compile_options(hanse_build_options INTERFACE -ffold-simple-inlines --param=ggc-min-heapsize=1000000)
 endif()
@@ -56,7 +51,7 @@ function(hanse_apply_profile target)
     target_link_options(${target} INTERFACE -fprofile-generate)
   elseif(HANSE_PROFILE STREQUAL use) # threads have counted without locks, and code that has not run stays optimised
     target_compile_options(${target} PRIVATE -fprofile-use -fprofile-correction -fprofile-partial-training
-                                             -Wno-stringop-overflow) # with a profile, GCC 12 warns of sizes that cannot occur
+                                             -Wno-stringop-overflow) # with a profile, GCC warns of sizes that cannot occur
   endif()
 endfunction()
 
@@ -88,7 +83,7 @@ function(hanse_layer name)
   endif()
   target_link_libraries(hanse_${name} PUBLIC ${arg_USES} PRIVATE ${arg_USES_PRIVATE}
                                       $<BUILD_INTERFACE:hanse_build_options>)
-  target_compile_features(hanse_${name} PUBLIC cxx_std_20)
+  target_compile_features(hanse_${name} PUBLIC cxx_std_23)
   if(NOT name MATCHES "^(actors|sim)$")
     set_target_properties(hanse_${name} PROPERTIES HANSE_WITHOUT_CAF ON)
   endif()

@@ -3,8 +3,8 @@
 function(hanse_add_plugin name)
   cmake_parse_arguments(arg "" "" "SOURCES" ${ARGN})
   add_library(${name} MODULE ${arg_SOURCES})
-  set_target_properties(${name} PROPERTIES PREFIX "")
-  target_compile_features(${name} PRIVATE cxx_std_20)
+  set_target_properties(${name} PROPERTIES PREFIX "" CXX_SCAN_FOR_MODULES OFF)
+  target_compile_features(${name} PRIVATE cxx_std_23)
   foreach(target hanse::actors CAF::core)
     target_include_directories(${name} SYSTEM PRIVATE
       $<TARGET_PROPERTY:${target},INTERFACE_INCLUDE_DIRECTORIES>)
@@ -29,7 +29,7 @@ function(hanse_renew_precompiled_header target)
 stamp=$1 folder=$2
 shift 2
 for old in "$folder"/*.pch "$folder"/*/*.pch; do # without the language, Clang reads it as C, and crashes
-  [ ! -f "$old" ] || "$@" -x c++ -std=c++20 -verify-pch "$old" 2>/dev/null || touch "$stamp"
+  [ ! -f "$old" ] || "$@" -x c++ -std=c++23 -verify-pch "$old" 2>/dev/null || touch "$stamp"
 done
 [ -f "$stamp" ] || touch "$stamp"
 ]])

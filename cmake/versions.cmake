@@ -4,8 +4,9 @@ option(HANSE_ALLOW_NEWER_VERSIONS "Do not warn of major versions of libraries th
 
 # The name, the oldest version, and the first that gets a warning. "-": none does.
 set(hanse_versions
-  "GNU           12      -"
-  "Clang         14      -"
+  "GNU           16      -"
+  "Clang         22      -"
+  "libstdcxx     16      -"
   "glibc         2.28    -"
   "CAF           0.18.7  2"
   "OpenSSL       3.0     5"
@@ -34,16 +35,22 @@ use one below ${too_new}." PARENT_SCOPE)
   endif()
 endfunction()
 
-# hanse_glibc_version(VARIABLE) sets VARIABLE to the version of the compiler's headers, or to nothing for another C library.
-function(hanse_glibc_version variable)
-  set(source [[
-    #include <features.h>
+# hanse_check_standard_libraries() checks the versions of the compiler's headers. Another C or C++ library passes.
+macro(hanse_check_standard_libraries)
+  set(hanse_source [[
+    #include <version>
     #define TEXT(x) #x
-    #define VERSION(major, minor) "glibc=" TEXT(major) "." TEXT(minor)
-    #pragma message(VERSION(__GLIBC__, __GLIBC_MINOR__))
+    #define VERSION(name, major, minor) name "=" TEXT(major) "." TEXT(minor)
+    #pragma message(VERSION("glibc", __GLIBC__, __GLIBC_MINOR__))
+    #pragma message(VERSION("libstdcxx", _GLIBCXX_RELEASE, 0))
   ]])
-  set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
-  try_compile(compiles SOURCE_FROM_VAR glibc.cpp source NO_CACHE OUTPUT_VARIABLE said)
-  string(REGEX MATCH "glibc=([0-9]+\\.[0-9]+)" found "${said}")
-  set(${variable} "${CMAKE_MATCH_1}" PARENT_SCOPE)
-endfunction()
+  block(PROPAGATE hanse_said)
+    set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+    try_compile(compiles SOURCE_FROM_VAR libraries.cpp hanse_source NO_CACHE OUTPUT_VARIABLE hanse_said)
+  endblock()
+  foreach(hanse_library glibc libstdcxx)
+    if(hanse_said MATCHES "${hanse_library}=([0-9]+[.][0-9]+)")
+      hanse_check_version(${hanse_library} ${CMAKE_MATCH_1})
+    endif()
+  endforeach()
+endmacro()

@@ -1,7 +1,8 @@
 # Each example is a program of its own, and a test runs it. What it prints is in docs/guide/examples.md, which the test compares.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR) # a copy of this folder is built against an installed Hanse
   project(hanse_examples LANGUAGES CXX)
+  set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # the examples have none, and scanning takes time
   find_package(hanse 0.10 REQUIRED)
   find_package(CLI11 QUIET)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -1,5 +1,5 @@
 # One plug-in for each half of the suite, built only on request. This folder also builds against an installed Hanse.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   project(hanse_protocol_suite LANGUAGES CXX)
   find_package(hanse 0.5 REQUIRED)

@@ -22,7 +22,7 @@ class Debugging(Case):
     def build(self, compiler: str, *flags: str) -> str:
         if not shutil.which(compiler):
             self.skipTest(f"{compiler} is not installed")
-        self.call(compiler, "-std=c++20", "-shared", "-fPIC", *flags, *(f"-isystem{folder}" for folder in INCLUDES),
+        self.call(compiler, "-std=c++23", "-shared", "-fPIC", *flags, *(f"-isystem{folder}" for folder in INCLUDES),
                   ROOT / "test/cluster/teller_plugin.cpp", "-o", "built.so")
         return str(Path("built.so").resolve())
 
@@ -31,7 +31,7 @@ class Debugging(Case):
         self.assertRegex(report["reason"], r"^the process died: Segmentation fault, on the node node2 at 5\d\d\d ms, in the engine second$")
 
     def test_a_plugin_of_clang_runs(self) -> None:
-        self.run_scenario("sim", ordering("local", self.build("clang++")))
+        self.run_scenario("sim", ordering("local", self.build("clang++-22")))
 
     def test_a_plugin_of_gcc_runs_with_address_sanitizer_if_its_runtime_is_preloaded(self) -> None:
         plugin = self.build("g++", "-g1", "-fsanitize=address")

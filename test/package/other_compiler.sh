@@ -3,7 +3,7 @@
 # different symbols. Usage: other_compiler.sh PREFIX WORK CAF COMPILER_ID, where the last is CMake's name for Hanse's compiler.
 set -euo pipefail
 prefix=$1 work=$2 caf=$3
-other=clang++
+other=clang++-22
 [ "$4" = GNU ] || other=g++
 command -v $other >/dev/null || { echo "SKIPPED: $other is not installed"; exit 77; }
 rm -rf "$work"

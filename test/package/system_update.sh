@@ -3,15 +3,15 @@
 # Hanse's own build, and for a plug-in's. Usage: system_update.sh SOURCE_DIR
 set -euo pipefail
 source=$1
-command -v clang++ >/dev/null || { echo "SKIPPED: only Clang refuses such a header, and it is not installed"; exit 77; }
+command -v clang++-22 >/dev/null || { echo "SKIPPED: only Clang refuses such a header, and it is not installed"; exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 mkdir system
 cat >CMakeLists.txt <<CMAKE
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(updated LANGUAGES CXX)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(HANSE_QUICK_BUILD ON)
 include("$source/cmake/build_speed.cmake")
 include("$source/cmake/plugin.cmake")
@@ -40,7 +40,7 @@ generators=(Ninja)
 for generator in "${generators[@]}"; do
   rm -rf build
   install_edition 1
-  cmake -B build -G "$generator" -DCMAKE_CXX_COMPILER=clang++ >/dev/null
+  cmake -B build -G "$generator" -DCMAKE_CXX_COMPILER=clang++-22 >/dev/null
   cmake --build build
   said=$(cmake --build build)
   [[ $said != *Building* ]] || { echo "$generator compiles again without a change: $said"; exit 1; }

@@ -6,7 +6,7 @@ foreach(version IN LISTS releases)
   file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/data-${version}.tar.gz DESTINATION ${data}/${version})
 endforeach()
 hanse_test(released_test LABEL unit SOURCES released_test.cpp ../actors/store/fault_disk.cpp
-  USES hanse_runtime SQLite::SQLite3)
+  USES hanse_runtime SQLite3::SQLite3)
 target_compile_definitions(released_test PRIVATE HANSE_RELEASED_DATA="${data}")
 find_program(HANSE_PYTHON3 python3)
 if(HANSE_PYTHON3)

@@ -10,7 +10,7 @@ home=$repository/.deps/hanse-$version
 [ ! -x "$home/hanse" ] || exit 0
 rm -rf "$home"
 extract "$version" "$home/source"
-CXX=$(command -v clang++ || echo c++) cmake -S "$home/source" -B "$home/build" -G Ninja -DCMAKE_CXX_FLAGS="-O0 -w" \
+CXX=$(command -v clang++-22 || echo c++) cmake -S "$home/source" -B "$home/build" -G Ninja -DCMAKE_CXX_FLAGS="-O0 -w" \
   -DCMAKE_PREFIX_PATH="$repository/.deps/caf" -DHANSE_BUILD_TESTS=OFF -DHANSE_BUILD_BENCH=OFF >/dev/null
 cmake --build "$home/build" --target hanse_program
 mv "$home/build/bin/hanse" "$home/hanse"

@@ -1,7 +1,8 @@
 # programs.sh puts this file at the top of a release's sources. It builds the release's EXAMPLES, with their own tests, and the
 # PROJECTS of its templates, against an installed Hanse.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(released_programs LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 find_package(hanse ${RELEASE} REQUIRED)
 find_package(CLI11 REQUIRED)
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Og>) # GCC is quicker with it than with -O0

@@ -1,6 +1,6 @@
 # Checks that documents lead somewhere: links to files and their headings work, every folder with sources has a README, and the files that
 # a README names in `backticks` are there. Run: cmake -DSOURCE_DIR=<checkout> -P documents.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(failures "")
 set(count 0)
 

@@ -2,7 +2,7 @@
 # includes from a layer that it must not know, CAF appears in actors and apps only, and the folders of actors and of apps
 # include each other in one direction.
 # Run: cmake -DSOURCE_DIR=<checkout> -P layers.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(may_include_crypto crypto)
 set(may_include_protocols crypto protocols)
 set(may_include_transport crypto protocols transport)

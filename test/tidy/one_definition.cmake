@@ -1,6 +1,6 @@
 # No two headers define an inline function of one name and the same parameters in one namespace: the linker would take either
 # of them for both, whichever layer they are in. Usage: cmake -DSOURCE_DIR=… -P one_definition.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(count 0)
 foreach(layer IN ITEMS crypto protocols transport domains actors apps)
   file(GLOB_RECURSE headers ${SOURCE_DIR}/${layer}/*.hpp)

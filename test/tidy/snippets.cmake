@@ -1,7 +1,7 @@
 # Checks that every C++ and Python snippet in the documents is the text of a compiled or tested file: a block after
 #   <!-- from: PATH NAME -->
 # must be what stands in PATH between the two lines "// [NAME]" (in Python "# [NAME]"). Run: cmake -DSOURCE_DIR=<checkout> -P snippets.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(readmes actors apps bench crypto domains protocols test transport) # not build, which other tests change
 list(TRANSFORM readmes REPLACE ".+" "${SOURCE_DIR}/\\0/README.md")
 file(GLOB_RECURSE documents ${readmes} ${SOURCE_DIR}/docs/*.md)

@@ -1,6 +1,6 @@
 # Checks that CMake accepts the versions in docs/reference/dependencies.md, and names others.
 # Run: cmake -DSOURCE_DIR=<checkout> -P versions.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 include(${SOURCE_DIR}/cmake/versions.cmake)
 file(READ ${SOURCE_DIR}/docs/reference/dependencies.md page)
 

@@ -8,7 +8,7 @@ grep -hoP '#include &lt;.*?&gt;' "$work"/api/{class,struct}*.html | sed 's/<[^>]
 count=$(wc -l <"$work/all.cpp")
 [ "$count" -ge 30 ] || { echo "only $count lines were found: this test no longer sees them"; exit 1; }
 cat >"$work/CMakeLists.txt" <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(includes CXX)
 find_package(hanse REQUIRED)
 add_library(includes OBJECT all.cpp)

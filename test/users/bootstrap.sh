@@ -36,7 +36,7 @@ make_caf() { # make_caf FOLDER VERSION
   # shellcheck disable=SC2016 # CMake expands it
   printf '%s\n' 'if(NOT TARGET CAF::core)' 'add_library(CAF::core INTERFACE IMPORTED)' 'endif()' "set(CAF_VERSION $2)" \
     'target_include_directories(CAF::core INTERFACE ${CMAKE_CURRENT_LIST_DIR})' >"$1/CAFConfig.cmake"
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(CAF NONE)' 'install(DIRECTORY caf DESTINATION lib/cmake/CAF)' \
+  printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(CAF NONE)' 'install(DIRECTORY caf DESTINATION lib/cmake/CAF)' \
     'install(FILES CAFConfig.cmake DESTINATION lib/cmake/CAF)' >"$1/CMakeLists.txt"
 }
 make_site() { # make_site FOLDER ORIGIN LABEL

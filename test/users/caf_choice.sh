@@ -20,7 +20,7 @@ cat >hanse/CMakePresets.json <<'END'
                                     {"name": "release", "inherits": "dev"}]}
 END
 cat >hanse/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(hanse NONE)
 list(APPEND CMAKE_PREFIX_PATH ${PROJECT_SOURCE_DIR}/.deps/caf)
 find_package(CAF REQUIRED NO_CMAKE_SYSTEM_PATH NO_SYSTEM_ENVIRONMENT_PATH)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # scripts/lint finds a planted defect with each of its tools, and leaves the files of the release alone. Usage: lint.sh SOURCE_DIR
 set -euo pipefail
-for tool in python3 git clang-tidy shellcheck pyflakes3 mypy; do
+for tool in python3 git clang-tidy-22 shellcheck pyflakes3 mypy; do
   command -v $tool >/dev/null || { echo "skipped: there is no $tool"; exit 77; }
 done
 work=$(mktemp -d)

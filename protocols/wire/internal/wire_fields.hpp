@@ -21,8 +21,6 @@ template <class... F>
 struct overloaded : F... {
   using F::operator()...;
 };
-template <class... F>
-overloaded(F...) -> overloaded<F...>; // Clang 14 needs it
 
 /// Whether `T` is `U`, constant or not.
 template <class T, class U>

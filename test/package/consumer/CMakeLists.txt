@@ -1,5 +1,5 @@
 # A project that knows Hanse only by find_package. It builds against the tree that `cmake --install` made.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 find_package(hanse 0.3 REQUIRED COMPONENTS crypto protocols transport domains sim actors)
 

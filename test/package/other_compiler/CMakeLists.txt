@@ -1,5 +1,5 @@
 # ../other_compiler.sh builds this project with the compiler that has not built Hanse.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(other_compiler LANGUAGES CXX)
 find_package(hanse REQUIRED)
 

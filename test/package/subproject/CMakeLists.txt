@@ -1,5 +1,5 @@
 # A project that has Hanse as a part of itself, by FetchContent. HANSE is the folder of Hanse's sources.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(host LANGUAGES CXX)
 if(BUNDLES_CAF)
   add_library(own_caf INTERFACE)
