@@ -1,6 +1,7 @@
 // Puts the subcommands together and parses the command line with CLI11.
 #include "hanse/cli/arguments.hpp"
 #include "hanse/cli/command.hpp"
+#include "hanse/cli/http/http_command.hpp"
 #include "hanse/cli/interface_command.hpp"
 #include "hanse/cli/sim/shards.hpp"
 #include "hanse/text/json/json_document.hpp"
@@ -56,7 +57,7 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
 /// Gives each command the heading under which --help lists it.
 void group_by_subject(CLI::App& program) {
   const std::pair<const char*, std::vector<std::string>> subjects[] = {
-      {"Everyday commands", {"node", "add", "engines", "send", "new", "engine", "domain", "sim", "top"}},
+      {"Everyday commands", {"node", "add", "engines", "send", "http", "new", "engine", "domain", "sim", "top"}},
       {"Peers and keys", {"id", "verify", "peers", "forget", "trust"}},
       {"Topics and content", {"topic", "pub", "sub", "put", "get", "remove", "block"}},
       {"Watching a network", {"ping", "dashboard", "counters", "why", "trace", "spool"}},
@@ -129,10 +130,10 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
   program.failure_message([](const CLI::App*, const CLI::Error& e) {
     return std::string{"hanse: "} + e.what() + "\n       Run with --help for an example.\n";
   });
-  for (auto* add :
-       {add_node_commands, add_question_commands, add_engine_commands, add_id_commands, add_verify_command,
-        add_domain_commands, add_topic_commands, add_top_command, add_dashboard_command, add_content_commands,
-        add_block_commands, add_cluster_commands, add_sim_commands, add_new_commands, add_manual_commands})
+  for (auto* add : {add_node_commands, add_question_commands, add_engine_commands, add_id_commands, add_verify_command,
+                    add_domain_commands, add_topic_commands, add_top_command, add_dashboard_command,
+                    add_content_commands, add_http_command, add_block_commands, add_cluster_commands, add_sim_commands,
+                    add_new_commands, add_manual_commands})
     add(program, context);
   add_interface_commands(*program.get_subcommand("engine"), context);
   if (std::getenv("HANSE_COMPLETE")) { // set by the scripts of `hanse completion`

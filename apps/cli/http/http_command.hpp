@@ -1,0 +1,10 @@
+// hanse http: lets any program call engines and follow topics over HTTP.
+#pragma once
+
+#include "hanse/cli/command.hpp"
+
+namespace hanse::app {
+
+command_adder add_http_command;
+
+} // namespace hanse::app

@@ -1,0 +1,56 @@
+// The one connection to the node's client socket, with the engine that makes all calls. Any thread may use it.
+#pragma once
+
+#include "hanse/cli/http/statuses.hpp"
+#include "hanse/control/requests/request.hpp"
+
+#include <chrono>
+#include <filesystem>
+#include <mutex>
+
+namespace hanse::app::ingress {
+
+struct outgoing_call {
+  std::string to, protocol;
+  bytes body;
+  std::chrono::milliseconds timeout;
+  std::uint64_t idempotency_key = 0; ///< 0: none
+  std::string traceparent = {};      ///< empty: none
+};
+
+struct call_result {
+  std::vector<std::uint8_t> body = {};
+  std::optional<failure> failed = {};
+};
+
+/// After the node has restarted, the next request connects again, and the engine has the same identity.
+class node_link {
+public:
+  node_link(std::filesystem::path socket, std::string engine_name, std::string secret)
+      : socket_(std::move(socket)), engine_name_(std::move(engine_name)), secret_(std::move(secret)) {}
+
+  /// Connects if necessary, and returns the identity of the engine.
+  expected<identity> caller();
+
+  call_result call(const outgoing_call& call);
+
+  /// Sends a request on a channel of its own. Errors: the node's own, `unreachable`, `link_closed`, `timed_out`.
+  control_result ask(nlohmann::json request);
+
+  template <request_type Request>
+  expected<typename Request::reply> ask(const Request& request) {
+    return reply_of<Request>(ask(request_message(request)));
+  }
+
+private:
+  class session;
+
+  expected<std::shared_ptr<session>> connected();
+
+  const std::filesystem::path socket_;
+  const std::string engine_name_, secret_;
+  std::mutex mutex_; ///< guards `session_`
+  std::shared_ptr<session> session_;
+};
+
+} // namespace hanse::app::ingress

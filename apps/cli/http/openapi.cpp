@@ -1,0 +1,268 @@
+#include "hanse/cli/http/openapi.hpp"
+
+#include "hanse/control/tasks/tasks.hpp"
+
+#include <algorithm>
+#include <map>
+
+namespace hanse::app::ingress {
+namespace {
+
+using nlohmann::json;
+
+constexpr const char* document_frame = R"({
+  "openapi": "3.1.0",
+  "info": {"title": "Hanse", "version": "1"},
+  "security": [{"token": []}],
+  "paths": {},
+  "components": {
+    "securitySchemes": {"token": {"type": "http", "scheme": "bearer"}},
+    "parameters": {
+      "key": {"name": "key", "in": "path", "required": true, "schema": {"type": "string"},
+              "description": "The key of an object, which is the handler's first parameter."},
+      "Idempotency-Key": {"name": "Idempotency-Key", "in": "header", "schema": {"type": "string"},
+                          "description": "A repetition with the same key gets the first answer, and runs no handler."},
+      "traceparent": {"name": "traceparent", "in": "header", "schema": {"type": "string"}},
+      "Last-Event-ID": {"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"}}
+    },
+    "responses": {
+      "Error": {"description": "Repeat a call without an Idempotency-Key only if its outcome is `unhandled`.",
+                "content": {"application/json": {"schema": {"$ref": "#/components/schemas/Error"}}}}
+    },
+    "schemas": {
+      "Error": {"type": "object", "required": ["error"], "properties": {"error": {
+        "type": "object", "required": ["code", "detail", "outcome"],
+        "properties": {"code": {"type": "string"}, "detail": {"type": "string"},
+                       "outcome": {"type": "string", "enum": ["unhandled", "failed", "in_doubt"]}}}}}
+    }
+  }
+})";
+
+json reference_to(const std::string& component) {
+  return {{"$ref", "#/components/" + component}};
+}
+
+json of_type(const char* type) {
+  return {{"type", type}};
+}
+
+json any_of(json schemas) {
+  return schemas.size() == 1 ? std::move(schemas[0]) : json{{"anyOf", std::move(schemas)}};
+}
+
+json or_null(json schema) {
+  return schema.empty() ? schema : any_of(json::array({std::move(schema), of_type("null")}));
+}
+
+json as_content(json schema) {
+  return {{"application/json", {{"schema", std::move(schema)}}}};
+}
+
+/// Returns a name that every generator takes for an identifier.
+std::string identifier_of(std::string name) {
+  std::ranges::replace_if(
+      name, [](char c) { return !std::isalnum(c, std::locale::classic()); }, '_');
+  return name;
+}
+
+/// Adds the paths and the schemas of one service.
+class service_writer {
+public:
+  service_writer(json& document, const service_name& name, const interface& engine)
+      : document_(document), name_(name), engine_(engine) {}
+
+  void add_paths() {
+    std::map<std::pair<std::string, bool>, std::vector<const handler*>> overloads;
+    for (const auto& h : engine_.handlers) {
+      overloads[{h.name, false}].push_back(&h);
+      if (h.takes_key()) overloads[{h.name, true}].push_back(&h);
+    }
+    for (const auto& [place, handlers] : overloads) add_path(place.first, place.second, handlers);
+  }
+
+private:
+  void add_path(const std::string& name, bool has_key, const std::vector<const handler*>& handlers) {
+    auto requests = json::array(), results = json::array(), parameters = json::array();
+    std::string summary;
+    bool needs_body = true;
+    for (const auto* h : handlers) {
+      const auto given = h->parameters(has_key);
+      needs_body = needs_body && !given.empty() && !given[0].is_optional;
+      requests.push_back(request_of(*h, given));
+      results.push_back(results_of(*h));
+      summary += (summary.empty() ? "" : "; ") + h->text;
+    }
+    if (has_key) parameters.push_back(reference_to("parameters/key"));
+    if (name_.protocol.empty()) parameters.push_back(reference_to("parameters/Idempotency-Key"));
+    parameters.push_back(reference_to("parameters/traceparent"));
+    document_["paths"]['/' + name_.path + (has_key ? "/{key}/" : "/") + name]["post"] = {
+        {"operationId", identifier_of(name_.path + '_' + name + (has_key ? "_by_key" : ""))},
+        {"tags", json::array({name_.path})},
+        {"summary", summary},
+        {"parameters", parameters},
+        {"requestBody", {{"required", needs_body}, {"content", as_content(any_of(requests))}}},
+        {"responses",
+         {{"200", {{"description", "The handler's result."}, {"content", as_content(any_of(results))}}},
+          {"default", reference_to("responses/Error")}}}};
+  }
+
+  json request_of(const handler& h, const std::vector<part>& given) {
+    if (h.takes_bare(given)) return schema_of(*given[0].type);
+    if (h.rest || (!h.has_names && !given.empty())) return tuple_of(given, h.rest);
+    auto made = object_of(given);
+    made["additionalProperties"] = false;
+    return made;
+  }
+
+  json results_of(const handler& h) {
+    if (h.results.empty()) return of_type("null");
+    return h.results.size() == 1 ? schema_of(*h.results[0].type) : tuple_of(h.results);
+  }
+
+  json tuple_of(const std::vector<part>& parts, const shape* rest = nullptr) {
+    json made{{"type", "array"}, {"minItems", std::ranges::count(parts, false, &part::is_optional)}};
+    for (const auto& item : parts) made["prefixItems"].push_back(schema_of(*item.type));
+    if (rest)
+      made["items"] = schema_of(*rest);
+    else
+      made["maxItems"] = parts.size();
+    return made;
+  }
+
+  json field_of(const part& field) {
+    return field.is_optional && field.fallback.empty() ? or_null(schema_of(*field.type)) : schema_of(*field.type);
+  }
+
+  json object_of(const std::vector<part>& fields) {
+    json made{{"type", "object"}, {"properties", json::object()}};
+    for (const auto& field : fields) {
+      made["properties"][field.name] = field_of(field);
+      if (!field.is_optional) made["required"].push_back(field.name);
+    }
+    return made;
+  }
+
+  static json integer_of(const shape& type) {
+    if (type.max <= UINT32_MAX) return {{"type", "integer"}, {"minimum", type.min}, {"maximum", type.max}};
+    return {{"type", json::array({"integer", "string"})},
+            {"pattern", "^-?[0-9]+$"},
+            {"description", "An integer. Beyond 2^53 - 1, it is a string."}};
+  }
+
+  /// Whether two structs that have one name are the same, as far as their outermost level shows.
+  static bool is_alike(const shape& a, const shape& b) {
+    return a.name == b.name && std::ranges::equal(a.parts, b.parts, [](const part& x, const part& y) {
+             return x.name == y.name && x.type->kind == y.type->kind && x.type->name == y.type->name;
+           });
+  }
+
+  /// A struct is a component, so that generators name it and it can contain itself.
+  json record_of(const shape& type) {
+    if (const auto known = names_.find(&type); known != names_.end()) return reference_to("schemas/" + known->second);
+    auto& schemas = document_["components"]["schemas"];
+    const auto stem = identifier_of(name_.path + '_' + type.name);
+    auto name = stem;
+    for (int number = 2; schemas.contains(name); ++number) name = stem + std::to_string(number);
+    schemas[name] = nullptr;
+    names_[&type] = name;
+    const auto made = object_of(type.parts);
+    for (const auto& [other, other_name] : names_)
+      if (other_name != name && is_alike(*other, type) && schemas[other_name] == renamed(made, name, other_name)) {
+        if (schemas.dump().find("/" + name + '"') != std::string::npos) break; // an inner struct refers to it
+        schemas.erase(name);
+        return reference_to("schemas/" + (names_[&type] = other_name));
+      }
+    schemas[name] = made;
+    return reference_to("schemas/" + name);
+  }
+
+  static json renamed(json schema, const std::string& from, const std::string& to) {
+    if (schema == reference_to("schemas/" + from)) return reference_to("schemas/" + to);
+    if (schema.is_structured())
+      for (auto& inner : schema) inner = renamed(inner, from, to);
+    return schema;
+  }
+
+  json variant_of(const shape& type) {
+    auto choices = json::array();
+    for (const auto& alternative : type.parts)
+      choices.push_back(engine_.is_cpp ? object_of({alternative}) : schema_of(*alternative.type));
+    return choices.empty() ? json::object() : any_of(choices);
+  }
+
+  json schema_of(const shape& type) {
+    switch (type.kind) {
+    case shape::boolean:
+      return of_type("boolean");
+    case shape::integer:
+      return integer_of(type);
+    case shape::real:
+      return of_type("number");
+    case shape::text:
+      return of_type("string");
+    case shape::binary:
+      return {{"type", "string"}, {"format", "byte"}, {"contentEncoding", "base64"}};
+    case shape::identity:
+      return {{"type", "string"}, {"description", "An identity, such as hk1…"}};
+    case shape::atom:
+      return {{"const", type.name}};
+    case shape::list:
+      return {{"type", "array"}, {"items", schema_of(*type.parts[0].type)}};
+    case shape::map:
+      if (type.has_text_keys()) return {{"type", "object"}, {"additionalProperties", schema_of(*type.parts[1].type)}};
+      return {{"type", "array"}, {"items", tuple_of(type.parts)}};
+    case shape::tuple:
+      return tuple_of(type.parts);
+    case shape::variant:
+      return variant_of(type);
+    case shape::record:
+      return record_of(type);
+    case shape::wrapper:
+      return wrapper_of(type);
+    default:
+      return json::object();
+    }
+  }
+
+  /// A wrapper has no component, so one that contains itself ends in an open schema.
+  json wrapper_of(const shape& type) {
+    if (std::ranges::find(wrappers_, &type) != wrappers_.end()) return json::object();
+    wrappers_.push_back(&type);
+    auto made = field_of(type.parts[0]);
+    wrappers_.pop_back();
+    return made;
+  }
+
+  json& document_;
+  const service_name& name_;
+  const interface& engine_;
+  std::map<const shape*, std::string> names_;
+  std::vector<const shape*> wrappers_;
+};
+
+json operation_of_topic(const std::string& name) {
+  const json stream{{"description", "Server-sent events of the types ready, message, gap and end."},
+                    {"content", {{"text/event-stream", {{"schema", of_type("string")}}}}}};
+  return {{"operationId", identifier_of("follow_" + name)},
+          {"tags", json::array({"topics"})},
+          {"parameters", json::array({reference_to("parameters/Last-Event-ID")})},
+          {"responses", {{"200", stream}, {"default", reference_to("responses/Error")}}}};
+}
+
+} // namespace
+
+nlohmann::json openapi_document(std::deque<service>& services, const std::vector<service_name>& topics) {
+  auto document = json::parse(document_frame);
+  std::string missing;
+  for (auto& s : services) {
+    if (const auto found = s.fresh(steady_now()))
+      service_writer{document, s.name, (*found)->engine}.add_paths();
+    else
+      missing += "The paths of " + s.name.path + " are missing: " + to_string(found.error()) + ".\n";
+  }
+  if (!missing.empty()) document["info"]["description"] = missing;
+  for (const auto& topic : topics) document["paths"]["/topics/" + topic.path]["get"] = operation_of_topic(topic.path);
+  return document;
+}
+
+} // namespace hanse::app::ingress

@@ -1,0 +1,199 @@
+#include "hanse/cli/http/routes.hpp"
+
+#include "hanse/cli/http/body_to_json.hpp"
+#include "hanse/cli/http/event_stream.hpp"
+#include "hanse/cli/http/json_to_body.hpp"
+#include "hanse/cli/http/openapi.hpp"
+#include "hanse/control/tasks/tasks.hpp"
+#include "hanse/crypto/encryption/mac.hpp"
+#include "hanse/crypto/hash.hpp"
+#include "hanse/protocols/wire/codec.hpp"
+#include "hanse/text/json/json_document.hpp"
+
+#include <algorithm>
+#include <strings.h>
+
+namespace hanse::app::ingress {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::size_t request_levels_max = 100; ///< of lists and objects in a body
+
+/// Returns the decoded segments of a target's path, or nothing if one of them is not text.
+std::optional<std::vector<std::string>> segments_of(std::string_view target) {
+  std::vector<std::string> segments;
+  target = target.substr(0, target.find('?'));
+  if (!target.starts_with('/')) return std::nullopt;
+  for (std::size_t i = 0; i < target.size(); ++i) {
+    if (target[i] == '/') {
+      segments.emplace_back();
+    } else if (target[i] != '%') {
+      segments.back() += target[i];
+    } else {
+      const auto byte = from_hex(target.substr(i + 1, 2));
+      if (!byte || byte->size() != 1) return std::nullopt;
+      segments.back() += as_text(*byte);
+      i += 2;
+    }
+  }
+  if (!std::ranges::all_of(segments, is_utf8)) return std::nullopt;
+  return segments;
+}
+
+/// Returns the header in the form that the node takes, or "" if it is invalid by W3C Trace Context.
+std::string traceparent_in(const std::string& header) {
+  if (header.size() < 55 || header.starts_with("ff")) return "";
+  if (header.size() > 55 && (header.starts_with("00") || header[55] != '-')) return "";
+  for (std::size_t i = 0; i < 55; ++i) {
+    const auto allowed = std::string_view{i == 2 || i == 35 || i == 52 ? "-" : "0123456789abcdef"};
+    if (allowed.find(header[i]) == allowed.npos) return "";
+  }
+  if (header.find_first_not_of('0', 3) == 35 || header.find_first_not_of('0', 36) == 52) return "";
+  return "00" + header.substr(2, 50) + "-01";
+}
+
+/// Engines remember numbers, and clients send texts such as UUIDs. Engines keep this result for days, so it must stay.
+expected<std::uint64_t> idempotency_key_in(std::string_view header) {
+  if (header.size() >= 2 && header.front() == '"' && header.back() == '"') header = header.substr(1, header.size() - 2);
+  if (header.empty()) return error{errc::bad_value, "Idempotency-Key is empty; give a text such as a UUID"};
+  const auto hash = blake2b_256({as_byte_view("hanse-http-idempotency-v1"), as_byte_view(header)});
+  std::uint64_t number = 0;
+  for (const auto byte : hash.view().first(8)) number = number << 8 | std::to_integer<std::uint64_t>(byte);
+  return std::max<std::uint64_t>(1, number >> 1);
+}
+
+http_response only_with(const char* method) {
+  auto made = refusal(405, {errc::bad_value, std::string{"this path takes only "} + method});
+  made.headers.emplace_back("Allow", method);
+  return made;
+}
+
+/// What a client wants from a service.
+struct wanted_call {
+  std::string handler;
+  std::optional<std::string> key;
+  json arguments;
+  std::uint64_t idempotency_key = 0;
+  std::string traceparent = {};
+};
+
+struct attempt {
+  http_response response;
+  bool may_be_outdated = false; ///< no handler has run, and a newer description or another engine could help
+};
+
+class routes {
+public:
+  routes(node_link& node, route_settings settings) : node_(node), settings_(std::move(settings)) {
+    for (const auto& name : settings_.services) services_.emplace_back(name, node);
+  }
+
+  std::optional<http_response> screen(const http_request& request) const {
+    constexpr std::string_view scheme = "Bearer ";
+    const auto given = request.header("Authorization").value_or("");
+    if (::strncasecmp(given.c_str(), scheme.data(), scheme.size()) == 0 &&
+        equal_constant_time(as_byte_view(given).subspan(scheme.size()), as_byte_view(settings_.token)))
+      return std::nullopt;
+    auto made = refusal(401, {errc::permission_denied, "send the header \"Authorization: Bearer TOKEN\", with the "
+                                                       "token from the file that `hanse http` has printed"});
+    made.headers.emplace_back("WWW-Authenticate", "Bearer");
+    return made;
+  }
+
+  http_response serve(const http_request& request) {
+    const auto segments = segments_of(request.target);
+    if (!segments) return refusal(400, {errc::bad_value, "the path is not percent-encoded UTF-8"});
+    const auto& path = *segments;
+    const bool is_get = request.method == "GET";
+    if (path.size() == 1 && path[0] == "openapi.json")
+      return is_get ? http_response{200, to_line(openapi_document(services_, settings_.topics), 1)} : only_with("GET");
+    for (const auto& topic : settings_.topics)
+      if (path.size() == 2 && path[0] == "topics" && path[1] == topic.path)
+        return is_get ? stream_topic(node_, topic.target, request.header("Last-Event-ID").value_or(""))
+                      : only_with("GET");
+    for (auto& s : services_)
+      if ((path.size() == 2 || path.size() == 3) && path[0] == s.name.path)
+        return request.method == "POST" ? serve_call(s, path, request) : only_with("POST");
+    return refusal(404, {errc::not_found, "nothing is served at this path; see /openapi.json"});
+  }
+
+private:
+  http_response serve_call(service& s, const std::vector<std::string>& path, const http_request& request) {
+    const auto began = steady_now();
+    const auto wanted = read_call(s, path, request);
+    if (!wanted) return refusal(400, wanted.error());
+    const auto known = s.recent();
+    if (!known) return response_to({known.error()});
+    auto first = try_call(**known, *wanted);
+    if (!first.may_be_outdated || (*known)->asked_at >= began) return std::move(first.response);
+    const auto now = s.fresh(began);
+    if (!now) return response_to({now.error()});
+    const auto facts = [](const found_service& f) { return std::tie(f.to, f.protocol, f.description); };
+    return facts(**now) == facts(**known) ? std::move(first.response) : try_call(**now, *wanted).response;
+  }
+
+  static expected<wanted_call> read_call(const service& s, const std::vector<std::string>& path,
+                                         const http_request& request) {
+    wanted_call made{path.back(), path.size() == 3 ? std::optional{path[1]} : std::nullopt, json::object()};
+    if (!request.body.empty()) {
+      auto parsed = parse_json_strictly(request.body, request_levels_max);
+      if (!parsed) return error{parsed.code(), "the body: " + parsed.error().detail};
+      made.arguments = *std::move(parsed);
+    }
+    if (const auto key = request.header("Idempotency-Key")) {
+      if (!s.name.protocol.empty())
+        return error{errc::constraint, "an Idempotency-Key is for one engine, and a repeated call to a domain could "
+                                       "reach another member; call an engine, or leave the key out"};
+      HANSE_TRY(made.idempotency_key, idempotency_key_in(*key));
+    }
+    made.traceparent = traceparent_in(request.header("traceparent").value_or(""));
+    return made;
+  }
+
+  /// Calls the first overload that the arguments fit.
+  attempt try_call(const found_service& found, const wanted_call& wanted) {
+    std::string problems;
+    for (const auto& h : found.engine.handlers) {
+      if (h.name != wanted.handler || (wanted.key && !h.takes_key())) continue;
+      auto body = body_for(found.engine, h, wanted.key, wanted.arguments);
+      if (body) return send_call(found, h, *std::move(body), wanted);
+      problems += (problems.empty() ? "" : "; or for another overload, ") + body.error().detail;
+    }
+    if (!problems.empty()) return {refusal(400, {errc::schema_mismatch, problems}), true};
+    std::vector<std::string> names;
+    for (const auto& h : found.engine.handlers) names.push_back(h.name);
+    const auto name = wanted.handler.substr(0, 100);
+    const auto more = wanted.key ? " that takes a key" : suggestion(name, names);
+    return {refusal(404, {errc::not_found, "the engine has no handler \"" + name + '"' + more}), true};
+  }
+
+  attempt send_call(const found_service& found, const handler& h, bytes body, const wanted_call& wanted) {
+    const auto answer = node_.call(
+        {found.to, found.protocol, std::move(body), settings_.timeout, wanted.idempotency_key, wanted.traceparent});
+    if (answer.failed) {
+      auto response = response_to(*answer.failed);
+      const bool may_be_outdated = answer.failed->outcome == outcome::unhandled &&
+                                   (response.status == 400 || response.status == 502 || response.status == 503);
+      return {std::move(response), may_be_outdated};
+    }
+    auto text = json_of_results(found.engine, h, std::as_bytes(std::span{answer.body}));
+    if (text) return {{200, *std::move(text)}};
+    const error why{errc::in_doubt, "the handler has run, but its answer is no JSON: " + to_string(text.error())};
+    return {response_to({why, outcome::in_doubt})};
+  }
+
+  node_link& node_;
+  const route_settings settings_;
+  std::deque<service> services_;
+};
+
+} // namespace
+
+http_handlers make_routes(node_link& node, route_settings settings) {
+  const auto made = std::make_shared<routes>(node, std::move(settings));
+  return {[made](const http_request& request) { return made->screen(request); },
+          [made](const http_request& request) { return made->serve(request); }};
+}
+
+} // namespace hanse::app::ingress
