@@ -5,6 +5,9 @@ function(hanse_caf_lacks variable)
   set(source [[
     #include <caf/fwd.hpp>
     #include <type_traits>
+    #if __has_include(<caf/config_value.hpp>) // Clang cannot compile that of CAF 0.18 as C++23; scripts/bootstrap mends it
+    #include <caf/config_value.hpp>
+    #endif
     #if !__has_include(<caf/action.hpp>) || !__has_include(<caf/disposable.hpp>)
     #error lacks caf::action and caf::disposable;
     #endif
