@@ -5,8 +5,10 @@
 #include "hanse/actors/engine/engine_registry.hpp"
 #include "hanse/build_stamp.hpp"
 
+#include <array>
 #include <caf/config.hpp>
 #include <caf/init_global_meta_objects.hpp>
+#include <span>
 
 namespace hanse {
 
@@ -21,23 +23,34 @@ struct plugin_registry : engine_registry {
   storage_registry& storage;                                 ///< domains/storage/storage_protocol.hpp
 };
 
+struct plugin_type_block {
+  caf::type_id_t first_id;
+  caf::type_id_t end_id;    ///< one past the last
+  void (*register_types)(); ///< called once, before the first actor_system
+};
+
 /// The entry point of a plug-in, under the symbol `hanse_plugin`. Its layout is part of the stamp.
 struct plugin_entry {
-  caf::type_id_t first_type_id; ///< of the plug-in's own block
-  caf::type_id_t end_type_id;   ///< one past its last; equal to the first: it has none
-  void (*register_types)();     ///< called once, before the first actor_system
+  std::span<const plugin_type_block> type_blocks;
   /// Called for each node, and for each engine_registry.
   expected<unit> (*register_parts)(plugin_registry&);
 };
 
+/// For a plug-in with several type-id blocks. Give it an alias for HANSE_PLUGIN, because of its commas.
+template <class... Blocks>
+struct type_ids {};
+
 /// For a plug-in without own message types: HANSE_PLUGIN(hanse::no_type_ids, …).
-struct no_type_ids {
-  static constexpr caf::type_id_t begin = 0, end = 0;
-};
+using no_type_ids = type_ids<>;
+
+template <class... Blocks>
+constexpr std::array<plugin_type_block, sizeof...(Blocks)> plugin_type_blocks(type_ids<Blocks...>) {
+  return {plugin_type_block{Blocks::begin, Blocks::end, [] { caf::init_global_meta_objects<Blocks>(); }}...};
+}
 
 template <class Block>
-void register_plugin_types() {
-  if constexpr (Block::begin != Block::end) caf::init_global_meta_objects<Block>();
+constexpr auto plugin_type_blocks(Block) {
+  return plugin_type_blocks(type_ids<Block>{});
 }
 
 } // namespace hanse
@@ -77,16 +90,16 @@ void register_plugin_types() {
   HANSE_STAMP_LINE("checks", HANSE_STAMP_CHECKS)
 
 /// Makes a shared object a plug-in. Use it once, in the global namespace. `block` is the CAF type-id block of its
-/// message types. The other argument is a callable without captures that takes a `plugin_registry&` (or only an
-/// `engine_registry&`), adds to it and returns `expected<unit>`.
+/// message types, or a `type_ids`. The other argument is a callable without captures that takes a `plugin_registry&`
+/// (or only an `engine_registry&`), adds to it and returns `expected<unit>`.
 #define HANSE_PLUGIN(block, ...)                                                                                       \
+  static constexpr auto hanse_plugin_types = hanse::plugin_type_blocks(block{});                                       \
   extern "C" {                                                                                                         \
   extern const char hanse_plugin_stamp[];                                                                              \
   [[gnu::used]] const char hanse_plugin_stamp[] = HANSE_STAMP_MARK HANSE_STAMP_LINES;                                  \
   extern const hanse::plugin_entry hanse_plugin;                                                                       \
   [[gnu::used]] const hanse::plugin_entry hanse_plugin{                                                                \
-      block::begin, block::end, &hanse::register_plugin_types<block>,                                                  \
-      [](hanse::plugin_registry& hanse_registry) -> hanse::expected<hanse::unit> {                                     \
+      hanse_plugin_types, [](hanse::plugin_registry& hanse_registry) -> hanse::expected<hanse::unit> {                 \
         return (__VA_ARGS__)(hanse_registry);                                                                          \
       }};                                                                                                              \
   }

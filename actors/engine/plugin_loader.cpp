@@ -7,7 +7,9 @@
 #include <dlfcn.h>
 
 #include <algorithm>
+#include <format>
 #include <fstream>
+#include <set>
 #include <sstream>
 
 namespace hanse {
@@ -83,16 +85,16 @@ expected<std::string> read_stamp(const fs::path& file) {
 
 /// CAF ends the program when a type id is registered twice, so this checks it before.
 expected<unit> check_type_ids(const plugin_entry& entry) {
-  if (entry.first_type_id > entry.end_type_id)
-    return error{errc::bad_config, "its type-id block ends before it begins"};
-  for (caf::type_id_t id = entry.first_type_id; id < entry.end_type_id; ++id) {
-    auto taken = compat::type_name(id);
-    if (taken.empty()) continue;
-    return error{errc::bad_config, "its message types have the ids " + std::to_string(entry.first_type_id) + " to " +
-                                       std::to_string(entry.end_type_id - 1) + ", but " + std::to_string(id) +
-                                       " is already that of " + std::string{taken} +
-                                       "; give its CAF_BEGIN_TYPE_ID_BLOCK another start and build it again"};
-  }
+  std::set<caf::type_id_t> own;
+  for (const auto& block : entry.type_blocks)
+    for (auto id = block.first_id; id < block.end_id; ++id) {
+      const auto taken = own.insert(id).second ? compat::type_name(id) : "another of its types";
+      if (taken.empty()) continue;
+      return error{errc::bad_config,
+                   std::format("its message types have the ids {} to {}, but {} is already that of {}; "
+                               "give its CAF_BEGIN_TYPE_ID_BLOCK another start and build it again",
+                               block.first_id, block.end_id - 1, id, taken)};
+    }
   return ok();
 }
 
@@ -194,7 +196,7 @@ expected<unit> load_plugin(const fs::path& file) {
     if (p.file == path) return ok();
   auto entry = open(path);
   if (!entry) return naming(file, entry.error());
-  (*entry)->register_types();
+  for (const auto& block : (*entry)->type_blocks) block.register_types();
   plugins.all.push_back({path, *entry});
   return ok();
 }
