@@ -31,6 +31,9 @@ if(NOT CAF_VERSION VERSION_LESS 1 OR NOT CAF_VERSION) # a bundled CAF may not te
   target_compile_options(hanse_build_options INTERFACE # 0.18 has only what 1.x deprecates
     $<$<NOT:$<BOOL:$<TARGET_PROPERTY:HANSE_WITHOUT_CAF>>>:-Wno-deprecated-declarations>)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  target_compile_options(hanse_build_options INTERFACE -Wno-c2y-extensions) # CAF's macros use __COUNTER__
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # GCC is quicker if it makes no functions of std::move and its like, and collects its garbage only beyond 1 GB.
   target_compile_options(hanse_build_options INTERFACE -ffold-simple-inlines --param=ggc-min-heapsize=1000000)

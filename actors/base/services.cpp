@@ -7,6 +7,8 @@
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/caf_private/internal/own_threads.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
@@ -14,6 +16,8 @@
 #include <algorithm>
 #include <ctime>
 #include <set>
+
+#include <locale>
 
 namespace hanse {
 namespace {
@@ -23,6 +27,21 @@ constexpr std::size_t followed_traces_max = 1024; ///< then the node forgets how
 std::string_view traced_kind_of(const envelope& e) {
   if (e.kind == message_kind::fault) return is_working_notice(e) ? "working" : "fault";
   return e.kind == message_kind::tell ? "one_way" : e.kind == message_kind::ask ? "request" : "reply";
+}
+
+/// Only the receiver knows whether a first text names a handler. Any text that is no identifier is an argument, and
+/// must stay out of the trace.
+std::string traced_handler_of(const envelope& e) {
+  constexpr std::size_t name_size_max = 40;
+  if (e.kind != message_kind::tell && e.kind != message_kind::ask) return {};
+  msgpack_reader in{split_call(e.body.view()).arguments, SIZE_MAX};
+  if (in.array(SIZE_MAX) == 2 && in.peek() == token_kind::blob && as_text(in.blob(SIZE_MAX)).starts_with("h:"))
+    (void)in.array(SIZE_MAX);
+  const auto name = in.text(name_size_max);
+  const auto is_of_name = [](char c) { return c == '_' || std::isalnum(c, std::locale::classic()); };
+  const bool is_name =
+      !name.empty() && (name.front() < '0' || name.front() > '9') && std::ranges::all_of(name, is_of_name);
+  return is_name ? std::string{name} : std::string{};
 }
 
 } // namespace
@@ -275,12 +294,20 @@ void node_services::trace(const envelope& e, std::string_view event, std::string
   trace_event step{now_us(), e.trace, std::string{event}, e.source, e.destination, e.id, std::move(detail)};
   step.kind = traced_kind_of(e);
   step.protocol = e.protocol;
+  step.handler = traced_handler_of(e);
   step.sender_span = internal::sender_span(e);
   step.receiver_span = internal::receiver_span(e);
   step.parent_span = parent_span;
   std::lock_guard guard{trace_mutex_};
   if (traces_.size() >= trace_events_max) traces_.pop_front();
   traces_.push_back(std::move(step));
+  ++steps_traced_;
+}
+
+std::vector<trace_event> node_services::steps_since(std::uint64_t& number) const {
+  const std::lock_guard guard{trace_mutex_};
+  const auto count = std::min<std::uint64_t>(traces_.size(), steps_traced_ - std::exchange(number, steps_traced_));
+  return {traces_.end() - static_cast<std::ptrdiff_t>(count), traces_.end()};
 }
 
 std::vector<trace_event> node_services::trace_of(const trace_id& id) const {

@@ -216,6 +216,9 @@ public:
   }
   std::vector<trace_event> trace_of(const trace_id& id) const;
 
+  /// Returns the remembered steps from the one with this number on, and sets `number` to that of the next step.
+  std::vector<trace_event> steps_since(std::uint64_t& number) const;
+
   /// The first remembered step of each of the `count` newest traces, newest first.
   std::vector<trace_event> newest_traces(std::size_t count) const;
 
@@ -255,6 +258,7 @@ private:
   mutable std::map<std::string, log_window, std::less<>> log_windows_; ///< by event
   mutable std::mutex trace_mutex_;
   std::deque<trace_event> traces_;
+  std::uint64_t steps_traced_ = 0;
   std::map<trace_id, std::shared_ptr<std::atomic<std::uint32_t>>> followed_; ///< their numbers of messages
   mutable std::mutex gauge_mutex_;
   std::map<identity, std::shared_ptr<const internal::path_gauge>> gauges_;

@@ -15,6 +15,7 @@
 #include <caf/serializer.hpp>
 
 #include <functional>
+#include <optional>
 #include <tuple>
 
 namespace hanse {
@@ -50,6 +51,13 @@ struct unknown_fields {
   friend auto operator<=>(const unknown_fields&, const unknown_fields&) = default;
 };
 
+/// An optional that travels as nothing or as its bare value, like `T | None` in Python. Use it for arguments, results
+/// and items. CAF wraps a std::optional into a list there, though not if it is the field of a struct.
+template <class T>
+struct nullable : std::optional<T> {
+  using std::optional<T>::optional;
+};
+
 namespace internal {
 
 /// Says where a stored value has fields that its type does not know. internal/body_loader.hpp finds and keeps them.
@@ -64,6 +72,7 @@ msgpack_reader* reader_of(caf::deserializer& f) noexcept;
 
 /// If `f` only asks for the shape of a type (internal/description.hpp), tells it that a value of this kind comes next.
 bool note_shape(caf::deserializer& f, std::string_view kind);
+bool asks_for_shape(const caf::deserializer& f) noexcept;
 
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});
@@ -152,6 +161,21 @@ bool inspect(Inspector& f, identity& x) {
     return read.has_value();
   };
   return f.apply(get, set);
+}
+
+template <class Inspector, class T>
+bool inspect(Inspector& f, nullable<T>& x) {
+  if constexpr (std::is_same_v<Inspector, caf::serializer>) {
+    if (auto* out = internal::writer_of(f)) {
+      if (!x) out->nil();
+      return !x || f.apply(*x);
+    }
+  } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
+    x.reset();
+    auto* in = internal::reader_of(f);
+    if (in || internal::asks_for_shape(f)) return (in && in->nil()) || f.apply(x.emplace());
+  }
+  return f.apply(static_cast<std::optional<T>&>(x));
 }
 
 /// A digest is binary in a body, and hexadecimal text in other formats.

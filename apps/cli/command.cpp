@@ -101,7 +101,8 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
 /// Prints an error for scripts, if they asked for JSON.
 void print_error_as_json(const command_context& c, const error& e, std::string_view advice) {
   if (!c.json) return;
-  const json_value why{{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}};
+  json_value why{{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}};
+  if (!c.trace.empty()) why["trace"] = c.trace;
   c.out << to_line({{"error", why}}, 2) << std::endl;
 }
 
@@ -163,6 +164,7 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
     watch = [&](const json_value& line) {
       const auto said = read_reply<send_request::progress>(line);
       has_handler_failed = said && said->outcome == "failed";
+      if (said && said->trace) trace = to_string(said->trace);
     };
   auto result = ask_node(place, request, timeout, nullptr, -1, watch);
   // A script may have just run `hanse node run … &`.
@@ -171,15 +173,16 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
     result = ask_node(place, request, timeout, nullptr, -1, watch);
   }
-  if (!result && is_call && (has_handler_failed || result.error() == errc::engine_error)) {
+  if (result) return *std::move(result);
+  if (is_call && (has_handler_failed || result.error() == errc::engine_error)) {
     // The handler has chosen the code, so Hanse's advice for that code does not apply.
     exit_code = exit_failed;
     err << "hanse: the engine has answered with an error: " << to_string(result.error()) << '\n';
     print_error_as_json(*this, result.error(), "");
-    return std::nullopt;
+  } else {
+    fail_to_ask(doing, result.error());
   }
-  if (result) return *std::move(result);
-  fail_to_ask(doing, result.error());
+  if (!trace.empty()) err << "       See its steps: hanse trace " << trace << '\n';
   return std::nullopt;
 }
 

@@ -3,12 +3,12 @@
 #include "hanse/cli/request_command.hpp"
 #include "hanse/cli/routing_options.hpp"
 #include "hanse/cli/watch/observer.hpp"
-#include "hanse/cli/watch/otlp.hpp"
 #include "hanse/control/requests/health.hpp"
 #include "hanse/control/requests/lab.hpp"
 #include "hanse/control/requests/messages.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/control/requests/routes.hpp"
+#include "hanse/control/spans.hpp"
 #include "hanse/protocols/routing/internal/trace_context.hpp"
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_file.hpp"
@@ -173,12 +173,9 @@ void export_trace(command_context& c, const trace_path& path) {
     return c.fail("export the trace",
                   {errc::not_found, "these nodes remember no step of it; name the nodes that it has "
                                     "passed, with --socket or --cluster"});
-  std::set<std::string> older;
-  for (const auto& e : path.events)
-    if (!e.sender_span) older.insert(name_or_short_id(e.node_name, e.node));
-  for (const auto& node : older)
-    c.err << "hanse: the export lacks the steps of " << node << ", because that node is too old; upgrade it\n";
-  c.raw << to_line(otlp_of(path.trace, path.events)) << '\n';
+  span_table spans;
+  for (const auto& step : path.events) spans.add(path.trace, step);
+  c.raw << to_line(otlp_of(spans.take([](const span&) { return true; }))) << '\n';
 }
 
 struct trace_options {

@@ -1,8 +1,8 @@
 // Puts the subcommands together and parses the command line with CLI11.
 #include "hanse/cli/arguments.hpp"
 #include "hanse/cli/command.hpp"
+#include "hanse/cli/contracts/interface_command.hpp"
 #include "hanse/cli/http/http_command.hpp"
-#include "hanse/cli/interface_command.hpp"
 #include "hanse/cli/sim/shards.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/terminal_text.hpp"

@@ -10,6 +10,7 @@
 #include "hanse/node/hosting/engine_start.hpp"
 #include "hanse/node/life/configured_options.hpp"
 #include "hanse/node/life/runtime_health.hpp"
+#include "hanse/node/life/span_exporter.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <thread>
@@ -124,6 +125,7 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
       life_.request_end(why);
     });
   }
+  if (!simulate && !config_.trace_collector.empty()) spans_ = export_spans(parts_, config_.trace_collector);
   life_.set_ready(true);
   return ok();
 }
@@ -188,6 +190,7 @@ void runtime_backend::stop() {
   life_.begin_ending();
   client_socket_.reset(); // requests of programs still need the node
   memory_ = {};
+  spans_ = {};
   if (probe_) probe_->before_stop();
   life_.stop([this] {
     if (node_) node_->stop();

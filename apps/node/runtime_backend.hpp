@@ -76,7 +76,7 @@ private:
   node_parts parts_; ///< of `node_`
   program_engines program_engines_{parts_, life_, engine_keys_, engines_, config_.control.requires_secrets};
   program_subscriptions program_subscriptions_;
-  std::jthread memory_;
+  std::jthread memory_, spans_;
   std::unique_ptr<control_server> client_socket_;
 };
 

@@ -1,5 +1,5 @@
 // Which changes of an interface `hanse engine fits` accepts, and what it says about the others.
-#include "hanse/cli/interface_fit.hpp"
+#include "hanse/cli/contracts/interface_fit.hpp"
 
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>

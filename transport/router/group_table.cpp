@@ -463,8 +463,9 @@ void group_table::end(message_id id, answer a) {
     a.fault->outcome = g.is_unhandled && says_unhandled ? request_outcome::unhandled : request_outcome::in_doubt;
   a.token = g.original.token;
   a.id = id;
-  scope_.trace(g.original.message, a.fault ? "fault" : "reply",
-               [&] { return a.fault ? a.fault->detail : std::string{}; });
+  scope_.trace(g.original.message, a.fault ? "fault" : "reply", [&] {
+    return a.fault ? to_string(error{a.fault->code, a.fault->detail}) : std::string{};
+  });
   scope_.answer_to(g.original.reply_to, std::move(a));
 }
 

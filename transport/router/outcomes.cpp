@@ -13,9 +13,21 @@ static bool is_lost_in_stop(const router_parts& r, const pending_request& reques
   return is_outage && extends_stop(r, request) && !r.replaces_middleman();
 }
 
+/// Ends the span of a message for which no answer will come.
+static void trace_failure(router_parts& r, const pending_request& request, message_id id, const error& why) {
+  envelope e;
+  e.kind = request.acknowledgement ? message_kind::tell : message_kind::ask;
+  e.source = request.source;
+  e.destination = request.destination;
+  e.id = id;
+  e.trace = request.trace;
+  r.scope.trace(e, "fault", [&why] { return to_string(why); });
+}
+
 void settle(router_parts& r, message_id id, answer&& a) {
   const auto request = r.requests.settle(id, a);
   if (!request) return;
+  if (request->trace && a.fault && !a.trace) trace_failure(r, *request, id, {a.fault->code, a.fault->detail});
   if (!a.fault && extends_stop(r, *request)) r.stop.confirmed(request->handed_to, r.now());
   if (a.fault && is_lost_in_stop(r, *request, a.fault->code)) r.stop.note_loss();
   if (!request->group) return r.scope.answer_to(request->reply_to, std::move(a));
@@ -163,6 +175,8 @@ void take_answer(router_parts& r, const inbound& in) {
   a.trace = m.trace;
   a.from = m.source;
   a.node = in.peer;
+  if (request->trace && !request->acknowledgement && r.now() > request->expires_ms)
+    trace_failure(r, *request, m.in_reply_to, {errc::timed_out, "the answer came after the time limit"});
   r.scope.trace(m, fault ? "fault" : "reply");
   settle(r, m.in_reply_to, std::move(a));
 }
@@ -180,6 +194,10 @@ void retry(router_parts& r) {
     p.is_patient = request.is_patient;
     p.ends_with_link = request.ends_with_link;
     p.hedged = request.hedged;
+    p.parent_span = request.parent_span;
+    if (request.trace)
+      trace_failure(r, request, request.retry->id,
+                    {errc::engine_down, "the engine was away, so the call is sent again"});
     p.message = std::move(*request.retry);
     p.message.id = 0;
     const auto expires = p.message.expires_ms();

@@ -64,7 +64,9 @@ struct pending_request {
   bool hedged = false;                           ///< see post
   bool is_plain_call = false;                    ///< an unreliable ask of a program, which lost_calls.cpp looks after
   transport_preferences transport = {};          ///< the ways by which its answer may come
-  time_ms link_lost_ms = 0; ///< state: when the link broke on which a plain call had left; 0: its node has a link
+  trace_id trace = {};
+  std::uint64_t parent_span = 0; ///< see post
+  time_ms link_lost_ms = 0;      ///< state: when the link broke on which a plain call had left; 0: its node has a link
 
   /// Whether no copy has reached an engine or is on its way to one.
   bool is_unsent() const noexcept { return copies == 0 && !may_be_handled; }

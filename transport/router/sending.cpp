@@ -291,6 +291,8 @@ static bool expect_outcome(router_parts& r, post& p, const account& charged) {
   request.hedged = p.hedged;
   request.is_plain_call = lost_calls::is_plain_call(p);
   request.transport = e.transport;
+  request.trace = e.trace;
+  request.parent_span = p.parent_span;
   request.reliable = p.reliable;
   request.group = p.group;
   request.member = p.member;

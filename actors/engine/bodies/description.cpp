@@ -378,8 +378,12 @@ struct described_list {
 
 } // namespace
 
+bool internal::asks_for_shape(const caf::deserializer& f) noexcept {
+  return typeid(f) == typeid(shape_reader);
+}
+
 bool internal::note_shape(caf::deserializer& f, std::string_view kind) {
-  return typeid(f) == typeid(shape_reader) && static_cast<shape_reader&>(f).single(kind);
+  return asks_for_shape(f) && static_cast<shape_reader&>(f).single(kind);
 }
 
 bool internal::asks_for_description(byte_view body) {
@@ -394,7 +398,8 @@ std::string internal::describe_type(bool (*read_new)(caf::deserializer&)) {
   return json_of_shape(read_shape(read_new, {}, {})).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-std::string internal::describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system) {
+std::string internal::describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system,
+                                        const std::function<bool(const handler_types&)>& has_rule) {
   auto list = nlohmann::json::array();
   for (const auto& h : handlers) {
     const described_list arguments{h.arguments, {system, true}}, results{h.results, {system, true}};
@@ -404,6 +409,7 @@ std::string internal::describe_handlers(std::span<const handler_types> handlers,
                     {"text", arguments.text + " -> " + results.text},
                     {"arguments", arguments.shapes},
                     {"results", results.shapes}});
+    if (has_rule && has_rule(h)) list.back()["has_rule"] = true;
   }
   return nlohmann::json{{"handlers", list}}.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }

@@ -10,7 +10,9 @@ namespace hanse::internal {
 bool asks_for_description(byte_view body);
 
 /// Returns a JSON object with the member "handlers". Without `system`, it cannot see past a handle in a struct.
-std::string describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system);
+/// It marks the handlers for which `has_rule` holds.
+std::string describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system,
+                              const std::function<bool(const handler_types&)>& has_rule = {});
 
 /// The same for an operator, with the member "continuations": the handlers that only the engine's objects reach.
 std::string describe_for_operator(std::span<const handler_types> handlers, caf::actor_system* system);

@@ -32,4 +32,7 @@ void name_if_ambiguous(bytes& body, const handler_types& handler, std::span<cons
 /// Errors: `bad_config` if a type of the interface is not registered. Otherwise returns the types that cannot travel.
 expected<std::string> check_types(std::span<const handler_types> handlers);
 
+/// Like decode_message, for an answer. No result at all counts as an empty `nullable`.
+expected<caf::message> decode_results(caf::type_id_list types, byte_view body);
+
 } // namespace hanse::internal

@@ -173,8 +173,15 @@ void engine_gateway::take_admitted(const arrival& a, compat::host_type* host) {
   const auto kind = to.header->kind;
   if (kind == call_kind::call && to.handlers && asks_for_description(a.payload)) {
     const bool is_operator = to.who.id == context_->services->self && !to.header->named;
-    const auto describe = is_operator ? describe_for_operator : describe_handlers;
-    requests.finish(a.as_request(), caf::make_message(describe(to.handlers->list(), &home_system())), host);
+    const auto rules =
+        gate_->access ? gate_->access->rules().handler_callers : decltype(access_rules::handler_callers){};
+    const auto has_rule = [&rules](const handler_types& h) {
+      const auto rule = rules.find(std::string{rule_name_of(h)});
+      return rule != rules.end() && !rule->second.is_anybody;
+    };
+    const auto text = is_operator ? describe_for_operator(to.handlers->list(), &home_system())
+                                  : describe_handlers(to.handlers->list(), &home_system(), has_rule);
+    requests.finish(a.as_request(), caf::make_message(text), host);
   } else if (kind == call_kind::call) {
     take_call(a, host);
   } else if (kind == call_kind::barrier) {

@@ -485,7 +485,7 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
     HANSE_TRY(large, context_->pieces.take(header.transfer));
     results = large.arguments;
   }
-  if (request.handler && !header.types) return hanse::decode_message(request.handler->results, results);
+  if (request.handler && !header.types) return decode_results(request.handler->results, results);
   HANSE_TRY(const auto types, types_named(header.types.value_or("")));
   return hanse::decode_message(types, results);
 }

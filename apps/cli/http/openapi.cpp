@@ -116,12 +116,12 @@ private:
 
   json results_of(const handler& h) {
     if (h.results.empty()) return of_type("null");
-    return h.results.size() == 1 ? schema_of(*h.results[0].type) : tuple_of(h.results);
+    return h.results.size() == 1 ? field_of(h.results[0]) : tuple_of(h.results);
   }
 
   json tuple_of(const std::vector<part>& parts, const shape* rest = nullptr) {
     json made{{"type", "array"}, {"minItems", std::ranges::count(parts, false, &part::is_optional)}};
-    for (const auto& item : parts) made["prefixItems"].push_back(schema_of(*item.type));
+    for (const auto& item : parts) made["prefixItems"].push_back(field_of(item));
     if (rest)
       made["items"] = schema_of(*rest);
     else
@@ -130,7 +130,7 @@ private:
   }
 
   json field_of(const part& field) {
-    return field.is_optional && field.fallback.empty() ? or_null(schema_of(*field.type)) : schema_of(*field.type);
+    return field.is_nullable && field.fallback.empty() ? or_null(schema_of(*field.type)) : schema_of(*field.type);
   }
 
   json object_of(const std::vector<part>& fields) {
@@ -207,9 +207,9 @@ private:
     case shape::atom:
       return {{"const", type.name}};
     case shape::list:
-      return {{"type", "array"}, {"items", schema_of(*type.parts[0].type)}};
+      return {{"type", "array"}, {"items", field_of(type.parts[0])}};
     case shape::map:
-      if (type.has_text_keys()) return {{"type", "object"}, {"additionalProperties", schema_of(*type.parts[1].type)}};
+      if (type.has_text_keys()) return {{"type", "object"}, {"additionalProperties", field_of(type.parts[1])}};
       return {{"type", "array"}, {"items", tuple_of(type.parts)}};
     case shape::tuple:
       return tuple_of(type.parts);

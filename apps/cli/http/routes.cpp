@@ -4,6 +4,7 @@
 #include "hanse/cli/http/event_stream.hpp"
 #include "hanse/cli/http/json_to_body.hpp"
 #include "hanse/cli/http/openapi.hpp"
+#include "hanse/control/spans.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/crypto/hash.hpp"
@@ -39,18 +40,6 @@ std::optional<std::vector<std::string>> segments_of(std::string_view target) {
   }
   if (!std::ranges::all_of(segments, is_utf8)) return std::nullopt;
   return segments;
-}
-
-/// Returns the header in the form that the node takes, or "" if it is invalid by W3C Trace Context.
-std::string traceparent_in(const std::string& header) {
-  if (header.size() < 55 || header.starts_with("ff")) return "";
-  if (header.size() > 55 && (header.starts_with("00") || header[55] != '-')) return "";
-  for (std::size_t i = 0; i < 55; ++i) {
-    const auto allowed = std::string_view{i == 2 || i == 35 || i == 52 ? "-" : "0123456789abcdef"};
-    if (allowed.find(header[i]) == allowed.npos) return "";
-  }
-  if (header.find_first_not_of('0', 3) == 35 || header.find_first_not_of('0', 36) == 52) return "";
-  return "00" + header.substr(2, 50) + "-01";
 }
 
 /// Engines remember numbers, and clients send texts such as UUIDs. Engines keep this result for days, so it must stay.
@@ -147,7 +136,8 @@ private:
                                        "reach another member; call an engine, or leave the key out"};
       HANSE_TRY(made.idempotency_key, idempotency_key_in(*key));
     }
-    made.traceparent = traceparent_in(request.header("traceparent").value_or(""));
+    if (auto parent = request.header("traceparent"); parent && parse_traceparent(*parent)) // W3C says to ignore others
+      made.traceparent = *std::move(parent);
     return made;
   }
 

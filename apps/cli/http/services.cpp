@@ -91,7 +91,12 @@ expected<unit> ask_for_description(node_link& node, const identity& engine, foun
   msgpack_reader in{std::as_bytes(std::span{answer.body}), answer.body.size()};
   in.array_exactly(1);
   to.description = in.text(SIZE_MAX);
-  return in.finish() && read_interface(to.engine, to.description, is_cpp) ? ok() : silent;
+  if (!in.finish() || !read_interface(to.engine, to.description, is_cpp)) return silent;
+  // A rule of a handler may admit this engine only because of its node, and a web client must not get those rights.
+  // A program leaves such handlers out of its description, but its `__call__` would lead to them by their names.
+  std::erase_if(to.engine.handlers,
+                [is_cpp](const handler& h) { return h.has_rule || (!is_cpp && h.name == "__call__"); });
+  return ok();
 }
 
 } // namespace

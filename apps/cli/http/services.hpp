@@ -1,11 +1,13 @@
 // An engine or a domain that the operator has named: where its calls go, and what its handlers are.
 #pragma once
 
-#include "hanse/cli/http/interface.hpp"
+#include "hanse/cli/contracts/interface.hpp"
 #include "hanse/cli/http/node_link.hpp"
 #include "hanse/control/tasks/tasks.hpp"
 
 namespace hanse::app::ingress {
+
+using namespace contract;
 
 struct service_name {
   std::string path;          ///< the first segment of its URLs

@@ -41,7 +41,7 @@ struct send_request {
       "[asks a second member](../guide/routing.md#hedging-calls-that-are-safe-to-repeat) if one is late");
     f("expect_reply", expect_reply);
     f("exact_reply", exact_reply, "adds the reply in MessagePack to the result");
-    f("report_failure", report_failure, "sends a progress line before the error of a handler");
+    f("report_failure", report_failure, "sends a progress line before an error");
     f("follow_trace", follow_trace,
       "see [which messages belong to a trace](monitoring.md#which-messages-belong-to-a-trace)");
     f("idempotency_key", idempotency_key, "see [idempotency keys](engines.md#idempotency-keys)").range(1, INT64_MAX);
@@ -52,8 +52,12 @@ struct send_request {
 
   struct progress {
     std::string outcome = {};
+    trace_id trace = {};
 
-    void fields(field_list& f) { f("outcome", outcome, "`failed`: the error that follows is that of the handler"); }
+    void fields(field_list& f) {
+      f("outcome", outcome, "`failed` if the error that follows is that of the handler, and otherwise empty");
+      f("trace", trace);
+    }
   };
 
   struct reply {

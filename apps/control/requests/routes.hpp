@@ -102,7 +102,7 @@ struct trace_step {
   std::uint64_t time_us = 0;
   identity node = {}, source = {}, destination = {};
   std::string node_name = {}, source_name = {}, destination_name = {};
-  std::string event = {}, id = {}, kind = {}, protocol = {}, detail = {};
+  std::string event = {}, id = {}, kind = {}, protocol = {}, handler = {}, detail = {};
   std::optional<std::string> peer_name = {}, sender_span = {}, receiver_span = {}, parent_span = {};
 
   void fields(field_list& f) {
@@ -113,6 +113,7 @@ struct trace_step {
     f("id", id, "of the message");
     f("kind", kind);
     f("protocol", protocol);
+    f("handler", handler);
     f("source", source);
     f("source_name", source_name);
     f("destination", destination);

@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/control/control_backend.hpp"
+#include "hanse/control/spans.hpp"
 #include "hanse/control/tasks/wall_clock.hpp"
 #include "hanse/node/commands/json_body.hpp"
 #include "hanse/node/commands/own_messages.hpp"
@@ -102,13 +103,11 @@ std::optional<std::string> traceparent_of(const envelope& call) {
 }
 
 expected<unit> join_trace(post& p, const std::string& text, node_services& services) {
-  const bool has_form = text.size() == 55 && text.starts_with("00-") && text[35] == '-' && text.ends_with("-01");
-  const auto trace = parse_trace_id(has_form ? text.substr(3, 32) : "");
-  const auto span = from_hex(has_form ? text.substr(36, 16) : "");
-  const auto parent = trace && *trace && span ? internal::span_in(*span) : 0;
-  if (parent == 0)
+  const auto parent = parse_traceparent(text);
+  if (!parent)
     return error{errc::bad_value, "a traceparent is like \"00-TRACE-SPAN-01\"; copy it from the call that is handled"};
-  const auto place = services.follow({*trace, parent}).admit();
+  if (!parent->is_sampled) return ok();
+  const auto place = services.follow({parent->trace, parent->span}).admit();
   p.message.trace = place.trace;
   p.parent_span = place.parent_span;
   return ok();

@@ -4,7 +4,7 @@
 #include "hanse/node/commands/names.hpp"
 #include "hanse/node/commands/own_messages.hpp"
 #include "hanse/node/commands/runtime_commands.hpp"
-#include "hanse/protocols/routing/internal/trace_context.hpp"
+#include "hanse/node/commands/trace_steps.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/pool/address.hpp"
 
@@ -88,32 +88,8 @@ expected<why_request::reply> why(const node_parts& n, const why_request& r) {
 expected<trace_request::reply> trace(const node_parts& n, const trace_request& r) {
   const auto id = parse_trace_id(r.id);
   if (!id) return error{errc::bad_value, "id: expected 32 hexadecimal digits, found \"" + r.id + '"'};
-  HANSE_TRY(auto names, names_by_identity(n));
-  std::map<std::string, std::string> by_short_id; // a step names its peer in this form, at the start of its detail
-  for (const auto& [named, name] : names) by_short_id.emplace(to_short_string(named), name);
-  trace_request::reply reply{.trace = r.id};
-  for (const auto& e : n.node->services().trace_of(*id)) {
-    trace_step step{.time_us = e.time_us,
-                    .node = n.node->id(),
-                    .source = e.source,
-                    .destination = e.destination,
-                    .node_name = n.node->advert().name,
-                    .source_name = names[e.source],
-                    .destination_name = names[e.destination],
-                    .event = e.event,
-                    .id = std::to_string(e.id),
-                    .kind = std::string{e.kind},
-                    .protocol = e.protocol.name.empty() ? "" : to_string(e.protocol),
-                    .detail = e.detail,
-                    .sender_span = internal::span_text(e.sender_span),
-                    .receiver_span = internal::span_text(e.receiver_span)};
-    if (e.parent_span != 0) step.parent_span = internal::span_text(e.parent_span);
-    if (const auto peer = by_short_id.find(e.detail.substr(0, e.detail.find(' '))); peer != by_short_id.end())
-      step.peer_name = peer->second;
-    reply.events.push_back(std::move(step));
-  }
-  reply.is_cut_off = n.node->services().has_cut_off(*id);
-  return reply;
+  HANSE_TRY(auto steps, describe_steps(n, n.node->services().trace_of(*id)));
+  return trace_request::reply{r.id, std::move(steps), n.node->services().has_cut_off(*id)};
 }
 
 traces_request::reply traces(const node_parts& n, const traces_request&) {

@@ -71,11 +71,15 @@ expected<send_request::reply> send_message(const node_parts& n, const node_life&
   if (is_unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.domains->handle(), find_domain_atom_v, sent.destination);
   const auto began = steady_now();
-  HANSE_TRY(auto a, wait_for_answer_or_fault(*n.node, life, std::move(p), std::chrono::milliseconds{r.timeout_ms}));
-  const auto results = a.fault ? shared_bytes{} : take_results(*n.node->core()->proxies, a);
-  if (a.fault && r.report_failure && outcome_of(*a.fault) == request_outcome::failed)
-    context.progress(message_of(send_request::progress{"failed"}));
-  if (a.fault) return error_of(*a.fault);
+  auto ended = wait_for_answer_or_fault(*n.node, life, std::move(p), std::chrono::milliseconds{r.timeout_ms});
+  if (!ended || ended->fault) {
+    const bool is_of_handler = ended && outcome_of(*ended->fault) == request_outcome::failed;
+    if (r.report_failure)
+      context.progress(message_of(send_request::progress{is_of_handler ? "failed" : "", sent.trace}));
+    return ended ? error_of(*ended->fault) : ended.error();
+  }
+  auto& a = *ended;
+  const auto results = take_results(*n.node->core()->proxies, a);
   sent.elapsed_us = static_cast<std::uint64_t>((steady_now() - began) / std::chrono::microseconds{1});
   sent.id = std::to_string(a.id);
   if (r.reliable) sent.acknowledged = a.acknowledged || r.expect_reply;

@@ -216,6 +216,11 @@ void read_log_and_metrics(object_reader& in, node_config& config, const fs::path
     config.metrics.port = static_cast<std::uint16_t>(metrics.number("port", 0, 65535, 0));
     config.metrics.address = metrics.text("address", config.metrics.address);
   });
+  in.object("traces", [&](object_reader& traces) {
+    const auto& url = config.trace_collector = traces.text("collector");
+    if (!url.empty() && ((!url.starts_with("http://") && !url.starts_with("https://")) || url.contains('@')))
+      traces.problem("collector", "expected a URL without a password, such as \"http://127.0.0.1:4318\"");
+  });
 }
 
 void read_limits(object_reader& in, limit_settings& limits) {

@@ -95,6 +95,7 @@ class Signature:
         parameters = signature.parameters.values()
         positional = [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)][has_caller:]
         self.arguments = [_with_default(scope.kind_of_text(p.annotation), p.default) for p in positional]
+        self.names = [p.name for p in positional]
         self.defaults = sum(p.default is not p.empty for p in positional)
         self.rest = next((scope.kind_of_text(p.annotation) for p in parameters if p.kind is p.VAR_POSITIONAL), None)
         self.result = scope.kind_of_text(signature.return_annotation)
@@ -121,7 +122,7 @@ class Signature:
 
 def _with_default(kind: Kind, default: Any) -> Kind:
     """A default of None admits None, as in `name: str = None`."""
-    admits_none = kind is ANY or isinstance(kind, kinds.OneOf) and kind.admits_none
+    admits_none = kind is ANY or kind.admits_none
     return kind if default is not None or admits_none or isinstance(kind, ObjectKey) else kinds.OneOf([kind, kinds.NOTHING])
 
 

@@ -26,6 +26,11 @@ def _describe(name: str, signature: Signature) -> Described:
     results = [kind.shape(()) for kind in _results_of(signature.result)]
     described: Described = {"name": name, "key": name, "arguments": arguments, "results": results}
     texts = [_text_of(shape) + "?" * (position >= len(arguments) - signature.defaults) for position, shape in enumerate(arguments)]
+    described["parameters"] = signature.names
+    first = len(arguments) - len(signature.arguments)
+    for key, declared, start in ("nullable_arguments", signature.arguments, first), ("nullable_results", _results_of(signature.result), 0):
+        if positions := [position for position, kind in enumerate(declared, start) if kind.admits_none]:
+            described[key] = positions
     if signature.defaults:
         described["defaults"] = signature.defaults
     if signature.rest:

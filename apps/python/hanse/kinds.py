@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import enum
 import functools
+import math
 import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
@@ -57,6 +58,7 @@ class Kind:
 
     is_bare = True  # it takes values as they arrive, so it gives way to the other members of a union
     has_fields = False
+    admits_none = False  # it is a union with None
     can_upgrade = False  # it has a function for the stored values of its earlier versions
 
     def __init__(self, name: str = "any", arrives_as: type | tuple[type, ...] = object, keeps: Iterable[type] = ()):
@@ -260,7 +262,7 @@ class Items(Kind):
         return (tuple if is_key else self.make)(items)
 
     def shape(self, around: tuple[type, ...]) -> Shape:
-        return {"list": self._item.shape(around)}
+        return {"list": self._item.shape(around)} | _nullable(self._item)
 
 
 class FixedTuple(Kind):
@@ -309,7 +311,11 @@ class Map(Kind):
         return dict_of([(self._key.read(key, memo), self._item.read(item, memo)) for key, item in pairs])
 
     def shape(self, around: tuple[type, ...]) -> Shape:
-        return {"map": [self._key.shape(around), self._item.shape(around)]}
+        return {"map": [self._key.shape(around), self._item.shape(around)]} | _nullable(self._item)
+
+
+def _nullable(kind: Kind) -> dict[str, Any]:
+    return {"nullable": True} if kind.admits_none else {}
 
 
 def _pairs_of(value: Any) -> Iterable[Any] | None:
@@ -351,10 +357,21 @@ class Record(Kind):
             return {"struct": self.name}
         fields: list[dict[str, Any]] = []
         for name, field in self.fields.items():
-            fields.append({"name": name, "type": field.kind.shape((*around, self._class))})
-            if field.has_default or isinstance(field.kind, OneOf) and field.kind.admits_none:
+            fields.append({"name": name, "type": field.kind.shape((*around, self._class))} | _nullable(field.kind))
+            if field.has_default or field.kind.admits_none:
                 fields[-1]["optional"] = True
+            if (default := self._plain_default(name)) is not None:
+                fields[-1]["fallback"] = default
         return {"struct": self.name, "fields": fields}
+
+    def _plain_default(self, name: str) -> Any:
+        """Returns the default of a field if it is a single value of JSON or an empty container, and otherwise None."""
+        declared = getattr(self._class, "__dataclass_fields__", {}).get(name)
+        if declared and declared.default_factory in (list, dict):
+            return []
+        default = declared.default if declared else getattr(self._class, "_field_defaults", {}).get(name)
+        default = default.value if isinstance(default, enum.Enum) else default
+        return default if type(default) in (bool, int, str) or type(default) is float and math.isfinite(default) else None
 
     def _given(self, value: Any, memo: Memo) -> dict[str, Any]:
         """Returns the fields of a value by name. In a list, which is how C++ sends a struct, None stands for a field that
@@ -412,7 +429,7 @@ class Dataclass(Record):
 
     def _is_none_if_absent(self, field: Field, memo: Memo) -> bool:
         """An optional field is that in both languages. A state that lacks one may need `upgrade_stored`."""
-        return isinstance(field.kind, OneOf) and field.kind.admits_none and not isinstance(memo, StateMemo)
+        return field.kind.admits_none and not isinstance(memo, StateMemo)
 
     def fit(self, value: Any, memo: Memo) -> Fit:
         if isinstance(value, list):
@@ -680,6 +697,8 @@ def _read_variant(union: Kind, value: Any, memo: Memo) -> Any:
     """Reads what may be a variant of C++: the name of a type, and a value. A class of that name gets the value."""
     if not isinstance(union, OneOf) or len(union.members) == 1 or not _is_variant(value):
         return union.read(value, memo)
+    if any(isinstance(member, FixedTuple) and isinstance(next(iter(member.items), None), Choice) for member in union.members):
+        return union.read(value, memo)  # its members have the names, as those of a generated module do
     name = value[0].rpartition("::")[2].replace("_", "").lower()
     named = [member for member in union.members if member.has_fields and member.name.replace("_", "").lower() == name]
     return (named[0] if len(named) == 1 else union).read(value[1], memo)

@@ -497,7 +497,7 @@ class Descriptions(NodeTest):
                 f'  ("book", {job}, Seat{{name: text}}...) -> ({page}, {{text: (bytes | text)}})'])
             remote = self.node.remote(name, timeout=60)
             self.assertIn({"name": "add", "key": "add", "arguments": [{"atom": "add"}, "int64", "double"], "defaults": 1,
-                           "results": ["double"], "text": '("add", int64, double?) -> (double)'},
+                           "parameters": ["a", "b"], "results": ["double"], "text": '("add", int64, double?) -> (double)'},
                           json.loads(await remote(handler="?"))["handlers"])
             self.assertEqual((await remote("?"), await remote()), ("called", "called"))
             self.assertEqual((await remote.book(Job("a"), Seat("1"), Seat("2")))[1], {"1": "a", "2": "a"})

@@ -1,9 +1,11 @@
 """Traces through processes in C++ and Python, and `hanse trace`. Usage: run.sh HANSE traces_test.py"""
 
 import asyncio
+import http.server
 import json
 import re
 import subprocess
+import threading
 import unittest
 import unittest.mock
 
@@ -59,7 +61,7 @@ class TraceTest(NodeTest):
         trace = await self.send(await self.spawn("front", "caller", "b"), "caller/1.0", "call", self.sums, 3, 4)
         self.assertEqual(await self.tree(trace), ["a calls", "a calls, front serves", "a calls, front serves, front calls",
                                                   "a calls, front serves, front calls, sums serves"])
-        self.assertEqual({span["name"] for span in self.spans.values()}, {"caller/1.0", "calculator/1.0"})
+        self.assertEqual({span["name"] for span in self.spans.values()}, {"caller/1.0 call", "calculator/1.0 add"})
         table = await self.trace(trace)
         self.assertRegex(table, r"\n[^\n]* b +send +request +front +sums +c\n")
         self.assertNotIn("hk1", table)
@@ -144,8 +146,103 @@ class TraceTest(NodeTest):
                 self.assertEqual((await self.error_of(sums.add(1, 2))).code, "bad_value")
         self.assertEqual(await sums.add(1, 2), 3)
 
+    async def test_every_valid_traceparent_is_accepted_and_only_a_sampled_one_is_followed(self):
+        sums = self.nodes["b"].remote(self.sums, "calculator/1.0")
+        for digit, form in enumerate(["00-{}-03", "01-{}-01-more", "00-{}-00"], 1):
+            parent = form.format(32 * str(digit) + "-" + 16 * "1")
+            with unittest.mock.patch.object(hanse.traces, "join", lambda call: call.update(traceparent=parent)):
+                self.assertEqual(await sums.add(1, 2), 3)
+            self.assertEqual("deliver" in await self.trace(32 * str(digit)), not form.endswith("00"))
+
+    async def test_a_call_that_times_out_lasts_until_then_is_an_error_and_prints_its_trace(self):
+        class Shop:
+            async def hang(self, caller, secret):
+                await asyncio.sleep(60)
+
+            async def dawdle(self, caller):
+                await asyncio.sleep(2.3)
+
+        shop = await self.nodes["b"].engine("shop/1.0", name="shop")(Shop)
+        said = await self.shell("send", shop.identity, "--protocol", "shop/1.0", "--body", '["hang", "sesame"]', "--expect-reply",
+                                "--timeout", "2s", fails=True)
+        late = await self.shell("send", shop.identity, "--protocol", "shop/1.0", "--body", '["dawdle"]', "--expect-reply",
+                                "--timeout", "2s", fails=True)
+        await asyncio.sleep(1)  # for the late answer
+        for failure in late, said:
+            self.assertEqual((await self.tree(re.search("hanse trace (\\w{32})", failure)[1]))[0], "a calls in vain")
+        [span] = [span for span in self.spans.values() if span["kind"] == 3]
+        self.assertGreater(int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]), 1.8e9)
+        self.assertEqual([span["name"], *(text_in(span["attributes"], key) for key in ("hanse.node.name", "error.type"))],
+                         ["shop/1.0 hang", "a", "timed_out"])
+        self.assertNotIn("sesame", json.dumps(self.spans))
+
     async def test_the_export_of_an_unknown_trace_fails(self):
         self.assertIn("remember no step", await self.shell("trace", 32 * "a", "--otlp", fails=True))
+
+
+class Collector(http.server.ThreadingHTTPServer):
+    """Takes spans by OTLP over HTTP, or answers with `status`."""
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), CollectorRequest)
+        self.status, self.spans = 200, []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class CollectorRequest(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body, status = json.loads(self.rfile.read(int(self.headers["Content-Length"]))), self.server.status
+        if status == 200 and self.path == "/v1/traces":
+            self.server.spans += [span for resource in body["resourceSpans"] for span in resource["scopeSpans"][0]["spans"]]
+        self.send_response(status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class CollectorTest(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.collector = self.enterContext(Collector())
+        self.addCleanup(self.collector.shutdown)
+        traces = {"collector": f"http://127.0.0.1:{self.collector.server_port}"}
+        self.a, self.b = await self.start("a", traces=traces), await self.start("b", traces=traces)
+        await self.meet(self.a, self.b)
+
+        class Shop:
+            async def wait(self, caller, seconds):
+                await asyncio.sleep(seconds)
+
+        self.shop = await self.b.engine("shop/1.0", name="shop")(Shop)
+
+    async def call(self, seconds):
+        await self.shell("send", self.shop.identity, "--protocol", "shop/1.0", "--body", f'["wait", {seconds}]', "--expect-reply")
+
+    def log(self):
+        return (self.folder / "a/log").read_text()
+
+    async def test_partners_share_a_trace_by_sharing_a_collector(self):
+        await self.call(2)
+        await wait_for(lambda: len(self.collector.spans) == 2)
+        server, client = sorted(self.collector.spans, key=lambda span: span["kind"])
+        self.assertEqual((server["traceId"], server["parentSpanId"]), (client["traceId"], client["spanId"]))
+        self.assertEqual([text_in(span["attributes"], "hanse.node.name") for span in (client, server)], ["a", "b"])
+        for span in server, client:
+            self.assertGreater(int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]), 2e9)
+
+    async def test_spans_wait_while_the_collector_is_away(self):
+        self.collector.status = 503
+        await self.call(0)
+        await wait_for(lambda: "collector_away" in self.log())
+        self.collector.status = 200
+        await wait_for(lambda: len(self.collector.spans) == 2)
+
+    async def test_spans_that_the_collector_refuses_are_logged(self):
+        self.collector.status = 404
+        await self.call(0)
+        await wait_for(lambda: "spans_dropped" in self.log())
 
 
 if __name__ == "__main__":

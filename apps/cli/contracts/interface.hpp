@@ -6,7 +6,7 @@
 #include <deque>
 #include <span>
 
-namespace hanse::app::ingress {
+namespace hanse::app::contract {
 
 /// JavaScript reads larger integers inexactly, so JSON has them as text.
 inline constexpr std::int64_t exact_integer_max = (std::int64_t{1} << 53) - 1;
@@ -18,7 +18,9 @@ struct part {
   std::string name;
   const shape* type;
   bool is_optional = false;
-  bytes fallback = {}; ///< in msgpack: what C++ means by nothing in this field
+  bool is_nullable = false;       ///< it may be nothing, which is then no default
+  std::string fallback_json = {}; ///< its default, if that is a single value or an empty container
+  bytes fallback = {};            ///< in msgpack: what C++ means by nothing in this field
 };
 
 struct shape {
@@ -45,6 +47,7 @@ struct shape {
   std::int64_t min = 0;
   std::uint64_t max = 0;
   bool is_by_position = false; ///< a record that travels as a list
+  bool is_incomplete = false;  ///< a record that has further fields
 
   /// Whether this map is a JSON object, and not a list of pairs.
   bool has_text_keys() const;
@@ -58,6 +61,7 @@ struct handler {
   std::vector<part> results;
   const shape* rest = nullptr;
   bool has_names = false;
+  bool has_rule = false; ///< of its own, in `handler_callers`
 
   /// Returns the arguments that the body of a request gives.
   std::vector<part> parameters(bool has_key) const;
@@ -82,4 +86,4 @@ struct interface {
 /// Error: `bad_value`.
 expected<unit> read_interface(interface& to, std::string_view description, bool is_cpp);
 
-} // namespace hanse::app::ingress
+} // namespace hanse::app::contract

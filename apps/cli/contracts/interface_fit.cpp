@@ -1,4 +1,4 @@
-#include "hanse/cli/interface_fit.hpp"
+#include "hanse/cli/contracts/interface_fit.hpp"
 
 #include "hanse/protocols/wire/protocol_id.hpp"
 
@@ -47,6 +47,7 @@ public:
     const auto was = parse_protocol_id(text), is = parse_protocol_id(next);
     if (!was || !is || was->name != is->name || was->major != is->major) return add(text, "has become " + next);
     const auto &before = older.at("handlers"), &after = newer.at("handlers");
+    is_ported_ = older.value("language", "") != newer.value("language", "");
     for (const auto& h : before) {
       const auto place = text + " handler \"" + h.at("name").get<std::string>() + '"';
       const auto* same = successor_of(h, after);
@@ -60,6 +61,7 @@ public:
     if (after.size() > before.size()) has_grown_ = true;
     if (std::exchange(has_grown_, false) && is->minor <= was->minor)
       add(text, "has new handlers or fields; raise its minor version");
+    if (older.contains("hides_objects") || newer.contains("hides_objects")) return;
     continuations(text, older.value("continuations", json::array()), newer.value("continuations", json::array()));
     states(text, older.value("states", json::array()), newer.value("states", json::array()));
   }
@@ -67,9 +69,16 @@ public:
   void add(const std::string& place, const std::string& what) { misfits.push_back(place + ": " + what); }
 
 private:
-  static const json* successor_of(const json& handler, const json& handlers) {
-    const auto* same = item_with(handlers, "name", handler.at("name"));
-    return same ? same : item_with(handlers, "key", handler.at("key"));
+  const json* successor_of(const json& handler, const json& handlers) const {
+    if (const auto* same = item_with(handlers, "name", handler.at("name"))) return same;
+    if (!is_ported_) return item_with(handlers, "key", handler.at("key"));
+    // The two languages name their handlers differently, but agree on the atom with which a call begins.
+    const auto& arguments = handler.at("arguments");
+    const auto found = std::find_if(handlers.begin(), handlers.end(), [&](const json& other) {
+      return !arguments.empty() && other.at("arguments").size() == arguments.size() &&
+             other.at("arguments")[0] == arguments[0];
+    });
+    return found == handlers.end() ? nullptr : &*found;
   }
 
   /// Stored timers and conversations name these handlers. No caller does, so they may grow in any version.
@@ -182,6 +191,7 @@ private:
   }
 
   bool has_grown_ = false;
+  bool is_ported_ = false; ///< one version is in C++, and the other in Python
   bool is_stored_ = false; ///< the types are those of objects' states
 };
 

@@ -1,7 +1,8 @@
-#include "hanse/cli/interface_command.hpp"
+#include "hanse/cli/contracts/interface_command.hpp"
 
 #include "hanse/actors/engine/plugin_description.hpp"
-#include "hanse/cli/interface_fit.hpp"
+#include "hanse/cli/contracts/generated_code.hpp"
+#include "hanse/cli/contracts/interface_fit.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/messages.hpp"
@@ -60,7 +61,8 @@ control_result engines_of_running(command_context& c, const std::string& engine)
                               .expect_reply = true});
     };
     auto answer = ask_in("hanse.actors");
-    if (answer.code() == errc::unsupported_protocol) answer = ask_in("hanse.description");
+    const bool is_of_program = answer.code() == errc::unsupported_protocol;
+    if (is_of_program) answer = ask_in("hanse.description");
     const error silent{errc::unsupported_version,
                        engine + " does not describe itself, as engines do since 0.4 in C++ and since 0.5 in Python"};
     if (answer.code() == errc::schema_mismatch || answer.code() == errc::unsupported_protocol) return silent;
@@ -71,6 +73,8 @@ control_result engines_of_running(command_context& c, const std::string& engine)
     if (!described || !described->is_object()) return silent;
     const auto type = e.type && !e.type->empty() ? *e.type : e.name;
     described->update({{"type", printable(type)}, {"protocol", to_string(e.protocols.front())}});
+    if (is_of_program) (*described)["language"] = "python";
+    if (!e.local) (*described)["hides_objects"] = true; // only its own node's operator learns of them
     return json{{"engines", json::array({*described})}};
   }
   return error{errc::not_found, engine + " is no file and no running engine; see `hanse engines`"};
@@ -111,11 +115,55 @@ void engine_fits(command_context& c, const engine_fits_options& o) {
   if (!newer) return c.fail_to_ask("describe " + o.newer, newer.error());
   const auto misfits = find_misfits(older->at("engines"), newer->at("engines"));
   if (!misfits) return c.fail("compare them", misfits.error());
+  for (const auto& [name, described] : {std::tie(o.older, older), std::tie(o.newer, newer)})
+    if (std::ranges::any_of(described->at("engines"), [](const json& e) { return e.contains("hides_objects"); }))
+      c.err << "hanse: the continuations and states of objects are not compared, because " << name
+            << " was described from another node; for that, save its description at its own node\n";
   c.print({{"fits", misfits->empty()}, {"misfits", *misfits}}, [&] {
     for (const auto& misfit : *misfits) c.out << misfit << '\n';
     c.out << o.newer << (misfits->empty() ? " can" : " cannot") << " replace " << o.older << " node by node\n";
   });
   if (!misfits->empty()) c.exit_code = exit_failed;
+}
+
+struct engine_generate_options {
+  std::string what, out, type;
+};
+
+/// Returns the code for the engine of this type, or for the only one.
+expected<contract::generated_code> code_for(const json& engines, const engine_generate_options& o) {
+  std::vector<std::string> types;
+  std::vector<const json*> chosen;
+  for (const auto& e : engines) {
+    types.push_back(printable(field(e, "type")));
+    if (o.type.empty() || o.type == field(e, "type")) chosen.push_back(&e);
+  }
+  if (chosen.size() != 1)
+    return error{errc::bad_value, o.what + " has the engines " + joined(types) + "; choose one with --type"};
+  HANSE_TRY(const auto protocol, parse_protocol_id(field(*chosen[0], "protocol")));
+  contract::interface engine;
+  if (const auto read = read_interface(engine, to_line(*chosen[0]), field(*chosen[0], "language") != "python"); !read)
+    return error{errc::bad_value,
+                 o.what + " is not what `hanse --json engine describe` prints: " + read.error().detail};
+  return (o.out.ends_with(".py") ? contract::python_module : contract::cpp_header)(engine, protocol);
+}
+
+void engine_generate(command_context& c, const engine_generate_options& o) {
+  if (!o.out.ends_with(".py") && !o.out.ends_with(".hpp") && !o.out.ends_with(".h"))
+    return c.usage_error("--out needs a file that ends with .hpp for C++, or with .py for Python");
+  const auto described = describe_engines(c, o.what);
+  if (!described) return c.fail_to_ask("describe " + o.what, described.error());
+  const auto code = code_for(described->at("engines"), o);
+  if (!code) return c.fail("generate " + o.out, code.error());
+  for (const auto& why : code->left_out) c.err << "hanse: " << o.out << " lacks the handler " << printable(why) << '\n';
+  if (code->text.empty())
+    return c.fail("generate " + o.out, {errc::bad_type, "no handler is left; declare their types"});
+  // The file may be a program that somebody has written, with a name like that of its interface.
+  if (const auto before = read_text_file(o.out, json_file_size_max);
+      before && !before->contains("`hanse engine generate`"))
+    return c.fail("generate " + o.out, {errc::already_exists, "this command has not written that file"});
+  if (const auto written = replace_file(o.out, code->text); !written) return c.fail("write " + o.out, written.error());
+  c.print({{"file", o.out}, {"left_out", code->left_out}}, [&] { c.out << "wrote " << o.out << '\n'; });
 }
 
 } // namespace
@@ -131,6 +179,13 @@ void add_interface_commands(CLI::App& engine, command_context& context) {
                                engine_fits, "Example:\n  hanse engine fits ./released.json build/jobs.so");
   fits.add_option("OLD", f.older, help)->required();
   fits.add_option("NEW", f.newer, "The same for the new version")->required();
+
+  auto [generate, g] =
+      add_command(engine, context, "generate", "Write the C++ header or the Python module of an interface",
+                  engine_generate, "Example:\n  hanse engine generate farm/lots --out lots_api.py");
+  generate.add_option("WHAT", g.what, help)->required();
+  generate.add_option("--out", g.out, "The file to write: NAME.hpp or NAME.py")->type_name("FILE")->required();
+  generate.add_option("--type", g.type, "The type of the engine, if a plug-in has several");
 }
 
 } // namespace hanse::app

@@ -1,4 +1,4 @@
-#include "hanse/cli/http/interface.hpp"
+#include "hanse/cli/contracts/interface.hpp"
 
 #include "hanse/text/json/body_text.hpp"
 #include "hanse/text/json/json_document.hpp"
@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-namespace hanse::app::ingress {
+namespace hanse::app::contract {
 namespace {
 
 using nlohmann::json;
@@ -19,7 +19,7 @@ std::string first_type_in(std::string name) {
   return name.substr(name.rfind(':') + 1);
 }
 
-/// Throws json::exception for a description that has another form.
+/// Throws for a description that has another form.
 class description_reader {
 public:
   explicit description_reader(interface& to) : to_(to) {}
@@ -31,8 +31,9 @@ public:
                  .arguments = parts_of(from.at("arguments")),
                  .results = parts_of(from.at("results"))};
     const bool has_atom = !made.arguments.empty() && made.arguments[0].type->kind == shape::atom;
-    // A program takes a first text for the name of a handler, so its `__call__` would lead to the hidden handlers.
-    if (!has_atom && !to_.is_cpp) return;
+    made.has_rule = from.value("has_rule", false);
+    for (const std::size_t i : from.value("nullable_arguments", json::array())) made.arguments.at(i).is_nullable = true;
+    for (const std::size_t i : from.value("nullable_results", json::array())) made.results.at(i).is_nullable = true;
     made.name = has_atom ? made.arguments[0].type->name : first_type_in(made.full_name);
     if (from.contains("rest")) made.rest = shape_of(from.at("rest"));
     const auto defaults = std::min(from.value("defaults", std::size_t{0}), made.arguments.size());
@@ -65,9 +66,12 @@ private:
     } else if (type.contains("atom")) {
       made = {shape::atom, type.at("atom")};
     } else if (type.contains("list")) {
-      made = {shape::list, "", {{"", shape_of(type.at("list"))}}};
+      made = {shape::list, "", {{"", shape_of(type.at("list")), false, type.value("nullable", false)}}};
     } else if (type.contains("map")) {
-      made = {shape::map, "", {{"", shape_of(type.at("map").at(0))}, {"", shape_of(type.at("map").at(1))}}};
+      made = {shape::map,
+              "",
+              {{"", shape_of(type.at("map").at(0))},
+               {"", shape_of(type.at("map").at(1)), false, type.value("nullable", false)}}};
     } else if (type.contains("tuple")) {
       made = {shape::tuple, "", parts_of(type.at("tuple"))};
     } else if (type.contains("variant")) {
@@ -101,9 +105,13 @@ private:
   void read_record(shape& to, const json& type) {
     to = {shape::record, type.at("struct")};
     to.is_by_position = to_.is_cpp || type.value("by_position", false);
+    to.is_incomplete = type.value("incomplete", false);
     around_.push_back(&to);
     for (const auto& field : type.at("fields")) {
       part made{field.at("name"), shape_of(field.at("type")), field.value("optional", false)};
+      if (const auto given = field.value("fallback", json{}); given.is_structured() ? given.empty() : !given.is_null())
+        made.fallback_json = given.dump();
+      made.is_nullable = to_.is_cpp ? made.is_optional && made.fallback_json.empty() : field.value("nullable", false);
       if (field.contains("fallback") && to_.is_cpp)
         if (const auto list = body_from_text('[' + field.at("fallback").dump() + ']'))
           made.fallback.assign(list->begin() + 1, list->end());
@@ -151,8 +159,8 @@ expected<unit> read_interface(interface& to, std::string_view description, bool 
   description_reader reader{to};
   for (const auto& described : parsed.at("handlers")) reader.add_handler(described);
   return ok();
-} catch (const json::exception& e) {
+} catch (const std::exception& e) {
   return error{errc::bad_value, e.what()};
 }
 
-} // namespace hanse::app::ingress
+} // namespace hanse::app::contract

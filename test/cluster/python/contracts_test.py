@@ -1,0 +1,165 @@
+"""`hanse engine generate`: a partner calls and implements an interface from its description alone.
+
+Usage: run.sh HANSE contracts_test.py PLUGIN CXX INCLUDE…
+"""
+
+import asyncio
+import dataclasses
+import importlib.util
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import unittest
+
+import hanse
+from kit import NodeTest
+
+HERE = pathlib.Path(__file__).resolve().parent
+PLUGIN, COMPILER, *INCLUDES = os.path.abspath(sys.argv[1]), *sys.argv[2:]
+del sys.argv[1:]
+
+
+@dataclasses.dataclass
+class Part:
+    name: str
+    parts: list["Part"] = dataclasses.field(default_factory=list)
+
+
+@dataclasses.dataclass
+class Lot:
+    product: str
+    recipe: Part
+    weights: dict[str, float]
+    seal: bytes
+    maker: hanse.Identity | None = None
+    default: int = -3  # a keyword of C++
+    note: str = 'say "hi"\n'
+    is_cold: bool = True
+
+
+class Lots:
+    def __init__(self):
+        self.lots = {}
+
+    def add(self, caller, number: str, lot: Lot, replaces: bool = False) -> None:
+        self.lots[number] = lot
+
+    def find(self, caller, number: str) -> Lot | None:
+        return self.lots.get(number)
+
+    def numbers(self, caller) -> tuple[list[str], int]:
+        return sorted(self.lots), len(self.lots)
+
+
+class Contracts(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.a = await self.start(plugins=[PLUGIN], engines=[{"name": "mirror", "type": "mirror"}])
+        self.lots = await self.a.engine("lots/1.0", name="lots")(Lots)
+
+    async def run_tool(self, *words, **options):
+        return await asyncio.to_thread(subprocess.run, words, cwd=self.folder, text=True, stdout=subprocess.PIPE,
+                                       stderr=subprocess.STDOUT, **options)
+
+    async def module_of(self, what, name, *options):
+        await self.shell("engine", "generate", what, "--out", self.folder / f"{name}.py", *options)
+        spec = importlib.util.spec_from_file_location(name, self.folder / f"{name}.py")
+        module = sys.modules[name] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(module)
+        return module
+
+    async def use_lots(self, api, remote):
+        lots = api.LotsClient(remote)
+        cake = api.Lot("cake", api.Part("cake", [api.Part("egg")]), {"net": 0.5}, b"\x00", default=4)
+        await lots.add("7", cake)
+        await lots.add("8", cake, True)
+        self.assertEqual((await lots.find("7"), await lots.find("9"), await lots.numbers()), (cake, None, (["7", "8"], 2)))
+        self.assertEqual((cake.note, cake.is_cold), (Lot.note, Lot.is_cold))
+
+    async def test_a_python_module_calls_an_engine_in_either_language(self):
+        await self.use_lots(await self.module_of("lots", "lots_api"), self.a.remote("lots"))
+        api = await self.module_of(PLUGIN, "mirror_api", "--type", "mirror")
+        mirror = api.MirrorClient(self.a.remote("mirror"))
+        self.assertEqual(await mirror.copy(api.Job("print")), api.Job("print", 3, "main", [], None))
+        plan = api.Plan(api.Job("a"), {5: [api.Job("b")]}, [(1, ("c", 0.5))], [2], [[None], [4]], ("mirroring::kelvin", api.Kelvin(4.5)))
+        self.assertEqual(await mirror.copy_2(plan), plan)
+        self.assertEqual((await mirror.call(api.Celsius(1)), await mirror.call_2(api.Kelvin(1))), ("warm", "cold"))
+
+    @unittest.skipUnless(shutil.which("mypy"), "it needs mypy")
+    async def test_the_modules_pass_mypy_which_then_finds_a_wrong_call_and_a_wrong_handler(self):
+        await self.module_of("lots", "lots_api")
+        await self.module_of(PLUGIN, "mirror_api", "--type", "mirror")
+        (self.folder / "user.py").write_text("""import hanse, lots_api, mirror_api
+async def use(lots: lots_api.LotsClient) -> None:
+    await lots.find(7)
+class Wrong:
+    def add(self, caller: str, number: str, lot: lots_api.Lot, replaces: bool = False) -> None: ...
+    async def find(self, caller: hanse.Caller, number: str) -> lots_api.Lot | None: ...
+    def numbers(self, caller: str) -> int: return 0
+engine: lots_api.LotsHandlers = Wrong()
+""")
+        checked = await self.run_tool("mypy", "--strict", "--follow-imports=silent", "user.py", "lots_api.py", "mirror_api.py",
+                                      env=os.environ | {"MYPYPATH": str(pathlib.Path(hanse.__file__).parents[1])})
+        self.assertEqual([line.split(" ")[0] for line in checked.stdout.splitlines() if ": error:" in line], ["user.py:3:", "user.py:8:"],
+                         checked.stdout)
+        self.assertNotRegex(checked.stdout, "def (add|find)")
+
+    async def test_cpp_headers_let_a_partner_implement_and_call_interfaces_of_either_language(self):
+        saved = self.folder / "lots.json"
+        saved.write_text(await self.shell("--json", "engine", "describe", "lots"))
+        await self.shell("engine", "generate", saved, "--out", self.folder / "lots_api.hpp")
+        await self.shell("engine", "generate", "mirror", "--out", self.folder / "mirror_api.hpp")
+        shutil.copy(HERE / "partner.cpp.in", self.folder / "partner.cpp")
+        built = await self.run_tool(COMPILER, "-std=c++23", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC",
+                                    *(f"-isystem{folder}" for folder in INCLUDES), "partner.cpp", "-o", "partner.so")
+        self.assertEqual(built.returncode, 0, built.stdout)
+        b = await self.start("b", plugins=[str(self.folder / "partner.so")],
+                             engines=[{"name": "cpp_lots", "type": "lots"}, {"name": "buyer", "type": "buyer"}])
+        await self.meet(self.a, b)
+        await self.use_lots(await self.module_of("lots", "lots_api"), self.a.remote("cpp_lots"))
+        mirror = next(e["identity"] for e in await self.a.engines() if e["name"] == "mirror")
+        self.assertEqual(await b.remote("buyer", timeout=60)(self.lots.identity, mirror), "pie, nothing, main, cold")
+        self.assertEqual((await self.a.remote("lots").find("1"))["default"], -3)
+
+    async def test_text_of_a_description_never_becomes_code(self):
+        evil = 'x"\nimport os; os._exit(3) # */ #error'
+        struct = {"struct": evil, "fields": [{"name": evil, "type": "text", "optional": True, "fallback": evil}]}
+        handlers = [{"name": evil, "arguments": [{"atom": evil}, struct], "results": [{"variant": {evil: "text"}}]},
+                    {"name": "good", "arguments": [{"atom": "good"}, struct], "results": []}]
+        (self.folder / "evil.json").write_text(json.dumps({"engines": [{"type": evil, "protocol": "evil/1.0", "handlers": handlers}]}))
+        api = await self.module_of(self.folder / "evil.json", "evil_api")
+        self.assertIn((evil,), [made() for made in vars(api).values() if isinstance(made, type) and issubclass(made, tuple)])
+        await self.shell("engine", "generate", self.folder / "evil.json", "--out", self.folder / "evil.hpp")
+        self.assertNotIn("\nimport", (self.folder / "evil.hpp").read_text())
+
+    async def test_a_handler_that_cpp_cannot_express_is_named_and_a_file_of_the_user_is_not_replaced(self):
+        class Loose(Lots):
+            def guess(self, caller, anything): ...
+
+        await self.a.engine("lots/1.1", name="lots")(Loose)
+        said = await self.run_tool(*self.command("engine", "generate", "lots", "--out", "lots.hpp"))
+        self.assertRegex(said.stdout, 'lacks the handler "guess": C\\+\\+ needs a declared type')
+        (self.folder / "lots.py").write_text("mine = 1\n")
+        self.assertIn("already_exists", await self.shell("engine", "generate", "lots", "--out", self.folder / "lots.py", fails=True))
+
+    async def test_the_continuations_of_a_partners_engine_are_not_reported_as_gone(self):
+        class Orders:
+            def __init__(self, context): ...
+
+            def _remind(self, order: hanse.Object[int]) -> None: ...
+
+            def place(self, caller, order: hanse.Object[int]) -> None: ...
+
+        b = await self.start("b")
+        await self.meet(self.a, b)
+        await self.a.durable_engine("orders/1.0", name="old")(Orders)
+        new = await b.durable_engine("orders/1.0", name="new")(Orders)
+        await self.a.remote("new").place("7")
+        self.assertIn("can replace", await self.shell("engine", "fits", "old", new.identity))
+
+
+if __name__ == "__main__":
+    unittest.main()
