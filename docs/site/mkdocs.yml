@@ -54,6 +54,7 @@ nav:
           - how/identities.md
           - guide/access-control.md
           - guide/testing.md
+          - guide/recall.md
       - Further chapters:
           - guide/examples.md
           - guide/embedding.md
@@ -75,6 +76,7 @@ nav:
           - reference/plugins.md
           - reference/python-api.md
           - reference/python.md
+          - reference/http.md
           - reference/engines.md
           - reference/values.md
           - reference/errors.md

@@ -2,7 +2,8 @@
 """Follows the guides with an installed Hanse, each row of them in an empty folder. Usage: guides.py PREFIX CXX [GUIDE…]
 
 Like a reader, it saves each block after <!-- file: NAME -->, and runs each line of the blocks marked `sh`. In place of a
-text such as `hticket1…`, it pastes the last one that a command has printed.
+text such as `hticket1…`, it pastes the last one that a command has printed. A command with the comment `# → TEXT` must print
+that text within a while.
 """
 
 import os
@@ -17,11 +18,12 @@ PAGES = Path(__file__).resolve().parents[2] / "docs/guide"
 # A guide continues where those before it in its row have ended.
 ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring", "backups", "group-domains", "keys"],
         ["cluster"], ["simulation"], ["experiments", "shards"], ["testing"], ["plugins"], ["embedding"], ["middleman"], ["examples"],
-        ["routing"], ["theory"], ["large-simulations"]]
+        ["recall"], ["routing"], ["theory"], ["large-simulations"]]
 # tutorial.sh, test/sim/consensus, nat.py, spread_test.py, sites.py and weather.py follow these.
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hinvite1", "hengine1", "urn:eris:", "hk1", "hg1"
-SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port "}  # and what they print when they serve
+SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port ",
+           " http stock": "calls as", "^python3 shop.py": "ready", "^node website": "ready"}  # and what they print when they serve
 
 
 def shell_blocks(guide):
@@ -34,6 +36,7 @@ class Reader:
         self.folder, self.printed, self.jobs = folder, {}, []
         self.env = {name: value for name, value in os.environ.items() if not name.startswith("HANSE_")}
         self.env.update(HOME=str(folder), PATH=f"{prefix}/bin:{os.environ['PATH']}", CXX=compiler, CMAKE_GENERATOR="Ninja",
+                        PYTHONPATH=f"{prefix}/lib/python3/dist-packages", XDG_CONFIG_HOME=f"{folder}/.config", no_proxy="127.0.0.1",
                         CXXFLAGS="-Wall -Wextra -Werror -Wno-unused-const-variable")  # CAF defines one for each atom
 
     def save_files(self, guide):
@@ -41,6 +44,7 @@ class Reader:
             (self.folder / name).write_text(text)
 
     def enter(self, line):
+        wanted = line.partition("# → ")[2]
         line = line.split("  #")[0].strip()
         for start, text in self.printed.items():
             line = line.replace(start + "…", text)
@@ -48,8 +52,14 @@ class Reader:
         if export := re.fullmatch(r"export (\w+)=(\S+)", line):
             self.env[export[1]] = export[2]
             return
+        if victim := re.fullmatch(r"kill %\?(\S+)", line):
+            [(job, log)] = [(job, log) for job, log in self.jobs if victim[1] in job.args[-1]]
+            job.terminate()
+            job.communicate()
+            self.jobs.remove((job, log))
+            return
         greeting = next((text for command, text in SERVERS.items() if re.search(command, line)), "")
-        said = self.start(line.rstrip("&"), greeting) if greeting or line.endswith("&") else self.run(line)
+        said = self.start(line.rstrip("&"), greeting) if greeting or line.endswith("&") else self.run(line, wanted)
         if folder := re.search(r"&& cd (\S+)$", line):
             self.folder /= folder[1]
         for start in PASTED:
@@ -64,20 +74,21 @@ class Reader:
         if "node run" in line and "hticket1" in said:
             self.env.setdefault("TICKET2" if "TICKET" in self.env else "TICKET", self.printed["hticket1"])
 
-    def run(self, line):
+    def run(self, line, wanted):
         """Tries again if the line names something that is still on its way from another node."""
         for _ in range(50):
             done = subprocess.run(["bash", "-eo", "pipefail", "-c", line], cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300, check=False)
-            if done.returncode == 0 or "is known here" not in done.stdout:
+            if wanted in done.stdout and (done.returncode == 0 or "is known here" not in done.stdout):
                 break
             time.sleep(0.2)
-        assert done.returncode == 0, done.stdout
+        assert done.returncode == 0 and wanted in done.stdout, done.stdout
         return done.stdout
 
     def start(self, line, greeting):
         """Starts a command that goes on, and waits until it has printed its greeting."""
-        log = self.folder / f"job{len(self.jobs)}.log"
+        line, _, redirected = line.partition(" > ")
+        log = self.folder / (redirected.strip() or f"job{time.monotonic_ns()}.log")
         with log.open("w") as output:
             job = subprocess.Popen(["bash", "-c", "exec " + line], cwd=self.folder, env=self.env, stdin=subprocess.PIPE,
                                    stdout=output, stderr=output)

@@ -143,7 +143,7 @@ TEST_CASE("the range of an address follows the special-purpose registries, also 
       {"what://ever", unusable},
   };
   for (const auto& [address, range] : cases) {
-    const std::string text = address; // clang 14 captures no structured binding
+    const std::string text = address;
     CAPTURE(text);
     CHECK(to_string(range_of(text)) == to_string(range));
   }
