@@ -18,7 +18,7 @@ constexpr std::uint64_t span_quiet_us = 500'000;       ///< after its last step,
 constexpr std::uint64_t span_open_us_max = 3'600'000'000; ///< then a request is exported without its answer
 constexpr std::size_t open_spans_max = 16'384;
 constexpr std::size_t batch_spans_max = 512;
-constexpr std::size_t unsent_bytes_max = 32 << 20; ///< while the collector is away; beyond that, the oldest spans go
+constexpr std::size_t span_bytes_max = 32 << 20; ///< while the collector is away; beyond that, the oldest spans go
 
 class span_exporter {
 public:
@@ -71,7 +71,7 @@ private:
     });
     for (const auto batch : due | std::views::chunk(batch_spans_max))
       unsent_bytes_ += unsent_.emplace_back(to_line(otlp_of({batch.begin(), batch.end()}))).size();
-    while (unsent_bytes_ > unsent_bytes_max) {
+    while (unsent_bytes_ > span_bytes_max) {
       drop_oldest();
       warn_of_loss("the collector has not taken them for too long");
     }

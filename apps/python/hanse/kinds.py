@@ -15,7 +15,7 @@ from . import unknown_fields
 from .errors import Error
 from .signed import Signed
 from .structs import Shape, Struct
-from .values import Identity, check_hashes, dict_of, identity_bytes, identity_if_possible, pack_results
+from .values import Identity, check_hashes, dict_of, identity_if_possible, pack_results
 
 # What one conversion has found out about unions and values. Without it, nested unions would take exponential time.
 Memo = dict[tuple[str, int, int], Any]
@@ -128,7 +128,7 @@ class IdentityText(Kind):
     def read(self, value: Any, memo: Memo) -> Any:
         if isinstance(value, str):
             try:
-                return Identity(identity_bytes(value))
+                return Identity(value)
             except Error as e:
                 raise ValueError(e.detail) from None
         return super().read(identity_if_possible(value), memo)

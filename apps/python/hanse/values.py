@@ -45,7 +45,11 @@ _packers: list[Any] = []  # those that are not in use; any thread may pack
 
 class Identity(bytes):
     """33 bytes that can be an identity. C++ sends an identity as such bytes, and nothing tells it from other bytes. So they
-    stay bytes, but `str()` gives the identity's text, "hk1…". They are equal to that text, and hash as it does."""
+    stay bytes, but `str()` gives the identity's text, "hk1…". They are equal to that text, and hash as it does.
+    `Identity("hk1…")` reads such a text."""
+
+    def __new__(cls, value: bytes | str) -> "Identity":
+        return super().__new__(cls, identity_bytes(value) if isinstance(value, str) else value)
 
     @functools.cached_property
     def _text(self) -> str:
