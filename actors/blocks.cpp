@@ -203,6 +203,13 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   disk->store->clock_lead_ms = [services = core->services] { return services->clock_lead_ms(); };
   disk->own.emplace(*disk->store, *disk->table, durable ? options.directory / "puts.db" : std::filesystem::path{});
   HANSE_CHECK(disk->own->recover(core->services->now_ms()));
+  if (core->has_mirror) { // nobody waits for these writes, so that blocks are served while the mirror is away
+    const std::string table{unreplicated_puts_table};
+    HANSE_TRY(const auto listed, ask<std::vector<record>>(*core, core->store, load_atom_v, table));
+    HANSE_CHECK(disk->own->list_unreplicated(listed, [store = core->store](std::vector<record> changes) {
+      compat::anon_send(store, write_atom_v, std::move(changes));
+    }));
+  }
   const auto owner = core->parts.lock();
   auto setup = std::make_shared<const block_setup>(block_setup{
       options.storage, std::move(options.quotas), options.store.quota_bytes, owner && owner->is_temporary()});

@@ -272,6 +272,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     HANSE_TRY(auto opened, database::open(std::filesystem::path{options.data_dir} / "node.db"));
     db = std::make_shared<database>(std::move(opened));
     internal::disk_reserve{options.data_dir}.allow();
+    HANSE_TRY(const auto used, tuning.add_mirror ? tuning.add_mirror(db, core->services) : db);
+    core->has_mirror = std::exchange(db, used) != used;
   }
   core->durable = std::make_shared<internal::durable_engines>(db, core->services->capacity().uncommitted_bytes);
   using store_impl = store_actor::stateful_impl<store_shell>;

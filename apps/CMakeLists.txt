@@ -37,12 +37,13 @@ if(NOT HANSE_BUILD_PROGRAM)
 endif()
 
 # Everything of the program but the node behind it. It does not use CAF.
-set(folders text control node/config node/backup cli)
+set(folders text control node/config node/backup node/mirror cli)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_layer(app
   FOLDERS ${folders} ${lab_PROGRAM}
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
-  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads $<BUILD_INTERFACE:msgpackc-cxx>)
+  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads ${CMAKE_DL_LIBS} $<BUILD_INTERFACE:msgpackc-cxx>)
+target_include_directories(hanse_app SYSTEM PRIVATE ${libpq_INCLUDE_DIRS}) # node/mirror/postgres.cpp loads the library
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 file(GLOB files CONFIGURE_DEPENDS lab/steps/*_steps.cpp)
 list(FILTER files EXCLUDE REGEX "/rule_steps.cpp$") # no scenario names these
@@ -77,7 +78,7 @@ hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/cli/watch/dashboard
 set(folders node lab/agent lab/simulation)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 hanse_sources(runtime_sources ${folders})
-list(FILTER runtime_sources EXCLUDE REGEX "/apps/node/(config|backup)/")
+list(FILTER runtime_sources EXCLUDE REGEX "/apps/node/(config|backup|mirror)/")
 add_library(hanse_runtime OBJECT ${runtime_sources} start_node.cpp)
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)

@@ -16,6 +16,7 @@ set(hanse_versions
   "msgpack       4.1     8"
   "CLI11         2.1     3"
   "httplib       0.11    1"
+  "libpq         14      -"
   "doctest       2.4.9   3")
 
 # hanse_version_problem(VARIABLE NAME VERSION) sets VARIABLE to a sentence, or to nothing if the version fits or is unknown.

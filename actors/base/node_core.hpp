@@ -52,7 +52,10 @@ struct node_tuning {
   link_config link = {};
   node_environment environment = {};
   std::shared_ptr<record_store> store = {}; ///< used instead of the one in `data_dir`; must outlive the node
-  session_maker sessions = {};              ///< of links; empty: TLS with the node's key
+  /// Gets the database in `data_dir`, and returns the store that the node uses: that database, or one with a mirror.
+  std::function<expected<std::shared_ptr<record_store>>(std::shared_ptr<record_store>, const services_ptr&)>
+      add_mirror = {};
+  session_maker sessions = {}; ///< of links; empty: TLS with the node's key
   /// Changes how the router treats other nodes and their adverts.
   std::function<void(directory_options&)> adjust_directory = {};
   bool replaces_middleman = false;         ///< as if the actor system had loaded hanse::remoting; for simulated nodes
@@ -88,6 +91,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   signed_node_advert advert;
   composite_table groups;          ///< as node_options
   std::string data_dir;            ///< as node_options
+  bool has_mirror = false;         ///< see store/table_copy.hpp
   std::uint64_t first_version = 0; ///< of the first advert since the data began or was restored; 0: unknown
   bool allow_private = false;      ///< as node_options
   std::shared_ptr<internal::change_signal> changes; ///< of domains, topics and blocks, for calls that wait for a state

@@ -36,6 +36,24 @@ expected<unit> own_content::recover(time_ms now) {
   return ok();
 }
 
+expected<unit> own_content::list_unreplicated(const std::vector<record>& stored,
+                                              std::function<void(std::vector<record>)> write) {
+  listed_.emplace(unreplicated_puts_table, stored);
+  write_list_ = std::move(write);
+  return commit_and_list({});
+}
+
+expected<unit> own_content::commit_and_list(byte_view root) {
+  HANSE_CHECK(commit());
+  if (!listed_) return ok();
+  std::map<std::string, std::string> present;
+  if (ledger_) {
+    HANSE_TRY(present, ledger_->without_holder(root));
+  }
+  if (auto changes = listed_->changes(as_text(root), present); !changes.empty()) write_list_(std::move(changes));
+  return ok();
+}
+
 expected<own_content::put> own_content::begin(const identity& domain, time_ms until, time_ms now) {
   HANSE_CHECK(open());
   const auto passed = store_.expiry_time(now);
@@ -72,7 +90,7 @@ expected<unit> own_content::claim_unrecorded(const identity& domain, const diges
 expected<unit> own_content::finish(const put& p, const digest& root) {
   HANSE_CHECK(store_.commit());
   HANSE_CHECK(ledger_->finish(p, root));
-  return ledger_->commit();
+  return commit_and_list(root.view());
 }
 
 /// Cuts this node's lease on a block to its longest claim. Returns true if that has ended the lease.
@@ -164,7 +182,7 @@ expected<std::uint64_t> own_content::remove(const std::vector<identity>& domains
   for (const auto& domain : domains) {
     HANSE_TRY(const auto recorded, ledger_->withdraw(domain, content.root.reference));
     if (recorded) HANSE_CHECK(ledger_->note_removal(*recorded, domains.front(), now));
-    HANSE_CHECK(ledger_->commit());
+    HANSE_CHECK(commit_and_list(content.root.reference.view()));
     HANSE_TRY(const auto more, recorded ? abandon(*recorded, now) : std::uint64_t{0});
     released += more;
     is_known |= recorded.has_value();
@@ -233,7 +251,7 @@ expected<unit> own_content::keep(const identity& domain, const eris_capability& 
 
 expected<unit> own_content::erase(const identity& domain, time_ms now) {
   if (ledger_) HANSE_CHECK(ledger_->forget_domain(domain));
-  HANSE_CHECK(commit());
+  HANSE_CHECK(commit_and_list({}));
   return store_.drop(domain, now);
 }
 
@@ -295,7 +313,7 @@ expected<unit> own_content::add_holders(const identity& domain, const digest& ro
                                         const std::vector<identity>& members) {
   HANSE_CHECK(open());
   for (const auto& member : members) HANSE_CHECK(ledger_->add_holder(domain, root, member));
-  return ledger_->commit();
+  return commit_and_list(root.view());
 }
 
 expected<unit> own_content::drop_holder(const std::vector<identity>& domains, const identity& member,
@@ -305,7 +323,8 @@ expected<unit> own_content::drop_holder(const std::vector<identity>& domains, co
     if (roots.empty()) HANSE_CHECK(ledger_->drop_holder(domain, member, std::nullopt));
     for (const auto& root : roots) HANSE_CHECK(ledger_->drop_holder(domain, member, root));
   }
-  return ledger_->commit();
+  for (const auto& root : roots) HANSE_CHECK(commit_and_list(root.view()));
+  return roots.empty() ? commit_and_list({}) : ok();
 }
 
 expected<std::set<identity>> own_content::holders(const std::vector<identity>& domains) {

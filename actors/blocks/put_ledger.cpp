@@ -49,6 +49,7 @@ enum ledger_statement : std::size_t {
   ledger_drop_domain_requests,
   ledger_drop_domain_puts,
   ledger_find_put,
+  ledger_without_holder,
 };
 
 constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
@@ -162,7 +163,9 @@ sqlite_format ledger_format() {
         " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = ?1 AND root = put.root) ORDER BY root LIMIT ?3"),
        "DELETE FROM wish WHERE domain = ?1",
        "DELETE FROM put WHERE domain = ?1",
-       "SELECT id FROM put WHERE root = ?2 AND domain = ?1"},
+       "SELECT id FROM put WHERE root = ?2 AND domain = ?1",
+       ("SELECT root, domain, until FROM put WHERE root BETWEEN ?1 AND ?2"
+        " AND NOT EXISTS (SELECT 1 FROM holder WHERE domain = put.domain AND root = put.root)")},
       {ledger_with_removals, ledger_with_holders, ledger_with_refusals}};
   format.is_missed = true;
   return format;
@@ -374,6 +377,17 @@ expected<std::vector<digest>> put_ledger::unreplicated(const identity& domain, s
   sqlite_file::query q{file_, ledger_unreplicated};
   q.blob(1, domain.wire()).number(2, now_ms).number(3, count);
   return digests_of(q);
+}
+
+expected<std::map<std::string, std::string>> put_ledger::without_holder(byte_view root) {
+  const bytes first(1), last(digest{}.bytes.size(), std::byte{0xff});
+  sqlite_file::query q{file_, ledger_without_holder};
+  q.blob(1, root.empty() ? first : root).blob(2, root.empty() ? last : root);
+  for (std::map<std::string, std::string> found;;) {
+    HANSE_TRY(const auto more, q.step());
+    if (!more) return found;
+    found[std::string{as_text(q.blob_at(0))}.append(as_text(q.blob_at(1)))] = std::to_string(q.number_at(2));
+  }
 }
 
 // --- copies that have failed ---

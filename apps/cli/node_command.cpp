@@ -3,6 +3,7 @@
 #include "hanse/actors/base/internal/memory_bound.hpp"
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/cli/engine_command.hpp"
+#include "hanse/cli/mirror_command.hpp"
 #include "hanse/cli/passphrase.hpp"
 #include "hanse/cli/request_command.hpp"
 #include "hanse/control/control_client.hpp"
@@ -498,6 +499,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
   auto [check, k] = add_command(node, context, "check", "Look for damage in a backup, or in the data of a stopped node",
                                 node_check, "Example:\n  hanse node check /mnt/backup/alice-monday");
   check.add_option("DIR", k.directory, "A backup, a node's directory or its data_dir; by default ~/.config/hanse");
+  add_mirror_commands(node, context);
 }
 
 } // namespace hanse::app

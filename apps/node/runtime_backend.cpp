@@ -11,6 +11,7 @@
 #include "hanse/node/life/configured_options.hpp"
 #include "hanse/node/life/runtime_health.hpp"
 #include "hanse/node/life/span_exporter.hpp"
+#include "hanse/node/mirror/mirrored_store.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <thread>
@@ -47,7 +48,7 @@ runtime_backend::runtime_backend(node_config config, node_secrets secrets, end_h
                                  caf::actor_system* shared, simulated_engines* simulated)
     : config_(std::move(config)), key_(std::move(secrets.key)), life_(std::move(on_end)),
       system_(shared ? *shared : own_system_.emplace(caf_config_.emplace())),
-      engine_keys_(config_.data_path() / "engines", std::move(secrets.passphrase)),
+      engine_keys_(config_.data_path() / "engines", std::move(secrets.passphrase), engine_copies_),
       engines_(config_.data_path() / "engines", engine_keys_) {
   engines_.lock()->simulated = simulated;
   add_commands();
@@ -67,7 +68,7 @@ void runtime_backend::add(command_table table) {
 void runtime_backend::add_commands() {
   add(node_commands(parts_, config_, life_));
   add(route_commands(parts_, config_, life_));
-  add(doctor_commands(parts_, config_, engines_));
+  add(doctor_commands(parts_, config_, engines_, *mirror_));
   add(drain_commands(parts_, life_));
   add(send_commands(parts_, life_));
   add(engine_commands(parts_, engines_));
@@ -78,7 +79,7 @@ void runtime_backend::add_commands() {
   add(topic_commands(parts_, program_subscriptions_));
   add(block_commands(parts_, life_));
   add(holder_commands(parts_));
-  add(upkeep_commands(parts_, config_, life_, engines_));
+  add(upkeep_commands(parts_, config_, life_, engines_, *mirror_));
   add(spread_commands(parts_));
   add({serve<dial_engine_request>(dial_engine, parts_),
        serve<host_engine_request>(&program_engines::host, program_engines_)});
@@ -94,8 +95,9 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
   probe_ = std::move(probe);
   HANSE_CHECK(engines_.lock()->add_plugins());
   HANSE_CHECK(reloader_.start(config_));
-  HANSE_TRY(health_,
-            config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_, key_.identity()));
+  HANSE_TRY(health_, config_.metrics.port == 0
+                         ? health_
+                         : serve_health(config_, system_, life_, findings_, *mirror_, key_.identity()));
   HANSE_TRY(auto options, configured_options(config_, key_));
   options.on_fatal = [this](const error& why) {
     end_if_memory_has_run_out();
@@ -106,7 +108,12 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
     HANSE_TRY(options.sink, simulate ? log_.open_among_many(file) : log_.open(file));
   }
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
-  if (simulate) simulate(options);
+  if (simulate && !config_.mirror.empty())
+    return error{errc::bad_config, "a simulated node cannot have a mirror; remove that setting from the scenario"};
+  if (simulate)
+    simulate(options);
+  else
+    add_mirror(options);
   if (probe_) HANSE_CHECK(probe_->before_start(options, parts_));
   HANSE_TRY(node_, node::start(system_, std::move(options)));
   for (const auto& note : config_.outdated)
@@ -128,6 +135,21 @@ expected<unit> runtime_backend::start(std::unique_ptr<node_probe> probe,
   if (!simulate && !config_.trace_collector.empty()) spans_ = export_spans(parts_, config_.trace_collector);
   life_.set_ready(true);
   return ok();
+}
+
+void runtime_backend::add_mirror(node_options& options) {
+  auto tuning = std::make_shared<node_tuning>(*options.tuning);
+  tuning->add_mirror = [this](std::shared_ptr<record_store> local, const services_ptr& services) {
+    const auto log = [services](log_level level, std::string_view event, const log_fields& fields) {
+      services->log(level, event, fields);
+    };
+    const auto on_fenced = [services](const error& why) {
+      services->log(log_level::error, "store_failed", {{"reason", to_string(why)}});
+      services->on_fatal(why);
+    };
+    return with_mirror(std::move(local), {config_.mirror, key_, mirror_, log, on_fenced});
+  };
+  options.tuning = std::move(tuning);
 }
 
 void runtime_backend::clients_refused(const char* socket, const error& why) {
@@ -164,6 +186,7 @@ shutdown_request::reply runtime_backend::shut_down(const shutdown_request&) {
 }
 
 void runtime_backend::wind_down() {
+  mirror_->is_stopping = true;
   if (!node_ || life_.has_failed()) return;
   const auto have_calls = [this] {
     const auto engines = node_->local_engines();
@@ -188,6 +211,7 @@ void runtime_backend::wind_down() {
 
 void runtime_backend::stop() {
   life_.begin_ending();
+  mirror_->is_stopping = true;
   client_socket_.reset(); // requests of programs still need the node
   memory_ = {};
   spans_ = {};

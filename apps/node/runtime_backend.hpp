@@ -54,6 +54,7 @@ public:
 
 private:
   void add_commands();
+  void add_mirror(node_options& options);
   expected<unit> open_sockets();
   expected<reload_request::reply> reload(const reload_request&);
   shutdown_request::reply shut_down(const shutdown_request&);
@@ -62,12 +63,14 @@ private:
   const node_config config_;
   const key_pair key_;
   node_life life_;
+  const std::shared_ptr<mirror_status> mirror_ = std::make_shared<mirror_status>();
   log_file log_;
   config_reloader reloader_;
   std::unique_ptr<node_probe> probe_;
   std::optional<runtime_config> caf_config_; ///< of `own_system_`
   std::optional<caf::actor_system> own_system_;
   caf::actor_system& system_;
+  engine_file_copies engine_copies_{config_.data_path() / "engines"};
   const engine_key_files engine_keys_;
   guarded_engines engines_;
   recent_findings findings_{*this};

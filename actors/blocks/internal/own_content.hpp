@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/blocks/internal/put_ledger.hpp"
+#include "hanse/actors/store/table_copy.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/storage/block_store.hpp"
 
@@ -22,6 +23,9 @@ public:
 
   /// Removes what the puts left that a crash or the end of the node has interrupted.
   expected<unit> recover(time_ms now);
+
+  /// From now on, `write` gets the changes to `unreplicated_puts_table`, whose records are `stored`.
+  expected<unit> list_unreplicated(const std::vector<record>& stored, std::function<void(std::vector<record>)> write);
 
   expected<put> begin(const identity& domain, time_ms until, time_ms now);
 
@@ -101,6 +105,7 @@ public:
 
 private:
   expected<unit> open();
+  expected<unit> commit_and_list(byte_view root); ///< empty: any put may have changed
   expected<time_ms> leased_until(const identity& domain, const digest& block);
   expected<unit> claim_earlier_lease(const identity& domain, const digest& block);
   expected<bool> shorten_lease(const identity& domain, const digest& block, time_ms now);
@@ -117,6 +122,8 @@ private:
   block_table& table_;
   std::filesystem::path file_;
   std::optional<put_ledger> ledger_;
+  std::optional<table_copy> listed_;
+  std::function<void(std::vector<record>)> write_list_;
 };
 
 } // namespace hanse

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -92,6 +93,9 @@ public:
   expected<std::optional<shortfall>> next_shortfall(const identity& domain, const digest& after, std::uint64_t now_ms);
   expected<std::vector<digest>> claims_after(const put& p, const digest& after, std::size_t count);
   expected<std::vector<digest>> unreplicated(const identity& domain, std::size_t count, std::uint64_t now_ms);
+
+  /// Returns the rows of `unreplicated_puts_table` for a root, or all of them if `root` is empty.
+  expected<std::map<std::string, std::string>> without_holder(byte_view root);
 
   // --- copies that have failed ---
 

@@ -1,4 +1,4 @@
-// The request for a backup of a running node.
+// The requests for the backup and the mirror of a running node.
 #pragma once
 
 #include "hanse/control/requests/request.hpp"
@@ -74,6 +74,15 @@ struct backup_request {
   };
 };
 
-using backup_requests = request_list<backup_request>;
+struct give_up_mirror_request {
+  static constexpr request_info info{"give_up_mirror", audience::hanse, "Lets the node commit without its mirror."};
+  void fields(field_list&) {}
+
+  struct reply {
+    void fields(field_list&) {}
+  };
+};
+
+using backup_requests = request_list<backup_request, give_up_mirror_request>;
 
 } // namespace hanse::app

@@ -193,10 +193,4 @@ expected<std::set<identity>> former_members_with_replicas(const node_parts& n, c
   return found;
 }
 
-std::string part_of_capability(const digest& root) {
-  eris_capability any;
-  any.root.reference = root;
-  return to_urn(any).substr(std::string_view{"urn:eris:"}.size() + 4, 16); // four characters hold block size and level
-}
-
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/control/requests/domains.hpp"
+#include "hanse/text/capability_text.hpp"
 
 #include <chrono>
 
@@ -50,9 +51,6 @@ expected<std::uint64_t> bytes_held_for(const node_parts& n, const identity& doma
 
 /// Returns the former members for which this node holds blocks that no present member is known to have put.
 expected<std::set<identity>> former_members_with_replicas(const node_parts& n, const block_domain_report& blocks);
-
-/// Returns a text that every capability with this root block contains. A node does not know the whole capability.
-std::string part_of_capability(const digest& root);
 
 /// Returns the name of a node, or its short identity if it has none.
 std::string shown_name_of(const node_parts& n, const identity& node);

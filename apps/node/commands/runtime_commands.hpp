@@ -5,6 +5,7 @@
 #include "hanse/actors/node_parts.hpp"
 #include "hanse/control/control_backend.hpp"
 #include "hanse/node/life/node_life.hpp"
+#include "hanse/node/mirror/mirror_status.hpp"
 #include "hanse/text/json/json_members.hpp"
 
 namespace hanse::app {
@@ -18,7 +19,8 @@ using command_table = std::vector<named_command>;
 /// Each of these is in the file of its subject, such as runtime_topics.cpp.
 command_table node_commands(const node_parts& n, const node_config& config, const node_life& life);
 command_table route_commands(const node_parts& n, const node_config& config, const node_life& life);
-command_table doctor_commands(const node_parts& n, const node_config& config, guarded_engines& engines);
+command_table doctor_commands(const node_parts& n, const node_config& config, guarded_engines& engines,
+                              const mirror_status& mirror);
 command_table drain_commands(const node_parts& n, node_life& life);
 command_table send_commands(const node_parts& n, const node_life& life);
 command_table domain_commands(const node_parts& n, const node_life& life);
@@ -29,8 +31,8 @@ command_table topic_commands(const node_parts& n, program_subscriptions& subscri
 command_table block_commands(const node_parts& n, const node_life& life);
 command_table engine_commands(const node_parts& n, guarded_engines& engines);
 command_table spread_commands(const node_parts& n);
-command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life,
-                              guarded_engines& engines);
+command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life, guarded_engines& engines,
+                              mirror_status& mirror);
 
 /// With `own`, the node is its own client for requests that name a file.
 command_table move_commands(guarded_engines& engines, control_backend& own, const node_life& life);

@@ -588,10 +588,23 @@ void examine_dropped_fields(const node_parts& n, node_findings& findings) {
                 "If an engine stores this struct or sends it on, give it a member hanse::unknown_fields.", type)));
 }
 
+node_finding examine_mirror(const mirror_status& mirror) {
+  if (mirror.is_given_up)
+    return as_hint(finding("mirror", false, "the mirror was given up, so a lost disk loses data",
+                           "Restart the node to fill the mirror again, or remove the setting \"mirror\"."));
+  return as_hint(finding("mirror", mirror.is_whole, mirror.is_whole ? "it has every commit" : "it is being filled",
+                         "Until that has ended, the node cannot be recovered. If it lasts, see the node's log."));
+}
+
 expected<doctor_request::reply> doctor(const node_parts& n, const node_config& config, guarded_engines& engines,
-                                       const doctor_request&) {
+                                       const mirror_status& mirror, const doctor_request&) {
+  if (const auto why = mirror.why_commits_wait(); !why.empty()) // the other checks could wait, too
+    return doctor_request::reply{
+        {finding("mirror", false, "commits wait for the mirror: " + why,
+                 "Bring PostgreSQL back. To go on without it, run `hanse node give-up-mirror`.")}};
   HANSE_TRY(const auto peers, n.node->peers());
   node_findings findings{examine_clock(n, config, peers), examine_disk(config), as_hint(examine_descriptors(config))};
+  if (!config.mirror.empty()) findings.push_back(examine_mirror(mirror));
   if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
   examine_log(findings);
   examine_peers(peers, findings);
@@ -613,8 +626,9 @@ expected<doctor_request::reply> doctor(const node_parts& n, const node_config& c
 
 } // namespace
 
-command_table doctor_commands(const node_parts& n, const node_config& config, guarded_engines& engines) {
-  return {serve<doctor_request>(doctor, n, config, engines)};
+command_table doctor_commands(const node_parts& n, const node_config& config, guarded_engines& engines,
+                              const mirror_status& mirror) {
+  return {serve<doctor_request>(doctor, n, config, engines, mirror)};
 }
 
 } // namespace hanse::app

@@ -57,7 +57,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<ke
   }
   HANSE_CHECK(complete_move(h, e.id));
   forget_replaced_states(h.node(), e.id);
-  if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
+  if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(h.keys().remove(moved_note_of(e.key_file)));
   HANSE_CHECK(remove_key_left_by_0_3(h, e));
   return h.records().remove(e.id);
 }
@@ -82,8 +82,8 @@ expected<engine_record> record_for_name(engine_host& h, const std::string& name,
     static_cast<engine_config&>(e) = *known;
     e.starts = known->starts;
   }
-  if (known || has_new_key) HANSE_CHECK(remove_file(key_file));
-  HANSE_CHECK(remove_file(moved_note_of(key_file)));
+  if (known || has_new_key) HANSE_CHECK(h.keys().remove(key_file));
+  HANSE_CHECK(h.keys().remove(moved_note_of(key_file)));
   HANSE_TRY(const auto key, h.keys().load_or_create(key_file, h.node().services().random()));
   e.id = key.identity();
   e.key_file = key_file;
@@ -125,7 +125,7 @@ expected<started_engine> spawn_engine(const node_parts& n, guarded_engines& engi
   const auto started = h->run(e);
   if (started) return h->describe_running(e);
   HANSE_CHECK(before.type.empty() ? h->records().remove(e.id) : h->records().save(before));
-  if (!had_key && before.type.empty()) HANSE_CHECK(remove_file(key_file));
+  if (!had_key && before.type.empty()) HANSE_CHECK(h->keys().remove(key_file));
   if (was_running) HANSE_CHECK(h->run(before));
   if (started.error() == errc::bad_config && wanted.access.handler_callers.size() > rules_given)
     return error{errc::bad_config, started.error().detail +

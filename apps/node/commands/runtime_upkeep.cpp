@@ -1,4 +1,4 @@
-// The control command backup.
+// The control commands backup and give_up_mirror.
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/node/backup/backup.hpp"
 #include "hanse/node/commands/content_pieces.hpp"
@@ -67,11 +67,22 @@ expected<backup_request::reply> backup(const node_parts& n, const node_config& c
   return backup_request::reply{r.directory, damaged_blocks};
 }
 
+expected<give_up_mirror_request::reply> give_up_mirror(const node_parts& n, mirror_status& mirror,
+                                                       const give_up_mirror_request&) {
+  const auto& core = *n.node->core();
+  if (!core.has_mirror) return error{errc::not_found, "this node has no mirror"};
+  mirror.is_given_up = true;
+  core.services->log(log_level::warning, "mirror_given_up");
+  HANSE_CHECK(core.durable->write_and_wait(core, {})); // this commit records it
+  return give_up_mirror_request::reply{};
+}
+
 } // namespace
 
-command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life,
-                              guarded_engines& engines) {
-  return {serve<backup_request>(backup, n, config, life, engines)};
+command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life, guarded_engines& engines,
+                              mirror_status& mirror) {
+  return {serve<backup_request>(backup, n, config, life, engines),
+          serve<give_up_mirror_request>(give_up_mirror, n, mirror)};
 }
 
 } // namespace hanse::app

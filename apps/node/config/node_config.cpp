@@ -271,6 +271,9 @@ node_config read_config(object_reader& in, const fs::path& file) {
   config.name = in.required_text("name");
   if (config.name.size() > name_size_max) in.problem("name", "expected at most 64 bytes");
   read_paths(in, config, base);
+  config.mirror = in.text("mirror");
+  if (in.has("mirror") && !config.mirror.starts_with("postgresql://") && !config.mirror.starts_with("postgres://"))
+    in.problem("mirror", "expected a URL such as \"postgresql://hanse@db.example.org/shop\"");
   config.plugins = read_plugins(in, base);
   read_schemes(in, config);
   config.listen = in.texts("listen");

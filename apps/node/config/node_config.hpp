@@ -75,6 +75,7 @@ struct node_config : node_options {
   std::vector<engine_config> engines;
   std::vector<domain_entry_config> domains;
   metrics_config metrics;
+  std::string mirror;                                  ///< the address of a PostgreSQL database; empty: none
   std::string trace_collector;                         ///< a URL; empty: the node sends its spans nowhere
   bool is_temporary = false;                           ///< see part_options
   std::map<std::string, std::uint64_t> quotas_by_name; ///< like `blocks.quotas`, for domains in `domains`

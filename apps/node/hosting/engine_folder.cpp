@@ -131,14 +131,19 @@ bool engine_folder::is_stored(const engine_record& engine) const {
 }
 
 expected<unit> engine_folder::save(const engine_record& engine) {
-  if (!is_stored(engine))
-    HANSE_CHECK(replace_file(directory_ / (to_string(engine.id) + ".json"), text_of(engine), 0600));
+  if (!is_stored(engine)) {
+    const auto file = directory_ / (to_string(engine.id) + ".json");
+    HANSE_CHECK(replace_file(file, text_of(engine), 0600));
+    HANSE_CHECK(copies_.update({file}));
+  }
   keep(engine);
   return ok();
 }
 
 expected<unit> engine_folder::remove(const identity& engine) {
-  HANSE_CHECK(remove_file(directory_ / (to_string(engine) + ".json")));
+  const auto file = directory_ / (to_string(engine) + ".json");
+  HANSE_CHECK(remove_file(file));
+  HANSE_CHECK(copies_.update({file}));
   if (const auto old = records_.extract(engine)) names_.erase({old.mapped().name, old.key()});
   return ok();
 }

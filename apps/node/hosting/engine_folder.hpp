@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/node/config/node_config.hpp"
+#include "hanse/node/hosting/engine_file_copies.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -38,7 +39,8 @@ struct engine_record : engine_config {
 
 class engine_folder {
 public:
-  explicit engine_folder(std::filesystem::path directory) : directory_(std::move(directory)) {}
+  engine_folder(std::filesystem::path directory, engine_file_copies& copies)
+      : directory_(std::move(directory)), copies_(copies) {}
 
   /// Creates the folder if necessary, and reads its records. Errors: `io_error`, `bad_value` (a record is damaged).
   expected<unit> open();
@@ -71,6 +73,7 @@ private:
   void keep(const engine_record& engine);
 
   std::filesystem::path directory_;
+  engine_file_copies& copies_;
   std::map<identity, engine_record> records_;
   std::set<std::pair<std::string, identity>> names_; ///< of the records that are not gone
 };

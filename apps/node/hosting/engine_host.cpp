@@ -12,7 +12,7 @@
 namespace hanse::app {
 
 engine_host::engine_host(std::filesystem::path directory, const engine_key_files& keys)
-    : keys_(keys), types_(hanse::engines::builtin()), records_(std::move(directory)) {}
+    : keys_(keys), types_(hanse::engines::builtin()), records_(std::move(directory), keys.copies()) {}
 
 expected<unit> engine_host::add_plugins() {
   return add_plugin_engines(types_);
@@ -20,7 +20,8 @@ expected<unit> engine_host::add_plugins() {
 
 expected<unit> engine_host::open(hanse::node& n) {
   node_ = &n;
-  return records_.open();
+  HANSE_CHECK(records_.open());
+  return keys_.copies().start(*n.core());
 }
 
 expected<unit> engine_host::run(const engine_record& e) {

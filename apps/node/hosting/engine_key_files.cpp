@@ -37,7 +37,23 @@ expected<key_pair> engine_key_files::load_or_create(const fs::path& file, random
 
 expected<unit> engine_key_files::save(const fs::path& file, const key_pair& key, random_source& random) const {
   const auto passphrase = passphrase_ ? std::optional<byte_view>{*passphrase_} : std::nullopt;
-  return write_key_file(file, key, passphrase, random);
+  HANSE_CHECK(write_key_file(file, key, passphrase, random));
+  return copies_.update({file});
+}
+
+expected<unit> engine_key_files::remove(const fs::path& file) const {
+  HANSE_CHECK(remove_file(file));
+  return copies_.update({file});
+}
+
+expected<unit> engine_key_files::rename(const fs::path& from, const fs::path& to) const {
+  HANSE_CHECK(rename_file(from, to));
+  return copies_.update({from, to});
+}
+
+expected<unit> engine_key_files::note_moved(const fs::path& key_file, const identity& engine) const {
+  HANSE_CHECK(replace_file(moved_note_of(key_file), to_string(engine), 0600));
+  return copies_.update({moved_note_of(key_file)});
 }
 
 identity moved_engine_of(const fs::path& key_file) {

@@ -10,8 +10,8 @@ namespace hanse::app {
 /// The object never changes, so it needs no lock.
 class engine_key_files {
 public:
-  engine_key_files(std::filesystem::path directory, std::optional<secret_bytes> passphrase)
-      : directory_(std::move(directory)), passphrase_(std::move(passphrase)) {}
+  engine_key_files(std::filesystem::path directory, std::optional<secret_bytes> passphrase, engine_file_copies& copies)
+      : directory_(std::move(directory)), passphrase_(std::move(passphrase)), copies_(copies) {}
 
   /// The key file of an engine that was started here under that name.
   std::filesystem::path of_name(const std::string& name) const { return directory_ / (name + ".key"); }
@@ -35,9 +35,17 @@ public:
 
   expected<unit> save(const std::filesystem::path& file, const key_pair& key, random_source& random) const;
 
+  /// These three change the folder durably. A missing file is no error for `remove`.
+  expected<unit> remove(const std::filesystem::path& file) const;
+  expected<unit> rename(const std::filesystem::path& from, const std::filesystem::path& to) const;
+  expected<unit> note_moved(const std::filesystem::path& key_file, const identity& engine) const;
+
+  engine_file_copies& copies() const noexcept { return copies_; }
+
 private:
   std::filesystem::path directory_;
   std::optional<secret_bytes> passphrase_;
+  engine_file_copies& copies_;
 };
 
 /// The file that replaces a key which is found by a name, while its engine is elsewhere. It has the engine's identity,

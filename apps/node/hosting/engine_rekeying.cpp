@@ -125,7 +125,7 @@ expected<engine_record> rekey_engine(engine_host& h, const engine_record& engine
     const auto written = std::exchange(next.key_file, engine.key_file);
     next.place = engine_place::here;
     HANSE_CHECK(h.records().save(next));
-    return rename_file(written, next.key_file);
+    return h.keys().rename(written, next.key_file);
   };
   if (const auto changed = change(); !changed) {
     if (!h.keys().key_of(engine)) return changed.error(); // the new key is in place, so its data must stay

@@ -86,7 +86,8 @@ std::string finding_metrics(const std::string& node, const node_findings& findin
 } // namespace
 
 expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
-                                             const node_life& life, recent_findings& findings, const identity& self) {
+                                             const node_life& life, recent_findings& findings,
+                                             const mirror_status& mirror, const identity& self) {
   auto server = std::make_shared<http_server>(4);
   auto& http = server->http;
   http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
@@ -107,7 +108,9 @@ expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::act
   http.Get("/healthz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
     reply(res, life.has_failed() ? "the node has failed; its log says why\n" : silence(), "ok\n");
   });
-  http.Get("/readyz", [&life, reply, silence](const httplib::Request&, httplib::Response& res) {
+  http.Get("/readyz", [&life, &mirror, reply, silence](const httplib::Request&, httplib::Response& res) {
+    if (const auto why = mirror.why_commits_wait(); !why.empty())
+      return reply(res, ("commits wait for the mirror: " + why + '\n').c_str(), "");
     reply(res, life.is_ready() ? silence() : "the node is starting or stopping\n", "ready\n");
   });
   if (const auto port =

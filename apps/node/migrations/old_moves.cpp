@@ -35,7 +35,7 @@ expected<unit> adopt_earlier_moves(engine_host& h) {
     HANSE_TRY(const auto text, read_text_file(file, control_line_max));
     if (const auto stored = store_exported_engine(h, text); !stored)
       return error{stored.code(), file.string() + ": " + stored.error().detail};
-    HANSE_CHECK(remove_file(file));
+    HANSE_CHECK(h.keys().remove(file));
   }
   return ok();
 }
@@ -52,13 +52,13 @@ expected<unit> complete_move_of_0_3(engine_host& h, engine_record& e) {
 }
 
 expected<unit> remove_export_note(engine_host& h, const engine_record& e) {
-  return is_noted_as_exported(h, e) ? remove_file(export_note_of(h, e)) : ok();
+  return is_noted_as_exported(h, e) ? h.keys().remove(export_note_of(h, e)) : ok();
 }
 
 expected<unit> remove_key_left_by_0_3(engine_host& h, const engine_record& e) {
   const auto file = h.keys().of_name(e.name);
   const auto key = h.keys().load(file);
-  return key && key->identity() == e.id ? remove_file(file) : ok();
+  return key && key->identity() == e.id ? h.keys().remove(file) : ok();
 }
 
 } // namespace hanse::app

@@ -369,9 +369,9 @@ expected<unit> begin_arrival(engine_host& h, const engine_record& e, const key_p
   HANSE_CHECK(erase_engine_data(h.node(), e.id));
   if (h.keys().key_of(e)) return ok();
   HANSE_CHECK(make_private_directory(e.key_file.parent_path()));
-  HANSE_CHECK(remove_file(e.key_file));
+  HANSE_CHECK(h.keys().remove(e.key_file));
   HANSE_CHECK(h.keys().save(e.key_file, key, h.node().services().random()));
-  return remove_file(moved_note_of(e.key_file));
+  return h.keys().remove(moved_note_of(e.key_file));
 }
 
 /// Records that an engine is here, and starts it. If it does not start, it is `arriving` again.
@@ -470,10 +470,10 @@ expected<unit> remove_key_of(engine_host& h, const engine_record& e) {
   const auto moved = h.keys().of_moved(e.id);
   const auto has_taken_file = [&](const auto& other) { return other.first != e.id && other.second.key_file == moved; };
   if (std::ranges::any_of(h.records().all(), has_taken_file)) return ok(); // a crash has interrupted its rekey
-  HANSE_CHECK(remove_file(moved));
+  HANSE_CHECK(h.keys().remove(moved));
   if (!h.records().contains(e.key_file) || !h.keys().key_of(e)) return ok();
-  if (e.is_configured || e.type.empty()) HANSE_CHECK(replace_file(moved_note_of(e.key_file), to_string(e.id), 0600));
-  return remove_file(e.key_file);
+  if (e.is_configured || e.type.empty()) HANSE_CHECK(h.keys().note_moved(e.key_file, e.id));
+  return h.keys().remove(e.key_file);
 }
 
 /// Decides an export to a file that a crash has interrupted. The client renames its temporary file only after

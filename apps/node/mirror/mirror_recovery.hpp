@@ -1,0 +1,21 @@
+// What an operator does with the mirror of a node that does not run.
+#pragma once
+
+#include "hanse/node/config/node_config.hpp"
+
+namespace hanse::app {
+
+struct recovered_node {
+  std::vector<digest> unreplicated_puts = {}; ///< their root blocks
+  std::filesystem::path set_aside = {};       ///< where the outdated data is now, if there was any
+};
+
+/// Fences every other machine of this node, and rebuilds its data directory from the mirror. It can be repeated after
+/// an interruption. Errors: `bad_config`, `not_found` (the mirror is not whole), `already_exists` (the directory lacks
+/// nothing), and those of mirror_tables and database::open.
+expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key);
+
+/// Lets a stopped node start without its mirror. Returns whether the mirror knows that it is outdated from now on.
+expected<bool> give_up_mirror_of_stopped_node(const node_config& config, const key_pair& key);
+
+} // namespace hanse::app
