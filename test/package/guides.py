@@ -23,7 +23,7 @@ ROWS = [["nodes", "domains", "access-control", "topics", "content", "monitoring"
 ELSEWHERE = {"first-bug", "faulty-replicas", "nat", "objects", "offline", "tutorial"}
 PASTED = "hticket1", "hdomain1", "hinvite1", "hengine1", "urn:eris:", "hk1", "hg1"
 SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1", "^build/tally": "port ",
-           " http stock": "calls as", "^python3 shop.py": "ready", "^node website": "ready"}  # and what they print when they serve
+           " http stock": "calls as", " python3 shop.py": "ready", "^node website": "ready"}  # and what they print when they serve
 
 
 def shell_blocks(guide):
@@ -90,7 +90,7 @@ class Reader:
         line, _, redirected = line.partition(" > ")
         log = self.folder / (redirected.strip() or f"job{time.monotonic_ns()}.log")
         with log.open("w") as output:
-            job = subprocess.Popen(["bash", "-c", "exec " + line], cwd=self.folder, env=self.env, stdin=subprocess.PIPE,
+            job = subprocess.Popen(["bash", "-c", "exec env " + line], cwd=self.folder, env=self.env, stdin=subprocess.PIPE,
                                    stdout=output, stderr=output)
         self.jobs.append((job, log))
         while greeting not in log.read_text():

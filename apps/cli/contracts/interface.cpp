@@ -31,6 +31,7 @@ public:
                  .arguments = parts_of(from.at("arguments")),
                  .results = parts_of(from.at("results"))};
     const bool has_atom = !made.arguments.empty() && made.arguments[0].type->kind == shape::atom;
+    made.results_vary = from.value("results_vary", false);
     made.has_rule = from.value("has_rule", false);
     for (const std::size_t i : from.value("nullable_arguments", json::array())) made.arguments.at(i).is_nullable = true;
     for (const std::size_t i : from.value("nullable_results", json::array())) made.results.at(i).is_nullable = true;
@@ -74,6 +75,7 @@ private:
                {"", shape_of(type.at("map").at(1)), false, type.value("nullable", false)}}};
     } else if (type.contains("tuple")) {
       made = {shape::tuple, "", parts_of(type.at("tuple"))};
+      for (const std::size_t i : type.value("nullable_items", json::array())) made.parts.at(i).is_nullable = true;
     } else if (type.contains("variant")) {
       made.kind = shape::variant;
       for (const auto& [name, inner] : type.at("variant").items()) made.parts.push_back({name, shape_of(inner)});
@@ -111,6 +113,9 @@ private:
       part made{field.at("name"), shape_of(field.at("type")), field.value("optional", false)};
       if (const auto given = field.value("fallback", json{}); given.is_structured() ? given.empty() : !given.is_null())
         made.fallback_json = given.dump();
+      else if (given == json{{"$bytes", ""}})
+        made.fallback_json = "[]";
+      made.literals = field.value("literals", made.literals);
       made.is_nullable = to_.is_cpp ? made.is_optional && made.fallback_json.empty() : field.value("nullable", false);
       if (field.contains("fallback") && to_.is_cpp)
         if (const auto list = body_from_text('[' + field.at("fallback").dump() + ']'))

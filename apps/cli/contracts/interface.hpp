@@ -18,9 +18,10 @@ struct part {
   std::string name;
   const shape* type;
   bool is_optional = false;
-  bool is_nullable = false;       ///< it may be nothing, which is then no default
-  std::string fallback_json = {}; ///< its default, if that is a single value or an empty container
-  bytes fallback = {};            ///< in msgpack: what C++ means by nothing in this field
+  bool is_nullable = false;               ///< it may be nothing, which is then no default
+  std::string fallback_json = {};         ///< its default, if that is a single value or an empty container
+  bytes fallback = {};                    ///< in msgpack: what C++ means by nothing in this field
+  std::vector<std::string> literals = {}; ///< if there are any, the field has one of these texts
 };
 
 struct shape {
@@ -61,7 +62,8 @@ struct handler {
   std::vector<part> results;
   const shape* rest = nullptr;
   bool has_names = false;
-  bool has_rule = false; ///< of its own, in `handler_callers`
+  bool results_vary = false; ///< in their number
+  bool has_rule = false;     ///< of its own, in `handler_callers`
 
   /// Returns the arguments that the body of a request gives.
   std::vector<part> parameters(bool has_key) const;

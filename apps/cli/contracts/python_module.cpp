@@ -78,6 +78,9 @@ private:
   }
 
   expected<std::string> type_of(const part& p, const std::string& hint) {
+    if (!p.literals.empty())
+      return "typing.Literal[" +
+             joined(std::ranges::to<std::vector>(p.literals | std::views::transform(literal_of)), ", ") + ']';
     HANSE_TRY(const auto type, type_of(*p.type, p.name.empty() ? hint : p.name));
     return p.is_nullable && type != "typing.Any" ? type + " | None" : type;
   }
@@ -115,6 +118,7 @@ private:
     const auto value = nlohmann::json::parse(field.fallback_json);
     if (value.is_boolean()) return value == true ? " = True" : " = False";
     if (!value.is_structured()) return " = " + field.fallback_json;
+    if (field.type->kind == shape::binary) return R"( = b"")";
     const bool is_map = field.type->kind == shape::map;
     if (is_tuple) return is_map ? " = {}" : " = []";
     return std::format(" = dataclasses.field(default_factory={})", is_map ? "dict" : "list");
@@ -137,7 +141,9 @@ private:
                    "a field of " + literal_of(type.name) + " has a name that a dataclass cannot use here"};
     const bool is_tuple = is_renamed || (type.is_by_position && !engine_.is_cpp);
     std::vector<std::string> lines, defaults;
-    for (const auto& [field, own] : std::views::zip(type.parts, names)) {
+    for (const auto& [described, own] : std::views::zip(type.parts, names)) {
+      auto field = described; // C++ sends nothing in place of a default that the description does not show
+      field.is_nullable |= field.is_optional && field.fallback_json.empty();
       HANSE_TRY(const auto declared, type_of(field, name));
       lines.push_back(std::format("    {}: {}", own, declared));
       defaults.push_back(default_of(field, is_tuple));
@@ -159,10 +165,11 @@ private:
     for (const auto* own : {"caller", "declared", "result", "rest"}) scope.take(own);
     std::string parameters, omissible, values = has_name ? literal_of(h.name) : "";
     for (const auto& argument : std::span{h.arguments}.subspan(has_name)) {
-      const auto wanted = h.has_names                            ? argument.name
-                          : argument.type->kind == shape::record ? argument.type->name
-                                                                 : "value";
-      const auto name = scope.take(as_identifier(wanted));
+      auto wanted = as_identifier(h.has_names                            ? argument.name
+                                  : argument.type->kind == shape::record ? argument.type->name
+                                                                         : "value");
+      if (!h.has_names) wanted[0] = std::tolower(wanted[0], std::locale::classic()); // or it would hide its class
+      const auto name = scope.take(wanted);
       HANSE_TRY(const auto type, type_of(argument, h.name));
       parameters += std::format(", {}: {}{}", name, type, argument.is_optional ? " = _ABSENT" : "");
       (argument.is_optional ? omissible : values) += (argument.is_optional || !values.empty() ? ", " : "") + name;

@@ -29,7 +29,9 @@ public:
 
   void write_results(const handler& h, msgpack_reader& in) {
     const auto count = in.array(arguments_tokens_max);
-    if (count == 0)
+    if (h.results_vary)
+      write_items(count, in, [](std::size_t) { return &untyped; });
+    else if (count == 0)
       out += "null";
     else if (count == 1 && h.results.size() <= 1)
       write(h.results.empty() ? untyped : *h.results[0].type, in);
@@ -178,6 +180,39 @@ private:
     out += '}';
   }
 
+  /// Unknown fields stand apart, so that a request can return them although it must not have a misspelt name.
+  void write_named_record(const shape& type, std::size_t count, msgpack_reader& in) {
+    std::string unknown;
+    std::vector<bool> is_written(type.parts.size());
+    const auto begin_member = [this] { out += out.back() == '{' ? "" : ","; };
+    out += '{';
+    for (std::size_t i = 0; i < count && in.good(); ++i) {
+      const auto known = std::ranges::find(type.parts, reader_of_values(in.rest()).text(SIZE_MAX), &part::name);
+      if (known == type.parts.end()) {
+        out.swap(unknown);
+        out += out.empty() ? '{' : ',';
+        write_member(untyped, in);
+        out.swap(unknown);
+        continue;
+      }
+      is_written[static_cast<std::size_t>(known - type.parts.begin())] = true;
+      begin_member();
+      write_member(type, in);
+    }
+    for (std::size_t i = 0; i < type.parts.size(); ++i) { // C++ leaves out a field that is empty or has its fallback
+      if (is_written[i] || !is_cpp_) continue;
+      begin_member();
+      write_text(type.parts[i].name);
+      out += type.parts[i].fallback.empty() ? ":null" : ":";
+      if (!type.parts[i].fallback.empty()) write_fallback(type.parts[i]);
+    }
+    if (!unknown.empty()) {
+      begin_member();
+      out += "\"$unknown\":" + unknown + '}';
+    }
+    out += '}';
+  }
+
   /// A fallback has no absent field. In a forged description, such a field could lead back to the same fallback.
   void write_fallback(const part& field) {
     auto in = reader_of_values(field.fallback);
@@ -194,10 +229,11 @@ private:
     if (!has_typed_keys && !has_plain_keys(in)) return write_spelt(in.raw(), in);
     const auto count = in.map(arguments_tokens_max);
     if (type.kind == shape::map) return write_entries(type, count, false, in);
+    if (type.kind == shape::record) return write_named_record(type, count, in);
     out += '{';
     for (std::size_t i = 0; i < count && in.good(); ++i) {
       if (i != 0) out += ',';
-      write_member(type.kind == shape::record ? type : untyped, in);
+      write_member(untyped, in);
     }
     out += '}';
   }

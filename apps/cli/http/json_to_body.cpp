@@ -9,6 +9,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 #include <openssl/evp.h>
+#include <ranges>
 
 namespace hanse::app::ingress {
 namespace {
@@ -108,8 +109,9 @@ private:
   }
 
   /// Gives each field its value, or null if it is optional and missing.
-  bool find_fields(const std::vector<part>& fields, const json& given, std::vector<const json*>& values) {
-    std::size_t found = 0;
+  bool find_fields(const std::vector<part>& fields, const json& given, std::vector<const json*>& values,
+                   bool has_unknown = false) {
+    std::size_t found = has_unknown;
     for (const auto& field : fields) {
       const auto value = given.find(field.name);
       values.push_back(value == given.end() ? nullptr : &*value);
@@ -119,7 +121,7 @@ private:
       std::vector<std::string> names;
       for (const auto& field : fields) names.push_back(field.name);
       for (const auto& [name, value] : given.items())
-        if (std::ranges::find(names, name) == names.end())
+        if (!std::ranges::contains(names, name) && !(has_unknown && name == "$unknown"))
           return refuse("there is no such field" + suggestion(name.substr(0, 100), names)) || in_field(name);
     }
     for (std::size_t i = 0; i < fields.size(); ++i)
@@ -307,19 +309,31 @@ private:
   bool write_record(const shape& type, const json& value) {
     if (!value.is_object()) return expect("an object", value);
     std::vector<const json*> values;
-    if (!find_fields(type.parts, value, values)) return false;
-    const auto write_at = [&](std::size_t i) { return write_field(type.parts[i], values[i]); };
-    if (!type.is_by_position) {
-      std::vector<std::pair<const std::string*, std::size_t>> present;
-      for (std::size_t i = 0; i < values.size(); ++i)
-        if (values[i]) present.emplace_back(&type.parts[i].name, i);
-      return write_named(std::move(present), write_at);
+    const auto unknown = value.find("$unknown"); // as an answer has had them: with names, or in a list
+    const bool has_unknown = unknown != value.end();
+    if (has_unknown && !unknown->is_structured())
+      return expect("what an answer had there", *unknown) || in_field("$unknown");
+    if (!find_fields(type.parts, value, values, has_unknown)) return false;
+    if (has_unknown ? unknown->is_object() : !type.is_by_position) {
+      using named_value = std::pair<const part*, const json*>;
+      std::vector<std::pair<const std::string*, named_value>> present;
+      for (const auto& [field, given] : std::views::zip(type.parts, values))
+        if (given && !(is_cpp_ && field.is_optional && given->is_null()))
+          present.push_back({&field.name, {&field, given}});
+      if (has_unknown)
+        for (const auto& [name, given] : unknown->get_ref<const json::object_t&>()) {
+          if (value.contains(name)) return refuse("this field is also among the unknown ones") || in_field(name);
+          present.push_back({&name, {nullptr, &given}});
+        }
+      return write_named(std::move(present), [this](named_value v) {
+        return v.first ? write_field(*v.first, v.second) : write_untyped(*v.second);
+      });
     }
-    if (!is_cpp_ && !drop_missing(type.parts, values)) return false;
-    out.array(values.size());
-    for (std::size_t i = 0; i < values.size(); ++i)
-      if (!write_at(i)) return in_field(type.parts[i].name);
-    return true;
+    if (!is_cpp_ && !has_unknown && !drop_missing(type.parts, values)) return false;
+    out.array(values.size() + (has_unknown ? unknown->size() : 0));
+    for (const auto& [field, given] : std::views::zip(type.parts, values))
+      if (!write_field(field, given)) return in_field(field.name);
+    return !has_unknown || std::ranges::all_of(*unknown, [this](const json& item) { return write_untyped(item); });
   }
 
   bool write_variant(const shape& type, const json& value) {

@@ -16,7 +16,8 @@ namespace {
 using nlohmann::json;
 
 constexpr std::uint64_t engine_channel = 1;
-constexpr std::chrono::seconds node_timeout{15}; ///< for what the node does by itself, or beyond a call's timeout
+constexpr std::chrono::seconds node_timeout{15};       ///< for what the node does by itself
+constexpr std::chrono::milliseconds verdict_wait{250}; ///< after a call's timeout, to hear that it was never sent
 
 /// While so many calls are open, a new one waits briefly for others. The node and the engine then take them together,
 /// which costs far less than taking them one by one.
@@ -81,7 +82,9 @@ public:
       item["reliable"] = true;
     }
     write_call(std::move(item), ticket->is_busy && c.body.size() <= gathered_body_max);
-    auto answer = await(*ticket, c.timeout + node_timeout);
+    auto answer = await(*ticket, c.timeout + verdict_wait);
+    if (answer.code() == errc::timed_out)
+      return {.failed = failure{{errc::timed_out, "no answer within --timeout"}, outcome::in_doubt}};
     if (!answer) return {.failed = failure{{errc::in_doubt, answer.error().detail}, outcome::in_doubt}};
     if (const auto reported = answer->find("error"); reported != answer->end())
       return {.failed = failure_in(*reported)};

@@ -115,6 +115,7 @@ private:
   }
 
   json results_of(const handler& h) {
+    if (h.results_vary) return of_type("array");
     if (h.results.empty()) return of_type("null");
     return h.results.size() == 1 ? field_of(h.results[0]) : tuple_of(h.results);
   }
@@ -130,6 +131,7 @@ private:
   }
 
   json field_of(const part& field) {
+    if (!field.literals.empty()) return {{"type", "string"}, {"enum", field.literals}};
     return field.is_nullable && field.fallback.empty() ? or_null(schema_of(*field.type)) : schema_of(*field.type);
   }
 

@@ -56,7 +56,8 @@ private:
     const auto expected_number = next_step_;
     auto events = services_.steps_since(next_step_);
     if (next_step_ - expected_number > events.size()) warn_of_loss("they came faster than they could be sent");
-    std::erase_if(events, [](const trace_event& e) { return e.protocol.name.empty(); }); // engine events are no work
+    // The events of engines are no work. They have no protocol, and neither has the end of a call without an answer.
+    std::erase_if(events, [](const trace_event& e) { return e.protocol.name.empty() && e.event != "fault"; });
     if (events.empty()) return;
     auto steps = describe_steps(node_, events);
     if (!steps) return warn_of_loss(to_string(steps.error()));

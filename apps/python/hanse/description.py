@@ -31,6 +31,8 @@ def _describe(name: str, signature: Signature) -> Described:
     for key, declared, start in ("nullable_arguments", signature.arguments, first), ("nullable_results", _results_of(signature.result), 0):
         if positions := [position for position, kind in enumerate(declared, start) if kind.admits_none]:
             described[key] = positions
+    if isinstance(signature.result, kinds.Items) and signature.result.make is tuple:
+        described["results_vary"] = True
     if signature.defaults:
         described["defaults"] = signature.defaults
     if signature.rest:

@@ -203,6 +203,10 @@ class Choice(Kind):
         names = {SINGLE_VALUES.get(type(value), ANY).name for value in values}
         return names.pop() if len(names) == 1 else "any"
 
+    def literal_texts(self) -> list[str]:
+        """Returns the choices of a `Literal` of texts, by which a union tells its classes apart."""
+        return list(self._choices.values()) if all(type(choice) is str for choice in self._choices.values()) else []
+
 
 def _spelling(value: Any) -> bytes | int:
     """Returns a key that is the same for values that travel alike. Unlike `==`, it tells 1 from True."""
@@ -286,7 +290,8 @@ class FixedTuple(Kind):
         return tuple([kind.read(item, memo) for kind, item in zip(self.items, value)])
 
     def shape(self, around: tuple[type, ...]) -> Shape:
-        return {"tuple": [kind.shape(around) for kind in self.items]}
+        positions = [position for position, kind in enumerate(self.items) if kind.admits_none]
+        return {"tuple": [kind.shape(around) for kind in self.items]} | ({"nullable_items": positions} if positions else {})
 
 
 class Map(Kind):
@@ -360,6 +365,8 @@ class Record(Kind):
             fields.append({"name": name, "type": field.kind.shape((*around, self._class))} | _nullable(field.kind))
             if field.has_default or field.kind.admits_none:
                 fields[-1]["optional"] = True
+            if isinstance(field.kind, Choice) and (texts := field.kind.literal_texts()):
+                fields[-1]["literals"] = texts
             if (default := self._plain_default(name)) is not None:
                 fields[-1]["fallback"] = default
         return {"struct": self.name, "fields": fields}
@@ -367,7 +374,7 @@ class Record(Kind):
     def _plain_default(self, name: str) -> Any:
         """Returns the default of a field if it is a single value of JSON or an empty container, and otherwise None."""
         declared = getattr(self._class, "__dataclass_fields__", {}).get(name)
-        if declared and declared.default_factory in (list, dict):
+        if declared and (declared.default_factory in (list, dict) or type(declared.default) in (bytes, tuple) and not declared.default):
             return []
         default = declared.default if declared else getattr(self._class, "_field_defaults", {}).get(name)
         default = default.value if isinstance(default, enum.Enum) else default

@@ -12,6 +12,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import typing
 import unittest
 
 import hanse
@@ -38,6 +39,20 @@ class Lot:
     default: int = -3  # a keyword of C++
     note: str = 'say "hi"\n'
     is_cold: bool = True
+    photo: bytes = b""
+    spare: Part = dataclasses.field(default_factory=lambda: Part("box"))
+
+
+@dataclasses.dataclass
+class Buy:
+    price: int
+    kind: typing.Literal["buy"] = "buy"
+
+
+@dataclasses.dataclass
+class Lease:
+    price: int
+    kind: typing.Literal["lease"] = "lease"
 
 
 class Lots:
@@ -73,7 +88,7 @@ class Contracts(NodeTest):
 
     async def use_lots(self, api, remote):
         lots = api.LotsClient(remote)
-        cake = api.Lot("cake", api.Part("cake", [api.Part("egg")]), {"net": 0.5}, b"\x00", default=4)
+        cake = api.Lot("cake", api.Part("cake", [api.Part("egg")]), {"net": 0.5}, b"\x00", default=4, spare=api.Part("tin"))
         await lots.add("7", cake)
         await lots.add("8", cake, True)
         self.assertEqual((await lots.find("7"), await lots.find("9"), await lots.numbers()), (cake, None, (["7", "8"], 2)))
@@ -120,9 +135,22 @@ engine: lots_api.LotsHandlers = Wrong()
                              engines=[{"name": "cpp_lots", "type": "lots"}, {"name": "buyer", "type": "buyer"}])
         await self.meet(self.a, b)
         await self.use_lots(await self.module_of("lots", "lots_api"), self.a.remote("cpp_lots"))
+        api = await self.module_of("cpp_lots", "cpp_api")  # a partner of the partner
+        lots, pie = api.LotsClient(self.a.remote("cpp_lots")), hanse.convert({"product": "pie", "recipe": {"name": "pie"}, "weights": {}, "seal": b""}, api.Lot)
+        await lots.add("9", pie, True)
+        self.assertEqual(await lots.find("9"), pie)
         mirror = next(e["identity"] for e in await self.a.engines() if e["name"] == "mirror")
         self.assertEqual(await b.remote("buyer", timeout=60)(self.lots.identity, mirror), "pie, nothing, main, cold")
         self.assertEqual((await self.a.remote("lots").find("1"))["default"], -3)
+
+    async def test_a_python_module_keeps_the_tags_of_a_union_and_none_within_a_tuple(self):
+        class Orders:
+            def echo(self, caller, order: Buy | Lease) -> list[tuple[Buy | Lease, int | None]]:
+                return [(order, None)]
+
+        await self.a.engine("orders/1.0", name="orders")(Orders)
+        api = await self.module_of("orders", "orders_api")
+        self.assertEqual(await api.OrdersClient(self.a.remote("orders")).echo(api.Lease(3)), [(api.Lease(3), None)])
 
     async def test_text_of_a_description_never_becomes_code(self):
         evil = 'x"\nimport os; os._exit(3) # */ #error'

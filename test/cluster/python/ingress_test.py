@@ -48,6 +48,9 @@ class Lots:
         shelf.state.value += times
         return shelf.state.value
 
+    def numbers(self, caller, count: int) -> tuple[int, ...]:
+        return tuple(range(count))
+
     def who(self, caller) -> str:
         return caller
 
@@ -118,6 +121,17 @@ class Http(NodeTest):
                 "reading": {"mirroring::kelvin": {"degrees": 4.5}}}
         self.assertEqual(await self.post("/mirror/copy", plan), (200, plan))
 
+    async def test_a_value_that_is_read_and_written_back_keeps_the_fields_that_its_engine_does_not_know(self):
+        await self.a.remote(self.lots).add("7", {"product": "cake", "allergens": "nuts"})
+        _, lot = await self.post("/lots/find", {"number": "7"})
+        self.assertEqual(lot["$unknown"], {"allergens": "nuts"})
+        self.assertEqual(await self.post("/lots/add", {"number": "7", "lot": lot | {"grams": 5}}), (200, 2))
+        stored = await self.a.remote(self.lots).find("7")
+        self.assertEqual((stored["grams"], stored["allergens"]), (5, "nuts"))
+
+    async def test_any_number_of_results_is_a_list_if_the_number_varies(self):
+        self.assertEqual([(await self.post("/lots/numbers", [count]))[1] for count in range(3)], [[], [0], [0, 1]])
+
     async def test_objects_and_domains_can_be_addressed(self):
         self.assertEqual(await self.post("/lots/top%2Fleft/visit"), (200, 1))
         self.assertEqual(await self.post("/lots/top%2Fleft/visit", {"times": 2}), (200, 3))
@@ -137,7 +151,7 @@ class Http(NodeTest):
     async def test_a_call_in_doubt_never_looks_safe_to_repeat(self):
         class Slow:
             async def wait(self, caller) -> None:
-                await asyncio.sleep(60)
+                await asyncio.sleep(1.7)
 
         await self.a.engine("slow/1.0", name="later")(Slow)
         self.stop(self.server)

@@ -232,6 +232,12 @@ class CollectorTest(NodeTest):
         for span in server, client:
             self.assertGreater(int(span["endTimeUnixNano"]) - int(span["startTimeUnixNano"]), 2e9)
 
+    async def test_a_call_that_has_timed_out_reaches_the_collector_as_an_error(self):
+        await self.shell("send", self.shop.identity, "--protocol", "shop/1.0", "--body", '["wait", 60]', "--expect-reply",
+                         "--timeout", "1s", fails=True)
+        await wait_for(lambda: self.collector.spans)
+        self.assertEqual(text_in(self.collector.spans[0]["attributes"], "error.type"), "timed_out")
+
     async def test_spans_wait_while_the_collector_is_away(self):
         self.collector.status = 503
         await self.call(0)
