@@ -44,7 +44,8 @@ hanse_layer(app
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
   USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads ${CMAKE_DL_LIBS} $<BUILD_INTERFACE:msgpackc-cxx>)
 target_include_directories(hanse_app SYSTEM PRIVATE ${libpq_INCLUDE_DIRS}) # node/mirror/postgres.cpp loads the library
-target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}" HANSE_CAF_VERSION="${CAF_VERSION}"
+  HANSE_COMPILER="${CMAKE_CXX_COMPILER_ID}-${CMAKE_CXX_COMPILER_VERSION}")
 file(GLOB files CONFIGURE_DEPENDS lab/steps/*_steps.cpp)
 list(FILTER files EXCLUDE REGEX "/rule_steps.cpp$") # no scenario names these
 hanse_gather(hanse_app step_files hanse::app step_kinds steps/steps.hpp ${files})

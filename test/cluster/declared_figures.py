@@ -14,7 +14,7 @@ from scenario_kit import ECHO, HANSE, Case, main, run, snippets
 
 AVERAGER = str(Path(sys.argv.pop(2)).resolve())
 FACTOR = 1 / (2 * math.sqrt(math.e))
-STUDENT = {2: 12.71, 3: 4.303}  # by the number of seeds
+STUDENT = {2: 12.70620473617, 3: 4.30265272975}  # by the number of seeds
 VALUE = {"event": "estimate", "field": "value"}
 TICKS = {"name": "ticks", "event": "estimate", "where": {"node": "node1"}}  # one a second
 VARIANCE = {"name": "variance", **VALUE, "take": "variance", "along": "cycle"}

@@ -208,13 +208,17 @@ class Starts(Simulation):
         mean = 2000
         for keys, survival in (({}, lambda ms: math.exp(-ms / mean)),
                                ({"distribution": "weibull", "shape_permille": 500}, lambda ms: math.exp(-math.sqrt(2 * ms / mean))),
-                               ({"distribution": "pareto", "shape_permille": 2000}, lambda ms: min(1, (mean / 2 / ms) ** 2))):
+                               ({"distribution": "pareto", "shape_permille": 2000}, lambda ms: (1 + ms / mean) ** -2)):
             churn = {"do": "churn", "session_ms": mean, "length_ms": 10_000, **keys}
             times = self.times(chatters(2000, self.GO, wait(15), faults=[churn], duration_ms=5000), "engines", "started")
             begin = max(starts[0] for starts in times.values())
             sessions = [starts[1] - begin - 10_060 if starts[1:] else math.inf for starts in times.values()]
             for ms in 500, 1500, 4000:
                 self.assertAlmostEqual(sum(session > ms for session in sessions) / 2000, survival(ms), delta=0.04, msg=keys)
+
+    def test_churn_with_sessions_of_no_length_is_switched_off(self):
+        times = self.times(chatters(20, self.GO, wait(5), faults=[{"do": "churn", "session_ms": 0}], duration_ms=5000), "engines", "started")
+        self.assertEqual([len(starts) for starts in times.values()], 20 * [1])
 
     def test_wrong_churn_and_wrong_late_nodes_are_refused(self):
         for text, keys in {'expected "session_ms"': {}, "sessions need a mean": {"session_ms": 9, "distribution": "pareto"},

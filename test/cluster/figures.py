@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """`hanse sim compare` turns a scenario with steps into tables and plots. Usage: figures.py HANSE"""
 import csv
+import hashlib
 import json
 import shlex
 import statistics
@@ -69,6 +70,8 @@ class Figures(Case):
         self.assertNotIn("nan", Path("results/compare-series.svg").read_text() + Path("results/compare.svg").read_text())
         record = json.loads(Path("results/compare-record.json").read_text())
         self.assertIn(record["version"], self.call(HANSE, "--version"))
+        self.assertEqual(record["build"]["program"], hashlib.blake2b(Path(HANSE).read_bytes(), digest_size=32).hexdigest())
+        self.assertRegex(record["build"]["caf"], r"^\d+\.\d+")
         self.assertEqual(record["variants"][1], {"variant": "n=3", "set": {"n": "3"},
                                                  "scenario": json.loads(Path("servers.json").read_text())})
 
@@ -108,6 +111,14 @@ class Figures(Case):
         for line in lines:
             places = [float(point.split(",")[0]) for point in line.get("points").split()]
             self.assertEqual((len(set(places)), places), (3, sorted(places)))
+
+    def test_a_rate_counts_only_the_time_of_its_loads(self):
+        scenario = json.loads(small())
+        load = scenario["steps"][-1]
+        scenario["steps"] += [{"do": "wait", "duration_ms": 5000}, load]
+        Path("s.json").write_text(json.dumps(scenario))
+        self.call(HANSE, "sim", "compare", "s.json", "--vary", "rate=20", "--repeat", "1")
+        self.assertAlmostEqual(float(rows("compare-runs.csv")[0]["calls_per_second"]), 20, delta=1)
 
     def test_the_columns_keep_their_places(self):
         """Scripts read columns by their places. So a new column goes to the end of its line here."""

@@ -234,8 +234,12 @@ class Links(Case):
         self.assertEqual(self.round_trip_us(sites={"one_way_ms": "m.csv"}, links=[{"from": "a", "latency_ms": 100}]), 105_000)
         self.assertEqual(self.report["notes"], [])
 
+    def test_a_file_of_sites_may_have_holes_at_the_sites_that_no_node_uses(self) -> None:
+        Path("m.csv").write_text("from,column,y,few,x\nx,3,5,,\nrow,1,2,3,4\nfew,,far,,\ny,,,,7\n")
+        self.assertEqual(self.round_trip_us({"site": "x"}, {"site": "y"}, sites={"one_way_ms": "m.csv"}), 12_000)
+
     def test_a_wrong_file_of_sites_is_refused_with_its_line(self) -> None:
-        scenario = {"network": "auto", "sites": {"one_way_ms": "m.csv"}, "nodes": [{"name": "a", "site": "x"}], "steps": [wait(1)]}
+        scenario = {"network": "auto", "sites": {"one_way_ms": "m.csv"}, "nodes": [{"name": "a", "site": "x"}, {"name": "b"}], "steps": [wait(1)]}
         for text, problem in [(",x,y\nx,0,1\ny,far,0", "m.csv:3: expected 0 to 60000"), (",x,y\nx,0,\ny,,0", "m.csv:2: neither direction"),
                               (",x,y\nx,0,1\nx,1,0", 'm.csv:3: "x" has a second row'), (",y\ny,0", 'has no site "x"'),
                               (",x,y,remark\nx,0,1,ok\ny,1,0,ok", 'm.csv:1: the site "remark" has no row'),

@@ -297,6 +297,17 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
   return record;
 }
 
+/// Names the program and the plug-ins. Shards need not agree in these, because each host may have built its own.
+json build_of(const used_files& used) {
+  const auto hash_of = [](const std::filesystem::path& file) {
+    const auto found = hash_file(file);
+    return found ? json(to_hex(found->hash.view())) : json{};
+  };
+  json build{{"program", hash_of("/proc/self/exe")}, {"compiler", HANSE_COMPILER}, {"caf", HANSE_CAF_VERSION}};
+  for (const auto& file : used.plugins) build["plugins"][file.filename().string()] = hash_of(file);
+  return build;
+}
+
 /// Checks each variant, so that mistakes are found before the first run. Returns nothing after it has reported one.
 std::optional<shared_work> work_of(command_context& c, const compare_arguments& a,
                                    const std::vector<scenario_variant>& variants, const json& record) {
@@ -510,9 +521,10 @@ void compare_variants(command_context& c, const CLI::App& command, compare_argum
   auto variants = variants_of(a);
   if (!variants) return c.fail("change the scenario", variants.error());
   link_alike(a, *variants);
-  const auto record = record_of(a, *variants);
+  auto record = record_of(a, *variants);
   const auto work = work_of(c, a, *variants, record);
   if (!work) return;
+  record["build"] = build_of(work->used);
   if (a.shards == 0) return compare_whole(c, a, *variants, record, *work);
   run_shards(c, command, a, *work, [&](shard_store& store) { return compare_shard(c, a, *variants, record, store); });
 }

@@ -1,7 +1,7 @@
 // Churn: each node is up for a session, crashes, stays away for a while, and begins its next session.
 //
 // Measured sessions of peer-to-peer systems are far from uniform. Papers model them with a Weibull distribution
-// (Stutzbach and Rejaie 2006), a Pareto distribution (Yao et al. 2006), or an exponential one.
+// (Stutzbach and Rejaie 2006), a shifted Pareto distribution (Yao et al. 2006), or an exponential one.
 #include "hanse/lab/plan/fault_type.hpp"
 
 #include <cmath>
@@ -15,13 +15,14 @@ time_ms draw_session_ms(const fault_rule& rule, random_source& random) {
   const auto survival = static_cast<double>(1 + random.below(steps)) / steps;
   const auto shape = rule.distribution == session_distribution::exponential ? 1.0 : rule.shape_permille / 1000.0;
   const auto in_means = rule.distribution == session_distribution::pareto
-                            ? std::pow(survival, -1 / shape) * (shape - 1) / shape
+                            ? (std::pow(survival, -1 / shape) - 1) * (shape - 1)
                             : std::pow(-std::log(survival), 1 / shape) / std::tgamma(1 + 1 / shape);
   const auto length_ms = in_means * static_cast<double>(rule.session_ms);
   return static_cast<time_ms>(std::llround(std::clamp(length_ms, 1.0, static_cast<double>(duration_max_ms))));
 }
 
 std::vector<action> draw_churn(const occurrence& o) {
+  if (o.rule.session_ms == 0) return {};
   std::vector<action> crashes;
   const auto absence = o.rule.length_ms;
   for (const auto node : nodes_of(o.in, o.rule.from))

@@ -26,7 +26,7 @@ void cut_history(run_report& report, std::int64_t end_us) {
   history.ended_us = end_us;
   std::erase_if(history.events, [&](const reported_event& event) { return event.at_us > end_us; });
   if (std::erase_if(history.calls, [&](const call_sample& call) { return call.ended_us > end_us; }) > 0)
-    history.loads_ended_us = std::min(history.loads_ended_us, end_us);
+    for (auto& [from_us, until_us] : history.loads_us) until_us = std::min(until_us, end_us);
   cut_samples(history.traffic, end_us,
               {&traffic_sample::messages, &traffic_sample::bytes, &traffic_sample::advert_bytes,
                &traffic_sample::own_messages});

@@ -62,11 +62,22 @@ private:
     }
   }
 
+  /// Returns for how long at least one load has run.
+  std::int64_t loaded_us() const {
+    auto loads = history_.loads_us;
+    std::ranges::sort(loads);
+    std::int64_t sum = 0, counted_until_us = begin_us_;
+    for (const auto& [from_us, until_us] : loads) {
+      sum += std::max<std::int64_t>(0, until_us - std::max(from_us, counted_until_us));
+      counted_until_us = std::max(counted_until_us, until_us);
+    }
+    return std::max<std::int64_t>(1, sum);
+  }
+
   /// Counts each call at its end, but plots its latency at the time when it was due. So a stall shows where it began.
   void add_calls() {
     std::vector<double> all;
     std::vector<std::vector<double>> by_interval(intervals_);
-    const auto last_us = std::max(begin_us_ + 1, history_.loads_ended_us);
     for (const auto& call : history_.calls) {
       count("calls", call.ended_us, call.is_answered ? 1 : 0);
       count("failures", call.ended_us, call.is_answered ? 0 : 1);
@@ -74,7 +85,7 @@ private:
       all.push_back(static_cast<double>(call.ended_us - call.due_us) / 1000);
       if (const auto index = interval_at(call.due_us)) by_interval[*index].push_back(all.back());
     }
-    run_.figures["calls_per_second"] = static_cast<double>(all.size()) * 1e6 / static_cast<double>(last_us - begin_us_);
+    run_.figures["calls_per_second"] = static_cast<double>(all.size()) * 1e6 / static_cast<double>(loaded_us());
     for (const auto& [name, part] : {std::pair{"p50_ms", .5}, std::pair{"p99_ms", .99}}) {
       run_.figures[name] = percentile_of(all, part);
       for (const auto& latencies : by_interval) run_.series[name].push_back(percentile_of(latencies, part));

@@ -131,7 +131,9 @@ class site_reader {
 public:
   site_reader(std::string file, char separator) : file_(std::move(file)), separator_(separator) {}
 
-  expected<unit> read(std::span<const csv_row> rows) {
+  /// Leaves out the sites that are not among `wanted`, unless that is empty.
+  expected<unit> read(std::vector<csv_row> all, const std::vector<std::string>& wanted) {
+    std::span<const csv_row> rows = all;
     const auto& header = rows.front();
     const auto& first = header.cells.front();
     const auto names_first = [plain = without_capitals(first)](const csv_row& r) {
@@ -145,6 +147,7 @@ public:
       return problem(header.line, "the matrix begins with a number; add a first row and a first column with the names "
                                   "of the sites");
     names.assign(header.cells.begin() + (lacks_corner && !first.empty() ? 0 : 1), header.cells.end());
+    if (!wanted.empty()) rows = keep_only(wanted, all);
     std::set<std::string> distinct;
     for (const auto& name : names)
       if (name.empty() || !distinct.insert(name).second)
@@ -181,6 +184,22 @@ public:
 private:
   error problem(std::size_t line, const std::string& what) const {
     return {errc::bad_value, file_ + ':' + std::to_string(line) + ": " + what};
+  }
+
+  /// The first row stays as it is.
+  std::span<const csv_row> keep_only(const std::vector<std::string>& wanted, std::vector<csv_row>& rows) {
+    const auto is_other = [&wanted](const std::string& name) { return !find_site(wanted, name); };
+    const auto others =
+        std::ranges::remove_if(rows.begin() + 1, rows.end(), is_other, [](const csv_row& r) { return r.cells[0]; });
+    rows.erase(others.begin(), others.end());
+    for (auto& row : std::span{rows}.subspan(1)) {
+      std::vector kept{row.cells[0]};
+      for (std::size_t i = 1; i < row.cells.size(); ++i)
+        if (i > names.size() || !is_other(names[i - 1])) kept.push_back(row.cells[i]);
+      row.cells = std::move(kept);
+    }
+    std::erase_if(names, is_other);
+    return rows;
   }
 
   error no_row(const csv_row& header, const std::string& name) const {
@@ -226,26 +245,48 @@ private:
   std::vector<double> ms_;
 };
 
+expected<unit> read_matrix(site_reader matrix, std::vector<csv_row> rows, const std::vector<std::string>& wanted,
+                           sim::site_matrix& sites) {
+  HANSE_CHECK(matrix.read(std::move(rows), wanted));
+  sites.one_way_us.clear();
+  for (std::size_t from = 0; from < matrix.names.size(); ++from)
+    for (std::size_t to = 0; to < matrix.names.size(); ++to) {
+      HANSE_TRY(const auto ms, matrix.between(from, to));
+      sites.one_way_us.push_back(
+          static_cast<std::uint32_t>(std::lround(ms * (sites.round_trip_ms.empty() ? 1000 : 500))));
+    }
+  sites.names = std::move(matrix.names);
+  return ok();
+}
+
+/// Returns the sites that the groups name, or none if some nodes take all sites in turn.
+std::vector<std::string> sites_in_use(const sim::scenario& s) {
+  std::set<std::string> used;
+  for (const auto& group : s.groups)
+    if (group.region == sim::cloud_region{}) used.insert(group.site);
+  return used.contains("") ? std::vector<std::string>{} : std::vector(used.begin(), used.end());
+}
+
 } // namespace
 
-expected<unit> read_site_file(const std::filesystem::path& file, bool has_round_trips, sim::site_matrix& sites) {
+expected<unit> read_site_file(const std::filesystem::path& file, sim::scenario& s) {
   HANSE_TRY(const auto text, read_text_file(file, site_file_size_max));
   for (const char separator : {'\t', ';', ',', '|'}) {
     auto rows = split_csv(text, separator);
     remove_row_numbers(rows, separator);
     const auto header = find_header(rows);
     if (header == rows.end()) continue;
-    site_reader matrix{file.string(), separator};
+    const site_reader matrix{file.string(), separator};
     rows.erase(rows.cbegin(), header);
     remove_margins(rows);
-    HANSE_CHECK(matrix.read(rows));
-    for (std::size_t from = 0; from < matrix.names.size(); ++from)
-      for (std::size_t to = 0; to < matrix.names.size(); ++to) {
-        HANSE_TRY(const auto ms, matrix.between(from, to));
-        sites.one_way_us.push_back(static_cast<std::uint32_t>(std::lround(ms * (has_round_trips ? 500 : 1000))));
-      }
-    sites.names = std::move(matrix.names);
-    return ok();
+    const auto whole = read_matrix(matrix, rows, {}, *s.sites);
+    // Published tables have holes. One matters only if it is between two sites in use.
+    const auto used = sites_in_use(s);
+    const auto has_column = [&rows](const std::string& name) {
+      return find_site(rows.front().cells, name).has_value();
+    };
+    if (whole || used.empty() || !std::ranges::all_of(used, has_column)) return whole;
+    return read_matrix(matrix, std::move(rows), used, *s.sites);
   }
   return error{errc::bad_value,
                file.string() +

@@ -167,6 +167,7 @@ private:
               "expected the shape in thousandths, from " + std::to_string(weibull_shape_min) + " on; 500 means 0.5");
     if (f.distribution == pareto && f.shape_permille <= 1000)
       problem("shape_permille", "expected the shape in thousandths, above 1000, because sessions need a mean");
+    if (f.session_ms == 0) return;
     const auto crashes =
         nodes_of(scenario_, f.from).size() * scenario_.duration_ms / (f.session_ms + f.length_ms.max / 2);
     if (crashes > actions_max)

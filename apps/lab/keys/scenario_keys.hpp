@@ -118,7 +118,7 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
   }
   if (type_of(f.what).name == asynchrony_name) v.number("late_ms", f.late_ms, 0, 60'000);
   if (type_of(f.what).name == churn_name) {
-    v.number("session_ms", f.session_ms, 1, duration_max_ms);
+    v.number("session_ms", f.session_ms, 0, duration_max_ms);
     v.key("distribution", f.distribution);
     v.number("shape_permille", f.shape_permille, 0, 10'000);
   }

@@ -493,8 +493,7 @@ void read_sites(object_reader& in, scenario_file& f) {
   f.site_file = sites.round_trip_ms + sites.one_way_ms;
   if (std::error_code ignored; !std::filesystem::exists(f.site_file, ignored))
     f.site_file = in.problems().document().file().parent_path() / f.site_file;
-  if (const auto read = read_site_file(f.site_file, !sites.round_trip_ms.empty(), sites); !read)
-    in.problem("sites", read.error().detail);
+  if (const auto read = read_site_file(f.site_file, f.scenario); !read) in.problem("sites", read.error().detail);
   spell_sites_as_in_file(f.scenario);
 }
 

@@ -44,9 +44,9 @@ std::int64_t run_journal::work_began_us() const {
   return history_.work_began_us.value_or(0);
 }
 
-void run_journal::load_ends(steady_time end) {
+void run_journal::add_load(steady_time begin, steady_time end) {
   std::lock_guard lock{mutex_};
-  history_.loads_ended_us = std::max(history_.loads_ended_us, micros_at(end));
+  history_.loads_us.emplace_back(micros_at(begin), micros_at(end));
 }
 
 void run_journal::fault_begins(const std::string& kind, const std::string& place, const std::string& detail) {

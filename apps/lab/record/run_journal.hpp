@@ -97,7 +97,7 @@ struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
   std::optional<std::int64_t> set_up_ended_us;
   std::int64_t ended_us = 0;
-  std::int64_t loads_ended_us = 0; ///< the end of the time over which the rate of calls counts
+  std::vector<std::pair<std::int64_t, std::int64_t>> loads_us; ///< from and until when each load counts for the rate
   std::vector<fault_span> faults;
   std::vector<sim::action> event_faults;  ///< those that events have set off, as a schedule that repeats them
   std::vector<call_sample> calls;         ///< only in a measured run
@@ -160,7 +160,7 @@ public:
   void set_up_ends(); ///< the first call drops the traffic, too, because a run may have no load and no fault
   std::function<void()> before_work; ///< lets a measured run take the last sample of its set-up
   std::int64_t work_began_us() const;
-  void load_ends(steady_time end); ///< see run_history::loads_ended_us
+  void add_load(steady_time begin, steady_time end);
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
   void keep_down(const std::string& node);                            ///< says that its present crash stays

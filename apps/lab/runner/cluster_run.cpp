@@ -36,7 +36,8 @@ std::size_t first_nodes_of(const scenario_file& plan) {
 /// hit.
 sim::counts faults_that_happened(const sim::scenario& s, const run_report& report) {
   sim::counts faults;
-  for (const auto& f : s.faults) faults[std::string{type_of(f.what).counted_as}] = 0;
+  for (const auto& f : s.faults)
+    if (f.session_ms != 0) faults[std::string{type_of(f.what).counted_as}] = 0; // churn can be switched off
   for (const auto& f : report.history.faults) ++faults[f.kind];
   for (const std::string kind : {"loss", "duplicate", "replay", "reorder", "drop", "delay", "slow", "stuck", "failing"})
     if (faults.contains(kind)) faults[kind] = 0;

@@ -303,7 +303,7 @@ public:
       ending.clear();
     }
     const auto end = w_.scope.abort.is_set() ? std::min(steady_now(), end_of_rate()) : end_of_rate();
-    w_.nodes.journal.load_ends(end);
+    w_.nodes.journal.add_load(begin_, end);
     if (w_.scope.abort.is_set()) return errc::cancelled;
     const auto seconds = std::max(1e-6, std::chrono::duration<double>(end - begin_).count());
     auto verdict = judge_load(plan_, tally_, seconds);
