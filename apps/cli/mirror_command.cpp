@@ -17,7 +17,8 @@ struct mirror_command_options {
 expected<std::pair<node_config, key_pair>> load_stopped_node(const std::string& given) {
   const auto place = given.empty() ? default_node_directory() : std::filesystem::path{given};
   std::error_code ignored;
-  HANSE_TRY(auto config, load_node_config(std::filesystem::is_directory(place, ignored) ? place / "config.json" : place));
+  HANSE_TRY(auto config,
+            load_node_config(std::filesystem::is_directory(place, ignored) ? place / "config.json" : place));
   HANSE_TRY(auto key, load_key(config.key_file,
                                {config.passphrase_file, false, "Passphrase of " + config.key_file.string() + ": "}));
   return std::pair{std::move(config), std::move(key)};
@@ -58,10 +59,11 @@ void node_give_up_mirror(command_context& c, const mirror_command_options& o) {
 } // namespace
 
 void add_mirror_commands(CLI::App& node, command_context& context) {
-  auto [recover, r] =
-      add_command(node, context, "recover", "Rebuild a node's data from its mirror, and fence its old machine",
-                  node_recover, "It needs the node's configuration and key.\n\nExample:\n  hanse node recover ~/.config/hanse");
-  recover.add_option("CONFIG.json", r.node, "The configuration, or its directory; by default ~/.config/hanse/config.json");
+  auto [recover, r] = add_command(
+      node, context, "recover", "Rebuild a node's data from its mirror, and fence its old machine", node_recover,
+      "It needs the node's configuration and key.\n\nExample:\n  hanse node recover ~/.config/hanse");
+  recover.add_option("CONFIG.json", r.node,
+                     "The configuration, or its directory; by default ~/.config/hanse/config.json");
 
   auto [give_up, g] = add_command(node, context, "give-up-mirror", "Let a node go on without its mirror",
                                   node_give_up_mirror, "Example:\n  hanse node give-up-mirror");

@@ -107,6 +107,7 @@ nav:
           - reference/nodes.md
           - reference/quotas.md
           - reference/backups.md
+          - reference/mirror.md
           - reference/monitoring.md
           - reference/security.md
           - reference/transports.md

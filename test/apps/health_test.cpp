@@ -21,7 +21,8 @@ TEST_CASE("a node that is asked to stop stays healthy, and one that has failed i
   metrics.port = local_port(listen_tcp("127.0.0.1", 0).value());
   app::control_backend node;
   app::recent_findings findings{node};
-  const auto server = app::serve_health(settings, system, life, findings);
+  const app::mirror_status mirror{};
+  const auto server = app::serve_health(settings, system, life, findings, mirror);
   REQUIRE(server);
   const auto status_of = [&metrics](const char* path) {
     const auto answer = httplib::Client{"127.0.0.1", metrics.port}.Get(path);

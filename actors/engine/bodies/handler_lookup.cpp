@@ -226,9 +226,10 @@ bool internal::names_handler(std::span<const handler_types> handlers, byte_view 
 }
 
 expected<caf::message> internal::decode_results(caf::type_id_list types, byte_view body) {
-  auto results = decode_message(types, body);
+  auto results = hanse::decode_message(types, body);
   if (results || types.size() != 1 || as_text(body) != "\x90") return results;
-  auto nothing = decode_message(types, as_byte_view("\x91\xc0")); // a Python handler that returns None has no results
+  auto nothing =
+      hanse::decode_message(types, as_byte_view("\x91\xc0")); // a Python handler that returns None has no results
   return nothing && compat::type_name(types[0]).contains("nullable<") ? nothing : results;
 }
 

@@ -18,8 +18,8 @@ std::string fingerprint_within(const shape& type, std::vector<const shape*>& aro
   if (std::ranges::contains(around, &type)) return text;
   around.push_back(&type);
   for (const auto& p : type.parts)
-    text += std::format("({} {}{} {} {} {})", literal_of(p.name), p.is_optional, p.is_nullable, p.fallback_json, nlohmann::json(p.literals).dump(),
-                        fingerprint_within(*p.type, around));
+    text += std::format("({} {}{} {} {} {})", literal_of(p.name), p.is_optional, p.is_nullable, p.fallback_json,
+                        nlohmann::json(p.literals).dump(), fingerprint_within(*p.type, around));
   around.pop_back();
   return text;
 }

@@ -30,7 +30,8 @@ expected<std::optional<database>> outdated_database(const fs::path& data, const 
   if (!is_there(data / "node.db")) return std::optional<database>{};
   auto db = database::open(data / "node.db");
   const auto head = db ? local_head_of(*db) : db.error();
-  if (!head) return error{head.code(), head.error().detail + ". If that data is of no use, move " + data.string() + " away"};
+  if (!head)
+    return error{head.code(), head.error().detail + ". If that data is of no use, move " + data.string() + " away"};
   using enum mirror_standing;
   if (const auto standing = standing_of(mirror, *head); standing == equal || standing == one_ahead || standing == older)
     return error{errc::already_exists, data.string() + " lacks nothing that the mirror has; start the node"};
@@ -97,13 +98,15 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
   HANSE_CHECK(mirror.settle());
   HANSE_TRY(const auto seen, mirror.look());
   if (!seen || !seen->is_whole)
-    return error{errc::not_found, std::string{"the mirror is "} + (seen ? "not whole: it was being filled, or was given up" : "empty") +
+    return error{errc::not_found, std::string{"the mirror is "} +
+                                      (seen ? "not whole: it was being filled, or was given up" : "empty") +
                                       ". Check the setting \"mirror\", or restore a backup"};
   HANSE_TRY(auto outdated, outdated_database(data, seen->head));
   HANSE_TRY(const auto is_taken, mirror.take_over(seen->head));
   HANSE_TRY(const auto fenced, mirror.look()); // the old machine may have committed until just now
   if (!is_taken || !fenced || fenced->head.epoch != seen->head.epoch + 1)
-    return error{errc::constraint, "another machine is recovering this node, or its mirror has just changed; try again"};
+    return error{errc::constraint,
+                 "another machine is recovering this node, or its mirror has just changed; try again"};
 
   recovered_node result;
   const auto hidden = data / ".recovering";

@@ -95,7 +95,8 @@ expected<unit> mirror_tables::settle() {
                                           "AND to_regclass('hanse_commits') IS NOT NULL "
                                           "AND to_regclass('hanse_snapshots') IS NOT NULL"));
   // A head would promise rows that a dropped table has lost.
-  if (exist.size() == 0) HANSE_CHECK(server_.run_script((std::string{mirror_schema} + "; DELETE FROM hanse_head").c_str()));
+  if (exist.size() == 0)
+    HANSE_CHECK(server_.run_script((std::string{mirror_schema} + "; DELETE FROM hanse_head").c_str()));
   // After a broken connection, a commit can be visible that no standby has yet. A later commit waits for it, too.
   HANSE_CHECK(server_.run("UPDATE hanse_head SET number = number"));
   return ok();
@@ -109,9 +110,10 @@ expected<std::optional<mirror_tables::state>> mirror_tables::look() {
   if (found.size() == 0) return std::optional<state>{};
   const auto number = [&found](int column) { return found.number_at(0, column); };
   if (const auto owner = as_text(found.bytes_at(0, 0)); owner != node_)
-    return error{errc::wrong_recipient, std::format("the mirror belongs to the node {}, and this is {}; give each node a "
-                                                    "database or a schema of its own",
-                                                    owner, node_)};
+    return error{errc::wrong_recipient,
+                 std::format("the mirror belongs to the node {}, and this is {}; give each node a "
+                             "database or a schema of its own",
+                             owner, node_)};
   if (number(1) > database::version)
     return error{errc::bad_version, "a newer version of Hanse has written the mirror; run that version"};
   const mirror_head head{number(2), number(3), number(4), to_bytes(found.bytes_at(0, 5))};
@@ -193,8 +195,9 @@ expected<unit> mirror_tables::write_snapshot(const state& since, record_store& d
   HANSE_CHECK(erase_other_snapshots());
   // In steps, because a statement that takes long would count as a server that does not answer.
   for (bool has_more = true; has_more && !gives_up();) {
-    HANSE_TRY(const auto erased, server_.run("DELETE FROM hanse_commits WHERE number IN (SELECT number FROM hanse_commits "
-                                             "WHERE number <= (SELECT since FROM hanse_head) LIMIT 10000) RETURNING 1"));
+    HANSE_TRY(const auto erased,
+              server_.run("DELETE FROM hanse_commits WHERE number IN (SELECT number FROM hanse_commits "
+                          "WHERE number <= (SELECT since FROM hanse_head) LIMIT 10000) RETURNING 1"));
     has_more = erased.size() != 0;
   }
   return ok();

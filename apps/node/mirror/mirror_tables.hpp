@@ -1,4 +1,5 @@
-// A node's mirror in PostgreSQL: a snapshot of its database, the commits since then, and a head that names the last one.
+// A node's mirror in PostgreSQL: a snapshot of its database, the commits since then, and a head that names the last
+// one.
 //
 // A commit is one row, however many records it has, so that the server has little to do. Rows are encrypted with a key
 // that follows from the node's own, because they contain the private keys of engines. Each commit is bound to the one
@@ -52,7 +53,8 @@ public:
     bytes sealed;
   };
 
-  mirror_tables(std::string address, const key_pair& node, std::function<bool()> gives_up = [] { return false; });
+  mirror_tables(
+      std::string address, const key_pair& node, std::function<bool()> gives_up = [] { return false; });
 
   /// Creates the tables if there are none. It waits for a commit under way, and until the standbys have all commits.
   expected<unit> settle();

@@ -17,10 +17,12 @@ error refusal_for(mirror_standing standing) {
     return {errc::constraint, "another machine has recovered this node from its mirror, so this one must not run. To "
                               "take the node back, run `hanse node recover` here"};
   if (standing == mirror_standing::other_history)
-    return {errc::constraint, "the mirror has other data of this node than the data directory. To go on with the "
-                              "mirror's, run `hanse node recover`. To go on with the directory's, name an empty mirror"};
-  return {errc::constraint, "the mirror has commits that the data directory lacks. Stop any other copy of this node, and "
-                            "run `hanse node recover`. To give those commits up instead, name an empty mirror"};
+    return {errc::constraint,
+            "the mirror has other data of this node than the data directory. To go on with the "
+            "mirror's, run `hanse node recover`. To go on with the directory's, name an empty mirror"};
+  return {errc::constraint,
+          "the mirror has commits that the data directory lacks. Stop any other copy of this node, and "
+          "run `hanse node recover`. To give those commits up instead, name an empty mirror"};
 }
 
 class mirrored_store final : public record_store {
@@ -202,8 +204,9 @@ expected<std::shared_ptr<record_store>> with_mirror(std::shared_ptr<record_store
   if (options.address.empty()) {
     HANSE_TRY(const auto head, local_head_of(*local));
     if (head && !head->is_given_up)
-      return error{errc::bad_config, "this node has a mirror, but its configuration names none. Put the setting back, or "
-                                     "run `hanse node give-up-mirror --stopped DIR`"};
+      return error{errc::bad_config,
+                   "this node has a mirror, but its configuration names none. Put the setting back, or "
+                   "run `hanse node give-up-mirror --stopped DIR`"};
     if (head) HANSE_CHECK(erase_table_copies(*local));
     return local;
   }

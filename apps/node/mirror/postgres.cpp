@@ -14,8 +14,8 @@ constexpr std::chrono::seconds postgres_silence_max{10}; ///< longer: a server t
 constexpr int postgres_poll_ms = 100;                    ///< longer: giving up takes longer
 constexpr Oid bigint_oid = 20, bytea_oid = 17;
 
-/// A commit must wait for the disk and the synchronous standbys, and no time limit may cut that wait short. The limit on
-/// locks ends the sessions that we have left while they waited behind such a commit.
+/// A commit must wait for the disk and the synchronous standbys, and no time limit may cut that wait short. The limit
+/// on locks ends the sessions that we have left while they waited behind such a commit.
 constexpr const char* session_settings =
     "SELECT set_config('synchronous_commit', 'on', false) "
     "WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write');"

@@ -30,7 +30,8 @@ public:
   };
 
   /// `address` is a URL or a connection string of libpq. A wait for an answer fails as soon as `gives_up` is true.
-  explicit postgres(std::string address, std::function<bool()> gives_up = [] { return false; })
+  explicit postgres(
+      std::string address, std::function<bool()> gives_up = [] { return false; })
       : address_(std::move(address)), gives_up_(std::move(gives_up)) {}
   postgres(const postgres&) = delete;
   postgres& operator=(const postgres&) = delete;
