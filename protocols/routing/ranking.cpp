@@ -96,14 +96,16 @@ void flag_slow_members(std::vector<standing>& all, std::span<const candidate_rep
 }
 
 /// Clears the flag of one idle member that would come first if it were not slow: the one that has waited longest.
-void probe_slow_member(std::vector<standing>& all) {
+void probe_slow_member(std::vector<standing>& all, std::span<const candidate_report> candidates, bool is_its_turn) {
   const auto best = std::ranges::min(all);
   standing* probed = nullptr;
   for (auto& s : all)
     if (s.is_slow && s.open_calls == 0 && s.merit() == best.merit() && s.distance <= best.distance &&
         (!probed || s.turn < probed->turn))
       probed = &s;
-  if (probed) probed->is_slow = false;
+  if (probed &&
+      (is_its_turn || (best.open_calls > 0 && candidates[probed->index].status.idle_ms >= slow_member_idle_ms)))
+    probed->is_slow = false;
 }
 
 std::string_view setback_of(const standing& s, const member_status& status) {
@@ -130,7 +132,7 @@ std::vector<ranked_candidate> rank_candidates(std::span<const candidate_report> 
   }
   if (request.routing.key == 0) {
     flag_slow_members(all, candidates);
-    if (request.tie % slow_member_probe_calls == 0) probe_slow_member(all);
+    probe_slow_member(all, candidates, request.tie % slow_member_probe_calls == 0);
   }
   std::ranges::sort(all);
   std::vector<ranked_candidate> ranked;

@@ -57,6 +57,7 @@ struct member_status {
   std::optional<std::uint64_t> answer_us = {}; ///< the shortest time of its latest answers
   std::uint64_t slowest_answer_us = 0;         ///< and the longest
   std::uint64_t silence_us = 0;                ///< how long its next answer has been awaited
+  std::uint64_t idle_ms = 0;                   ///< since its last call
 
   /// Whether nothing suggests that the member would fail a call.
   bool is_ready() const noexcept { return has_engine && !is_unreachable && !has_refused && !is_paused && !is_stalled; }

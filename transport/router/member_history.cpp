@@ -76,6 +76,7 @@ member_status member_history::status_of(const service& s, const identity& member
   status.is_paused = known->failures == member_failures_max && (now < known->paused_until || is_on_trial);
   status.open_calls = known->open;
   status.last_turn = known->last_copy;
+  status.idle_ms = now - std::min(now, known->last_sent_us / 1000);
   if (known->open > 0) status.silence_us = scope_.now_us - known->awaited_us;
   auto allowed_ms = known->first_unanswered_ttl_ms / 2;
   if (known->answers > 0) {

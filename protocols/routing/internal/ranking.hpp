@@ -32,6 +32,10 @@ inline constexpr std::uint64_t slow_member_margin_us = 500;
 /// in the 99th percentile.
 inline constexpr std::uint64_t slow_member_probe_calls = 128;
 
+/// A slow member that has had no call for so long also gets one if the first member is busy. Larger: after a few long
+/// jobs, the quickest member is overloaded while the others are idle.
+inline constexpr std::uint64_t slow_member_idle_ms = 10'000;
+
 /// A candidate's place in the order.
 struct ranked_candidate {
   std::size_t index = 0;    ///< in the list that was ranked

@@ -2,6 +2,8 @@
 hanse_generator(generated_routing SOURCES generator.cpp)
 add_test(NAME generated_routing COMMAND generated_routing $<IF:${HANSE_UNOPTIMISED},8,50> 1)
 set_tests_properties(generated_routing PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_test(NAME generated_routing_once_slow COMMAND generated_routing 1 12620221975823)
+set_tests_properties(generated_routing_once_slow PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 if(HANSE_NEW_SEEDS)
   add_test(NAME generated_routing_new_seeds COMMAND generated_routing ${HANSE_NEW_SEEDS} ${HANSE_FIRST_SEED})
   set_tests_properties(generated_routing_new_seeds PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
