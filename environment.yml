@@ -18,6 +18,7 @@ dependencies:
   - cli11 <3
   - cpp-httplib <1
   - zstd # for cpp-httplib
+  - libpq
   # the tests and benchmarks
   - doctest
   - benchmark

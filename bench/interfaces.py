@@ -16,10 +16,10 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[1]
 sys.path += [str(ROOT / "scripts"), str(ROOT / "apps/python")]
-from interface_rows import calls, files, processes, topics, values
+from interface_rows import calls, files, processes, topics, values, web
 from interface_rows.rig import Missing, Rig, Row
 
-ROWS = [*calls.ROWS, *topics.ROWS, *values.ROWS, *files.ROWS, *processes.ROWS]
+ROWS = [*calls.ROWS, *web.ROWS, *topics.ROWS, *values.ROWS, *files.ROWS, *processes.ROWS]
 LINE = "{:<20} {:<7} {:>9} {:>9} {:>7} {:>4}  {:<18} {}"
 
 

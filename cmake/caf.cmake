@@ -20,6 +20,7 @@ function(hanse_caf_lacks variable)
     static_assert(std::is_integral_v<caf::type_id_t>, "lacks type ids that are integers;");
   ]])
   set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+  set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # the scan would end at the first #error
   try_compile(compiles SOURCE_FROM_VAR caf.cpp source NO_CACHE ${ARGN} CXX_STANDARD 23 OUTPUT_VARIABLE said)
   string(REGEX MATCHALL "lacks [^;\n]+" lacks "${said}")
   list(TRANSFORM lacks REPLACE "^lacks " "")

@@ -10,6 +10,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_G
   # There, doctest names tests by their lines, which clash when several files are compiled as one.
   target_compile_definitions(hanse_test_main PUBLIC DOCTEST_COUNTER=__COUNTER__)
   target_compile_options(hanse_test_main PUBLIC -Wpedantic -Wno-c2y-extensions) # a later -Wpedantic would undo it
+  target_compile_definitions(hanse_test_main PUBLIC _GLIBCXX_CISO646) # doctest 2.4.9 includes that header, which warns
 endif()
 if(HANSE_SANITIZE)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED)

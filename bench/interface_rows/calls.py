@@ -72,7 +72,7 @@ async def time_echoes(rig: Rig, values: list[Any], under_way: int, echo: Callabl
     async def call(value: Any) -> None:
         check(await echo(value) == value, "an echo differs")
 
-    await call(b"the first call finds the way")
+    await call("the first call finds the way")
     async with rig.timed():
         await for_each(values, call, under_way)
 

@@ -165,7 +165,10 @@ class Rig:
 
     def count_in(self, node: NodeProcess) -> None:
         assert node.process
-        self._pids.add(node.process.pid)
+        self.count_process(node.process.pid)
+
+    def count_process(self, pid: int) -> None:
+        self._pids.add(pid)
 
     async def pair(self, is_far: bool = False) -> tuple[Member, Member]:
         """Returns two members. If they are far apart, a delaying line leads to each. The first has the engine "echo"."""

@@ -3,6 +3,7 @@
 import csv
 import hashlib
 import json
+import math
 import shlex
 import statistics
 import subprocess
@@ -56,7 +57,7 @@ class Figures(Case):
         values = [float(run["bytes"]) for run in runs[:2]]
         (first,) = [figure["variants"][0] for figure in means if figure["figure"] == "bytes"]
         self.assertAlmostEqual(first["mean"], statistics.mean(values))
-        self.assertAlmostEqual(first["half_width"], 12.71 * statistics.stdev(values) / 2 ** 0.5)
+        self.assertAlmostEqual(first["half_width"], math.tan(0.475 * math.pi) * statistics.stdev(values) / 2 ** 0.5)
 
         series = [row for row in rows("results/compare-series.csv") if (row["variant"], row["seed"]) == ("n=2", "1")]
         failing = [float(row["time_s"]) for row in series if float(row["failures_per_second"]) > 0]

@@ -299,6 +299,13 @@ class Settings(Lab):
         [waiting] = [bundle for bundle in listing["files"] if bundle["recipient"] == lazy.ready["identity"]]
         self.assertAlmostEqual((waiting["expires_ms"] - listing["now_ms"]) / 3_600_000, 2, places=1)
 
+    @shows("mirror", "traces.collector")
+    def test_the_addresses_of_servers(self):
+        """mirror_test.py and traces_test.py run these servers."""
+        self.assert_no_start("mirror: expected a URL", mirror="db.example.org")
+        self.assert_no_start("cannot use the mirror", mirror=f"postgresql:///hanse?host={Path.cwd()}")
+        self.assert_no_start("traces.collector: expected a URL", traces={"collector": "127.0.0.1:4318"})
+
     @shows("routing.engine", "routing.group", "routing.domain", "routing.topic", "lan")
     def test_what_cannot_take_effect_is_refused(self):
         for kind in ("engine", "group", "domain", "topic"):

@@ -17,7 +17,7 @@ constexpr std::string_view python_keywords =
     "if import in is lambda nonlocal not or pass raise return try while with yield";
 
 /// A field or a method with one of these names would hide it from the annotations that follow.
-constexpr std::string_view python_names = " bool bytes dataclasses dict float hanse int list str tuple typing self";
+constexpr std::string_view python_names = " bool bytes dataclasses dict float int list self str tuple typing hanse";
 
 std::string class_name_of(std::string_view name) {
   std::string made;

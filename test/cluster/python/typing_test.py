@@ -21,6 +21,8 @@ for guide in ROOT.glob("docs/guide/*.md"):
     text = guide.read_text(encoding="utf-8")
     for block in re.finditer(r"```python\n(.*?)```", text, re.DOTALL):
         line = text.count("\n", 0, block.start()) + 1
+        if "truck_api" in block[1] or "import farm" in block[1]:  # a generated module; contracts_test.py checks those
+            continue
         examples[f"guide_{guide.stem}_{line}".replace("-", "_")] = IMPORTS + "\n" * line + block[1]  # with the guide's line numbers
 assert any("calculator/1.0" in example for example in examples.values()), "the guide has lost its first engine"
 

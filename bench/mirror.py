@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""Times a durable engine with and without a mirror, and the recovery of a node. It starts PostgreSQL on this machine."""
+
+import argparse
+import asyncio
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+sys.path += [str(ROOT / "scripts"), str(ROOT / "apps/python"), str(ROOT / "test/cluster/python")]
+import hanse
+from interface_rows.calls import Objects
+from interface_rows.rig import UNDER_WAY, for_each
+from postgres import Server
+
+ROUNDS = 5
+
+
+async def seconds_of(remote: hanse.Remote, keys: range, under_way: int) -> float:
+    value, began = os.urandom(100), time.perf_counter()
+    await for_each(keys, lambda key: remote.put(str(key), value), under_way)
+    return time.perf_counter() - began
+
+
+async def measure(program: Path, folder: Path, mirror: str, objects: int) -> None:
+    async with (hanse.start("caller", program=program) as caller, hanse.start("plain", directory=folder / "plain", program=program) as plain,
+                hanse.start("mirrored", directory=folder / "mirrored", program=program, mirror=mirror) as mirrored):
+        remotes = []
+        for node in plain, mirrored:
+            await node.add((await caller.status())["ticket"])
+            await caller.add((await node.status())["ticket"])
+            engine = await node.durable_engine("store/1.0", name="objects")(Objects)
+            remotes.append(caller.remote(engine.identity, reliable=True, timeout=60))
+            await seconds_of(remotes[-1], range(100), 1)
+        for count, under_way in (500, 1), (8000, UNDER_WAY):
+            rounds = [[await seconds_of(remote, range(count), under_way) for remote in remotes] for _ in range(ROUNDS)]
+            alone, beside = map(statistics.median, zip(*rounds))
+            print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long")
+        await seconds_of(remotes[1], range(objects), 4 * UNDER_WAY)
+    data = folder / "mirrored/data"
+    size = (data / "node.db").stat().st_size
+    shutil.rmtree(data)
+    began = time.perf_counter()
+    subprocess.run([program, "node", "recover", folder / "mirrored"], check=True, stdout=subprocess.DEVNULL)
+    async with hanse.start("mirrored", directory=folder / "mirrored", program=program, mirror=mirror) as back:
+        await back.remote(await back.durable_engine("store/1.0", name="objects")(Objects), timeout=60).put("0", b"")
+        print(f"{objects} objects in {size / 1e6:.0f} MB: the node answers again after {time.perf_counter() - began:.1f} s")
+    states = subprocess.run([program, "--json", "node", "check", folder / "mirrored"], check=True, capture_output=True, text=True).stdout
+    print("hanse node check:", *states.split())
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("hanse", type=Path, help="the program")
+    parser.add_argument("--objects", type=int, default=1_000_000, help="that the recovered node has")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder, Server() as server:
+        asyncio.run(measure(options.hanse.resolve(), Path(folder), server.url(), options.objects))
+
+
+if __name__ == "__main__":
+    main()
