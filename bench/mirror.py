@@ -40,7 +40,7 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
             await seconds_of(remotes[-1], range(100), 1)
         for count, under_way in (500, 1), (8000, UNDER_WAY):
             rounds = [[await seconds_of(remote, range(count), under_way) for remote in remotes] for _ in range(ROUNDS)]
-            alone, beside = map(statistics.median, zip(*rounds))
+            alone, beside = (statistics.median(pair[side] for pair in rounds) for side in (0, 1))
             print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long")
         await seconds_of(remotes[1], range(objects), 4 * UNDER_WAY)
     data = folder / "mirrored/data"
@@ -51,8 +51,8 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
     async with hanse.start("mirrored", directory=folder / "mirrored", program=program, mirror=mirror) as back:
         await back.remote(await back.durable_engine("store/1.0", name="objects")(Objects), timeout=60).put("0", b"")
         print(f"{objects} objects in {size / 1e6:.0f} MB: the node answers again after {time.perf_counter() - began:.1f} s")
-    states = subprocess.run([program, "--json", "node", "check", folder / "mirrored"], check=True, capture_output=True, text=True).stdout
-    print("hanse node check:", *states.split())
+    checked = subprocess.run([program, "--json", "node", "check", folder / "mirrored"], check=True, capture_output=True, text=True).stdout
+    print("hanse node check:", *checked.split())
 
 
 def main() -> None:

@@ -12,6 +12,7 @@ namespace {
 
 struct mirror_command_options {
   std::string node; ///< its configuration or its directory
+  bool is_forced = false;
 };
 
 expected<std::pair<node_config, key_pair>> load_stopped_node(const std::string& given) {
@@ -34,8 +35,10 @@ void node_recover(command_context& c, const mirror_command_options& o) {
     c.out << "recovered, and no other machine can commit; start it with `hanse node run "
           << shell_word(node->first.file.string()) << "`\n";
     if (!done->set_aside.empty()) c.out << "The outdated data is in " << done->set_aside.string() << ".\n";
-    c.out << "Stored files are not in the mirror. Take those that this node had put back from their replicas, with "
-             "`hanse get CAPABILITY --keep`.\n";
+    c.out << "Stored files are not in the mirror. Get those that this node had put from their replicas, and put them "
+             "again.\n";
+    c.out << "If the node is an introducer and its address has changed, publish its new ticket with `hanse domain "
+             "create --replaces`.\n";
     if (!lost.empty()) c.out << "These puts had no replica. Each line is a part of a capability:\n";
     for (const auto& part : lost) c.out << "  " << part << '\n';
   });
@@ -45,14 +48,16 @@ void node_give_up_mirror(command_context& c, const mirror_command_options& o) {
   expected<bool> is_marked = false;
   if (!o.node.empty()) {
     const auto node = load_stopped_node(o.node);
-    is_marked = node ? give_up_mirror_of_stopped_node(node->first, node->second) : node.error();
+    is_marked = node ? give_up_mirror_of_stopped_node(node->first, node->second, o.is_forced) : node.error();
     if (!is_marked) return c.fail("give the mirror up", is_marked.error());
   } else if (!c.ask("give the mirror up", give_up_mirror_request{}, std::chrono::seconds{60})) {
     return;
   }
   c.print({{"given_up", true}}, [&] {
     c.out << "the node commits without its mirror; remove the setting \"mirror\", or its next start fills it again\n";
-    if (!*is_marked) c.out << "The mirror may not know that it is outdated. Do not recover the node from it.\n";
+    if (!*is_marked)
+      c.out << "The mirror may not know that it is outdated. Do not recover the node from it, and stop any machine "
+               "that has.\n";
   });
 }
 
@@ -67,7 +72,9 @@ void add_mirror_commands(CLI::App& node, command_context& context) {
 
   auto [give_up, g] = add_command(node, context, "give-up-mirror", "Let a node go on without its mirror",
                                   node_give_up_mirror, "Example:\n  hanse node give-up-mirror");
-  give_up.add_option("--stopped", g.node, "The directory of the node, if it does not run")->type_name("DIR");
+  auto* stopped =
+      give_up.add_option("--stopped", g.node, "The directory of the node, if it does not run")->type_name("DIR");
+  give_up.add_flag("--force", g.is_forced, "Also if another machine has recovered the node")->needs(stopped);
 }
 
 } // namespace hanse::app

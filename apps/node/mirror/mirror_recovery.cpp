@@ -105,7 +105,7 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
   HANSE_TRY(const auto is_taken, mirror.take_over(seen->head));
   HANSE_TRY(const auto fenced, mirror.look()); // the old machine may have committed until just now
   if (!is_taken || !fenced || fenced->head.epoch != seen->head.epoch + 1)
-    return error{errc::constraint,
+    return error{errc::already_exists,
                  "another machine is recovering this node, or its mirror has just changed; try again"};
 
   recovered_node result;
@@ -121,17 +121,20 @@ expected<recovered_node> recover_from_mirror(const node_config& config, const ke
   return result;
 }
 
-expected<bool> give_up_mirror_of_stopped_node(const node_config& config, const key_pair& key) {
+expected<bool> give_up_mirror_of_stopped_node(const node_config& config, const key_pair& key, bool is_forced) {
   const error none{errc::not_found, "the data in " + config.data_dir + " has no mirror"};
   if (!is_there(config.data_path() / "node.db")) return none;
   HANSE_TRY(auto db, database::open(config.data_path() / "node.db"));
   HANSE_TRY(auto head, local_head_of(db));
   if (!head) return none;
+  HANSE_TRY(const auto address, local_address_of(db));
+  const auto left = address.empty() ? ok() : mirror_tables{address, key}.leave(*head);
+  if (!left && left.code() != errc::io_error && !is_forced)
+    return error{left.code(),
+                 left.error().detail + ". If that machine is gone for good, and its work with it, add --force"};
   head->is_given_up = true;
   HANSE_CHECK(db.write({record_of(*head)}));
-  if (config.mirror.empty()) return false;
-  const auto marked = mirror_tables{config.mirror, key}.mark_given_up(*head);
-  return marked && *marked;
+  return left.has_value();
 }
 
 } // namespace hanse::app

@@ -16,6 +16,7 @@ struct recovered_node {
 expected<recovered_node> recover_from_mirror(const node_config& config, const key_pair& key);
 
 /// Lets a stopped node start without its mirror. Returns whether the mirror knows that it is outdated from now on.
-expected<bool> give_up_mirror_of_stopped_node(const node_config& config, const key_pair& key);
+/// Errors: `not_found`, and unless it `is_forced`, `bad_config` if another machine has taken the mirror over.
+expected<bool> give_up_mirror_of_stopped_node(const node_config& config, const key_pair& key, bool is_forced);
 
 } // namespace hanse::app

@@ -74,6 +74,15 @@ expected<std::optional<mirror_head>> local_head_of(record_store& db) {
   return std::optional{head};
 }
 
+record record_of_address(const std::string& address) {
+  return {mirror_head_table, to_bytes("place"), to_bytes(address)};
+}
+
+expected<std::string> local_address_of(record_store& db) {
+  HANSE_TRY(const auto found, db.scan(mirror_head_table, as_byte_view("place"), as_byte_view("q"), 1));
+  return std::string{found.empty() ? "" : as_text(found.front().value)};
+}
+
 mirror_standing standing_of(const std::optional<mirror_head>& mirror, const std::optional<mirror_head>& local) {
   using enum mirror_standing;
   if (!mirror) return older;
@@ -165,10 +174,15 @@ expected<bool> mirror_tables::take_over(const mirror_head& seen) {
                       {seen.epoch});
 }
 
-expected<bool> mirror_tables::mark_given_up(const mirror_head& own) {
-  return changes_head("UPDATE hanse_head SET snapshot = NULL, since = number + 1 WHERE history = $1 AND epoch = $2 "
-                      "RETURNING 1",
-                      {own.history, own.epoch});
+expected<unit> mirror_tables::leave(const mirror_head& own) {
+  HANSE_CHECK(settle());
+  HANSE_CHECK(
+      server_.run("UPDATE hanse_head SET snapshot = NULL, since = number + 1 WHERE history = $1 AND epoch <= $2",
+                  {own.history, own.epoch}));
+  HANSE_TRY(const auto later,
+            server_.run("SELECT 1 FROM hanse_head WHERE history = $1 AND epoch > $2", {own.history, own.epoch}));
+  if (later.size() == 0) return ok();
+  return error{errc::bad_config, "another machine has recovered this node from its mirror, so this one must not run"};
 }
 
 expected<unit> mirror_tables::write_snapshot(const state& since, record_store& db,

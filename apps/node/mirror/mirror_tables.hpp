@@ -26,6 +26,10 @@ struct mirror_head {
 record record_of(const mirror_head& head);
 expected<std::optional<mirror_head>> local_head_of(record_store& db);
 
+/// The local database also remembers where its mirror is, so that the node can tell a mirror that it leaves.
+record record_of_address(const std::string& address);
+expected<std::string> local_address_of(record_store& db);
+
 /// How a mirror stands to a local database.
 enum class mirror_standing {
   equal,
@@ -64,11 +68,14 @@ public:
 
   commit seal(const mirror_head& before, const std::vector<record>& records);
 
-  /// These four return false if the mirror's head is no longer the one that they name.
+  /// Marks the mirror as outdated, so that nobody recovers the node from it. Error: also `bad_config` if another
+  /// machine has taken it over.
+  expected<unit> leave(const mirror_head& own);
+
+  /// These three return false if the mirror's head is no longer the one that they name.
   expected<bool> append(const mirror_head& before, const commit& next);
   expected<bool> begin_again(const std::optional<mirror_head>& seen, const mirror_head& head);
   expected<bool> take_over(const mirror_head& seen);
-  expected<bool> mark_given_up(const mirror_head& own);
 
   /// Replaces the snapshot, and erases the commits before it. `db` has at least the commits up to `since.head`. Does
   /// nothing if the mirror has been taken over or has begun again meanwhile.

@@ -14,13 +14,13 @@ constexpr std::chrono::milliseconds mirror_look_every{500};  ///< longer: an idl
 
 error refusal_for(mirror_standing standing) {
   if (standing == mirror_standing::taken_over)
-    return {errc::constraint, "another machine has recovered this node from its mirror, so this one must not run. To "
+    return {errc::bad_config, "another machine has recovered this node from its mirror, so this one must not run. To "
                               "take the node back, run `hanse node recover` here"};
   if (standing == mirror_standing::other_history)
-    return {errc::constraint,
+    return {errc::bad_config,
             "the mirror has other data of this node than the data directory. To go on with the "
             "mirror's, run `hanse node recover`. To go on with the directory's, name an empty mirror"};
-  return {errc::constraint,
+  return {errc::bad_config,
           "the mirror has commits that the data directory lacks. Stop any other copy of this node, and "
           "run `hanse node recover`. To give those commits up instead, name an empty mirror"};
 }
@@ -35,6 +35,9 @@ public:
     HANSE_TRY(auto head, local_head_of(*local_));
     HANSE_TRY(const auto seen, settled_head());
     const auto standing = standing_of(seen, head);
+    HANSE_TRY(const auto last_address, local_address_of(*local_));
+    if (head && standing == mirror_standing::older && last_address != options_.address)
+      HANSE_CHECK(leave_other_mirror(last_address, *head));
     if (standing == mirror_standing::one_ahead) {
       HANSE_CHECK(tables_.read_commits(*head, *seen, [&](std::vector<record> records) {
         records.push_back(record_of(*seen));
@@ -52,6 +55,7 @@ public:
     }
     head_ = *head;
     HANSE_CHECK(align(nullptr));
+    HANSE_CHECK(local_->write({record_of_address(options_.address)}));
     watcher_ = std::jthread{std::bind_front(&mirrored_store::watch, this)};
     return ok();
   }
@@ -75,6 +79,14 @@ public:
   expected<unit> read_all(const batch_taker& take) override { return local_->read_all(take); }
 
 private:
+  /// A copy of the configuration may still name the old mirror, and a recovery from that would forget later commits.
+  expected<unit> leave_other_mirror(const std::string& address, const mirror_head& head) const {
+    const auto left = address.empty() ? ok() : mirror_tables{address, options_.key}.leave(head);
+    if (left || head.is_given_up) return ok();
+    return error{errc::bad_config, "the setting \"mirror\" has changed, and the node cannot leave its old mirror: " +
+                                       left.error().detail + ". See `hanse node give-up-mirror --stopped DIR`"};
+  }
+
   expected<unit> write_to_both(std::vector<record> records) {
     const auto before = head_;
     if (!records.empty() && !status_.is_given_up) {
@@ -142,7 +154,9 @@ private:
     std::condition_variable_any sleep;
     do {
       if (status_.is_given_up) { // so that nobody recovers an outdated node
-        if (own.mark_given_up(present_head())) return;
+        const auto left = own.leave(present_head());
+        if (left) return;
+        if (left.code() != errc::io_error) return options_.on_fenced(left.error());
         continue;
       }
       const auto seen = check();
@@ -213,8 +227,8 @@ expected<std::shared_ptr<record_store>> with_mirror(std::shared_ptr<record_store
   auto made = std::make_shared<mirrored_store>(std::move(local), std::move(options));
   const auto opened = made->open();
   if (opened.code() == errc::io_error)
-    return error{errc::io_error, "cannot use the mirror: " + opened.error().detail +
-                                     ". Start its server, or check the setting \"mirror\""};
+    return error{errc::io_error,
+                 "cannot use the mirror: " + opened.error().detail + ". Check its server, and the setting \"mirror\""};
   HANSE_CHECK(opened);
   return std::shared_ptr<record_store>{std::move(made)};
 }

@@ -17,8 +17,8 @@ struct mirror_options {
 };
 
 /// Makes `local` and the mirror equal, and returns a store whose `write` waits until both have the records. Without an
-/// address, it returns `local`. Errors: `io_error` (the server is away), `bad_config` (the node has a mirror that was
-/// not given up), and `constraint` or those of mirror_tables::look if the node must not use this mirror.
+/// address, it returns `local`. Errors: `io_error` (the server is away), and `bad_config` or those of
+/// mirror_tables::look if the node must not run with this mirror, or without one.
 expected<std::shared_ptr<record_store>> with_mirror(std::shared_ptr<record_store> local, mirror_options options);
 
 } // namespace hanse::app

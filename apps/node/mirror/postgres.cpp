@@ -29,6 +29,8 @@ struct libpq {
   decltype(&PQ##name) name = library ? reinterpret_cast<decltype(&PQ##name)>(::dlsym(library, "PQ" #name)) : nullptr
   HANSE_LIBPQ(clear);
   HANSE_LIBPQ(connectdbParams);
+  HANSE_LIBPQ(conninfoFree);
+  HANSE_LIBPQ(conninfoParse);
   HANSE_LIBPQ(consumeInput);
   HANSE_LIBPQ(errorMessage);
   HANSE_LIBPQ(finish);
@@ -83,6 +85,9 @@ error postgres::fail(std::string why) {
 expected<unit> postgres::connect() {
   if (connection_) return ok();
   if (!pq().library) return error{errc::io_error, "libpq is not installed; on Debian, its package is libpq5"};
+  auto* const parsed = pq().conninfoParse(address_.c_str(), nullptr); // libpq's own message would quote the password
+  if (!parsed) return error{errc::io_error, "its URL is malformed; in a password, write each special character as %XX"};
+  pq().conninfoFree(parsed);
   // What the address says overrides the values before it.
   const std::array names{"connect_timeout", "target_session_attrs", "application_name", "dbname",
                          static_cast<const char*>(nullptr)};

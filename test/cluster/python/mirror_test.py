@@ -208,6 +208,27 @@ class OneNode(MirrorTest):
         self.assertIn("belongs to the node", await b.shell("node", "recover", b.folder, fails=True))
         await self.a.bank.note("second")
 
+    async def test_a_node_that_changes_to_another_mirror_marks_the_old_one_as_outdated(self):
+        await self.a.kill()
+        self.a.configure(mirror=self.new_mirror())
+        await (await self.a.start()).bank.note("second")
+        saved = Machine(self, "saved", self.mirror, like=self.a)
+        self.assertIn("not whole", await saved.shell("node", "recover", saved.folder, fails=True))
+        await self.assert_books_survive("first", "second")
+
+    async def test_a_fenced_machine_escapes_neither_by_another_mirror_nor_by_giving_up(self):
+        await self.a.kill()
+        b = Machine(self, "b", self.mirror, like=self.a)
+        await b.shell("node", "recover", b.folder)
+        self.a.configure(mirror=self.new_mirror())
+        self.assertIn("another machine has recovered", await self.a.refusal_to_start())
+        self.assertIn("--force", await self.a.shell("node", "give-up-mirror", "--stopped", self.a.folder, fails=True))
+        await b.start()
+
+    async def test_a_malformed_url_does_not_show_its_password(self):
+        said = await Machine(self, "b", "postgresql://hanse:ses%zzame@127.0.0.1/none").refusal_to_start()
+        self.assertEqual(("malformed" in said, "zzame" in said), (True, False))
+
     async def test_a_mirror_that_has_become_empty_or_older_is_filled_while_the_node_runs(self):
         self.sql("CREATE TABLE earlier AS TABLE hanse_head")
         await self.a.bank.note("second")
