@@ -41,8 +41,10 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
         for count, under_way in (500, 1), (8000, UNDER_WAY):
             rounds = [[await seconds_of(remote, range(count), under_way) for remote in remotes] for _ in range(ROUNDS)]
             alone, beside = (statistics.median(pair[side] for pair in rounds) for side in (0, 1))
-            print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long")
-        await seconds_of(remotes[1], range(objects), 4 * UNDER_WAY)
+            print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long", flush=True)
+        lines = "".join(f'{{"key": "{key}", "state": {{"$bytes": "{os.urandom(100).hex()}"}}}}\n' for key in range(8000, objects))
+        await asyncio.to_thread(subprocess.run, [program, "--socket", folder / "mirrored/data/control.sock", "engine", "set-states", "objects", "-"],
+                                input=lines.encode(), check=True, stdout=subprocess.DEVNULL)
     data = folder / "mirrored/data"
     size = (data / "node.db").stat().st_size
     shutil.rmtree(data)
