@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """`hanse sim compare` turns a scenario with steps into tables and plots. Usage: figures.py HANSE"""
 import csv
-import hashlib
 import json
 import math
 import shlex
@@ -71,7 +70,7 @@ class Figures(Case):
         self.assertNotIn("nan", Path("results/compare-series.svg").read_text() + Path("results/compare.svg").read_text())
         record = json.loads(Path("results/compare-record.json").read_text())
         self.assertIn(record["version"], self.call(HANSE, "--version"))
-        self.assertEqual(record["build"]["program"], hashlib.blake2b(Path(HANSE).read_bytes(), digest_size=32).hexdigest())
+        self.assertRegex(record["build"]["headers"], "^[0-9a-f]{16}$")
         self.assertRegex(record["build"]["caf"], r"^\d+\.\d+")
         self.assertEqual(record["variants"][1], {"variant": "n=3", "set": {"n": "3"},
                                                  "scenario": json.loads(Path("servers.json").read_text())})

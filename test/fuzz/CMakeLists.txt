@@ -4,6 +4,7 @@ option(HANSE_LIBFUZZER "Link the fuzz targets with Clang's libFuzzer" OFF)
 add_executable(hanse_fuzz driver.cpp costs.cpp decoders.cpp machines.cpp ${PROJECT_SOURCE_DIR}/test/formats/encodings.cpp)
 target_include_directories(hanse_fuzz PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(hanse_fuzz PRIVATE hanse::domains hanse::transport doctest::doctest hanse_build_options)
+target_compile_definitions(hanse_fuzz PRIVATE _GLIBCXX_CISO646) # as for hanse_test_main
 target_compile_definitions(hanse_fuzz PRIVATE DOCTEST_CONFIG_DISABLE)
 if(HANSE_LIBFUZZER)
   target_compile_definitions(hanse_fuzz PRIVATE HANSE_LIBFUZZER)

@@ -1,4 +1,5 @@
 // hanse sim compare: runs variants of a scenario under the same seeds, and shows which figures differ significantly.
+#include "hanse/build_stamp.hpp"
 #include "hanse/cli/sim/compare_summary.hpp"
 #include "hanse/cli/sim/shards.hpp"
 #include "hanse/cli/sim/summary_report.hpp"
@@ -299,12 +300,9 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
 
 /// Names the program and the plug-ins. Shards need not agree in these, because each host may have built its own.
 json build_of(const used_files& used) {
-  const auto hash_of = [](const std::filesystem::path& file) {
-    const auto found = hash_file(file);
-    return found ? json(to_hex(found->hash.view())) : json{};
-  };
-  json build{{"program", hash_of("/proc/self/exe")}, {"compiler", HANSE_COMPILER}, {"caf", HANSE_CAF_VERSION}};
-  for (const auto& file : used.plugins) build["plugins"][file.filename().string()] = hash_of(file);
+  json build{{"headers", HANSE_BUILD_HEADERS}, {"compiler", HANSE_COMPILER}, {"caf", HANSE_CAF_VERSION}};
+  for (const auto& file : used.plugins)
+    if (const auto found = hash_file(file)) build["plugins"][file.filename().string()] = to_hex(found->hash.view());
   return build;
 }
 

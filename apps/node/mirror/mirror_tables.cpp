@@ -174,11 +174,11 @@ expected<bool> mirror_tables::take_over(const mirror_head& seen) {
                       {seen.epoch});
 }
 
-expected<unit> mirror_tables::leave(const mirror_head& own) {
+expected<unit> mirror_tables::leave(const mirror_head& own, std::uint64_t spared) {
   HANSE_CHECK(settle());
-  HANSE_CHECK(
-      server_.run("UPDATE hanse_head SET snapshot = NULL, since = number + 1 WHERE history = $1 AND epoch <= $2",
-                  {own.history, own.epoch}));
+  HANSE_CHECK(server_.run(
+      "UPDATE hanse_head SET snapshot = NULL, since = number + 1 WHERE history = $1 AND epoch <= $2 AND number < $3",
+      {own.history, own.epoch, spared}));
   HANSE_TRY(const auto later,
             server_.run("SELECT 1 FROM hanse_head WHERE history = $1 AND epoch > $2", {own.history, own.epoch}));
   if (later.size() == 0) return ok();

@@ -68,9 +68,9 @@ public:
 
   commit seal(const mirror_head& before, const std::vector<record>& records);
 
-  /// Marks the mirror as outdated, so that nobody recovers the node from it. Error: also `bad_config` if another
-  /// machine has taken it over.
-  expected<unit> leave(const mirror_head& own);
+  /// Marks the mirror as outdated, so that nobody recovers the node from it, unless it has the commit `spared`. Error:
+  /// also `bad_config` if another machine has taken it over.
+  expected<unit> leave(const mirror_head& own, std::uint64_t spared = INT64_MAX);
 
   /// These three return false if the mirror's head is no longer the one that they name.
   expected<bool> append(const mirror_head& before, const commit& next);

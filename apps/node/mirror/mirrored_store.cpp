@@ -55,7 +55,10 @@ public:
     }
     head_ = *head;
     HANSE_CHECK(align(nullptr));
-    HANSE_CHECK(local_->write({record_of_address(options_.address)}));
+    if (last_address != options_.address) HANSE_CHECK(write({record_of_address(options_.address)}));
+    // The mirror may be a copy of the old one, or the same under another URL. Only the same has that last commit.
+    if (last_address != options_.address && !last_address.empty() && standing != mirror_standing::older)
+      (void)mirror_tables{last_address, options_.key}.leave(head_, head_.number); // the old URL may lead nowhere now
     watcher_ = std::jthread{std::bind_front(&mirrored_store::watch, this)};
     return ok();
   }

@@ -216,6 +216,16 @@ class OneNode(MirrorTest):
         self.assertIn("not whole", await saved.shell("node", "recover", saved.folder, fails=True))
         await self.assert_books_survive("first", "second")
 
+    async def test_a_mirror_that_was_copied_is_outdated_but_not_one_that_has_only_another_url(self):
+        await self.a.kill()
+        self.a.configure(mirror=self.mirror + "?application_name=other")
+        await (await self.a.start()).kill()
+        self.assertEqual(self.sql("SELECT snapshot IS NULL FROM hanse_head"), "f")
+        self.server.sql(f"CREATE DATABASE copied TEMPLATE {self.database}")
+        self.a.configure(mirror=self.server.url("copied"))
+        await self.a.start()
+        self.assertEqual(self.sql("SELECT snapshot IS NULL FROM hanse_head"), "t")
+
     async def test_a_fenced_machine_escapes_neither_by_another_mirror_nor_by_giving_up(self):
         await self.a.kill()
         b = Machine(self, "b", self.mirror, like=self.a)
