@@ -49,7 +49,7 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
     size = (data / "node.db").stat().st_size
     shutil.rmtree(data)
     began = time.perf_counter()
-    subprocess.run([program, "node", "recover", folder / "mirrored"], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([program, "node", "recover", folder / "mirrored/python.json"], check=True, stdout=subprocess.DEVNULL)
     async with hanse.start("mirrored", directory=folder / "mirrored", program=program, mirror=mirror) as back:
         await back.remote(await back.durable_engine("store/1.0", name="objects")(Objects), timeout=60).put("0", b"")
         print(f"{objects} objects in {size / 1e6:.0f} MB: the node answers again after {time.perf_counter() - began:.1f} s")
@@ -60,7 +60,7 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("hanse", type=Path, help="the program")
-    parser.add_argument("--objects", type=int, default=1_000_000, help="that the recovered node has")
+    parser.add_argument("--objects", type=int, default=100_000, help="that the recovered node has")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, Server() as server:
         asyncio.run(measure(options.hanse.resolve(), Path(folder), server.url(), options.objects))
