@@ -16,7 +16,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path += [str(ROOT / "scripts"), str(ROOT / "apps/python"), str(ROOT / "test/cluster/python")]
 import hanse
 from interface_rows.calls import Objects
-from interface_rows.rig import UNDER_WAY, for_each
+from interface_rows.rig import UNDER_WAY, execute, for_each
 from postgres import Server
 
 ROUNDS = 5
@@ -43,8 +43,8 @@ async def measure(program: Path, folder: Path, mirror: str, objects: int) -> Non
             alone, beside = (statistics.median(pair[side] for pair in rounds) for side in (0, 1))
             print(f"{under_way} under way: {count / alone:.0f} calls/s, and {count / beside:.0f} with a mirror; {beside / alone:.2f} times as long", flush=True)
         lines = "".join(f'{{"key": "{key}", "state": {{"$bytes": "{os.urandom(100).hex()}"}}}}\n' for key in range(8000, objects))
-        await asyncio.to_thread(subprocess.run, [program, "--socket", folder / "mirrored/data/control.sock", "engine", "set-states", "objects", "-"],
-                                input=lines.encode(), check=True, stdout=subprocess.DEVNULL)
+        (folder / "states.jsonl").write_text(lines)
+        await execute(program, "--socket", folder / "mirrored/data/control.sock", "engine", "set-states", "objects", folder / "states.jsonl")
     data = folder / "mirrored/data"
     size = (data / "node.db").stat().st_size
     shutil.rmtree(data)
