@@ -1,4 +1,4 @@
-// Keeps a table of the node's database equal to something that is stored elsewhere, so that a mirror gets it, too.
+// Copies the files of engines, or the list of puts, into a table of the database. A mirror gets only the database.
 #pragma once
 
 #include "hanse/crypto/hash.hpp"

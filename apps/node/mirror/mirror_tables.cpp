@@ -103,7 +103,7 @@ expected<unit> mirror_tables::settle() {
   HANSE_TRY(const auto exist, server_.run("SELECT 1 WHERE to_regclass('hanse_head') IS NOT NULL "
                                           "AND to_regclass('hanse_commits') IS NOT NULL "
                                           "AND to_regclass('hanse_snapshots') IS NOT NULL"));
-  // A head would promise rows that a dropped table has lost.
+  // If a table was dropped, the head names rows that are lost. Without a head, the node fills the mirror again.
   if (exist.size() == 0)
     HANSE_CHECK(server_.run_script((std::string{mirror_schema} + "; DELETE FROM hanse_head").c_str()));
   // After a broken connection, a commit can be visible that no standby has yet. A later commit waits for it, too.
