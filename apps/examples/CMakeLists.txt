@@ -73,7 +73,7 @@ if(HANSE_BUILD_TESTS)
   foreach(runner sim cluster)
     add_test(NAME example_jobs_${runner} COMMAND hanse_program ${runner} run ${CMAKE_CURRENT_SOURCE_DIR}/jobs.json
       --set plugin=$<TARGET_FILE:jobs_plugin>)
-    set_tests_properties(example_jobs_${runner} PROPERTIES LABELS ${runner} TIMEOUT 180 RUN_SERIAL ON)
+    set_tests_properties(example_jobs_${runner} PROPERTIES LABELS ${runner} TIMEOUT 180)
   endforeach()
   add_test(NAME example_compare_gossip COMMAND compare_gossip)
   add_test(NAME example_flood_dissemination COMMAND flood_dissemination)

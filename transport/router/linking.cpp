@@ -262,6 +262,7 @@ void break_link(router_parts& r, const identity& peer, const error& why) {
 
 void link_closed(router_parts& r, link_id id, const error& why) {
   const auto peer = r.connections.peer_of(id);
+  if (peer) lost_calls::link_ends(r, *peer, id);
   if (peer) remove_link(r, *peer, id);
   r.copies.link_closed(id);
   with_pool(r, [&](auto& fx) { r.connections.link_closed(id, why, r.now(), fx); });

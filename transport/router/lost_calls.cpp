@@ -14,7 +14,7 @@
 // restart.
 //
 // A clean stop must not cost a busy service the calls that are just on their way. So a node that stops tells its
-// callers which request it has read last. Their later copies are unhandled, and go to other members.
+// peers which of their requests it has read last. Their later copies are unhandled, and go to other members.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/internal/steps.hpp"
 #include "hanse/transport/router/release.hpp"
@@ -74,19 +74,27 @@ void peer_down(router_parts& r, const identity& peer) {
     r.connections.hurry(peer, r.now() + lost_link_grace_ms + router_tend_ms, r.now());
 }
 
-void peer_up(router_parts& r, const identity& peer) {
+/// Only an earlier incarnation of the peer can have accepted an id up to its floor.
+static bool has_restarted_since(const router_parts& r, const identity& peer, message_id call) {
   const auto* link = r.links.find(peer);
-  if (!link) return;
-  const auto id_floor = link->far.id_floor; // only an earlier life of the peer has accepted ids up to here
+  return link && call <= link->far.id_floor;
+}
+
+/// A peer that has restarted is asked, too. Its last answers may still wait here for a commit, and the result of the
+/// inquiry waits behind them.
+void peer_up(router_parts& r, const identity& peer) {
+  if (!r.links.contains(peer)) return;
   std::vector<message_id> inquired;
   for (const auto id : r.requests.take_link_lost(peer)) {
     const auto* request = r.requests.get(id);
-    if (id > id_floor)
+    const bool has_restarted = has_restarted_since(r, peer, id);
+    if (!request || (has_restarted && is_for_durable_engine(r, *request))) continue;
+    if (reads_notes(r, peer))
       inquired.push_back(id);
-    else if (request && !is_for_durable_engine(r, *request))
+    else if (has_restarted)
       end_call(r, id, "its node has restarted");
   }
-  if (reads_notes(r, peer)) send_ids(r, peer, "awaited", inquired);
+  send_ids(r, peer, "awaited", inquired);
 }
 
 static bool has_carrier_for_answer(router_parts& r, message_id id, const pending_request& request) {
@@ -117,8 +125,8 @@ void announce_stop(router_parts& r) {
       send_ids(r, peer, "stopped", std::array{*newest, own->value.version});
 }
 
-/// A note may have waited here for a commit. If the peer has restarted meanwhile, it may have read later copies. Each
-/// start has a newer advert.
+/// A note may come late, or again. If the peer has restarted meanwhile, it may have read later copies. Each start has a
+/// newer advert.
 static bool is_of_present_life(const router_parts& r, const identity& peer, std::uint64_t advert_version) {
   const auto* advert = r.known.adverts().node(peer);
   return advert && advert->value.version <= advert_version;
@@ -136,6 +144,19 @@ static void pass_on_unread(router_parts& r, const identity& peer, message_id new
   }
 }
 
+/// Calls have gone on leaving on the link since the peer's note.
+void link_ends(router_parts& r, const identity& peer, link_id id) {
+  if (const auto* link = r.links.find(peer); link && link->id == id && link->newest_read_at_stop)
+    pass_on_unread(r, peer, *link->newest_read_at_stop);
+}
+
+bool is_stop_note(const envelope& m) {
+  if (m.kind != message_kind::tell || m.protocol.name != node_protocol().name) return false;
+  msgpack_reader body{m.body.view()};
+  body.array_exactly(2);
+  return body.text(8) == "stopped";
+}
+
 /// The answers that have waited for the new link have left before the result of the inquiry, so they arrive first.
 bool take_note(router_parts& r, const inbound& in) {
   const auto& m = in.message;
@@ -147,7 +168,9 @@ bool take_note(router_parts& r, const inbound& in) {
   read_values(body, list_of(ids, inquired_calls_max));
   if (!body.finish()) return false;
   if (word == "stopped" && ids.size() == 2) {
-    if (is_of_present_life(r, in.peer, ids.back())) pass_on_unread(r, in.peer, ids.front());
+    if (!is_of_present_life(r, in.peer, ids.back())) return true;
+    if (r.links.contains(in.peer)) r.links.note_stop(in.peer, ids.front());
+    pass_on_unread(r, in.peer, ids.front());
     return true;
   }
   if (word == "awaited") {
@@ -159,7 +182,8 @@ bool take_note(router_parts& r, const inbound& in) {
   for (const auto id : ids)
     if (const auto* request = r.requests.get(id);
         request && request->is_plain_call && request->may_be_handled && request->handed_to == in.peer)
-      end_call(r, id, "its node does not have it any more");
+      end_call(r, id,
+               has_restarted_since(r, in.peer, id) ? "its node has restarted" : "its node does not have it any more");
   return true;
 }
 

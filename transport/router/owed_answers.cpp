@@ -11,10 +11,12 @@ void owed_answers::note_arrival(const identity& peer, const envelope& e, time_ms
   const auto until_ms = now + e.ttl_ms;
   if (size_ + cost_of_peer * peers_.size() >= owed_answers_max) {
     incomplete_until_ms_ = std::max(incomplete_until_ms_, until_ms);
+    newest_forgotten_ = std::max(newest_forgotten_, e.id);
     return;
   }
-  auto& [open, incomplete_until_ms, newest, is_caller_until_ms] = peers_[peer];
-  newest = std::max(newest, e.id);
+  const auto [known, is_new] = peers_.try_emplace(peer);
+  auto& [open, incomplete_until_ms, newest, is_caller_until_ms] = known->second;
+  newest = std::max(is_new ? newest_forgotten_ : newest, e.id);
   if (!e.protocol.name.starts_with("hanse.")) is_caller_until_ms = now + caller_memory_ms;
   if (open.size() >= owed_answers_per_peer_max) {
     incomplete_until_ms = std::max(incomplete_until_ms, until_ms);
@@ -51,10 +53,9 @@ bool owed_answers::may_owe(const identity& peer, message_id request, time_ms now
 }
 
 std::optional<message_id> owed_answers::newest_of(const identity& peer, time_ms now) const {
+  if (now < incomplete_until_ms_) return std::nullopt;
   const auto known = peers_.find(peer);
-  if (known == peers_.end() || now < incomplete_until_ms_ || now >= known->second.is_caller_until_ms)
-    return std::nullopt;
-  return known->second.newest;
+  return known == peers_.end() ? newest_forgotten_ : known->second.newest;
 }
 
 void owed_answers::sweep(time_ms now) {
@@ -62,6 +63,7 @@ void owed_answers::sweep(time_ms now) {
     auto& known = peer->second;
     size_ -= std::erase_if(known.open, [now](const open_request& request) { return request.until_ms <= now; });
     const bool is_needless = known.open.empty() && std::max(known.incomplete_until_ms, known.is_caller_until_ms) <= now;
+    if (is_needless) newest_forgotten_ = std::max(newest_forgotten_, known.newest);
     peer = is_needless ? peers_.erase(peer) : std::next(peer);
   }
 }

@@ -600,6 +600,31 @@ TEST_CASE("a call that has waited for a domain fails long before its timeout if 
   CHECK(s.refusal().code == errc::engine_down);
 }
 
+TEST_CASE("a member that restarts cleanly costs no call, however soon after the first call it stops") {
+  for (const time_ms commit_ms : {1U, 400U})
+    for (time_ms stop_after_ms = 0; stop_after_ms < 60; stop_after_ms += 6) {
+      CAPTURE(commit_ms);
+      CAPTURE(stop_after_ms);
+      job_service s;
+      s.w.run_for(10'000); // so that the first message from each member waits for a commit
+      s.w.set_commit_time("front", commit_ms, commit_ms);
+      std::vector<test::reply<first::receipt>> answers;
+      for (time_ms at = 0; at < 150; ++at) s.w.after(at, [&] { answers.push_back(s.call()); });
+      s.w.run_for(stop_after_ms);
+      s.w["b"].stop();
+      s.w.run_for(50);
+      s.w.crash("b");
+      s.w.restart("b");
+      s.w.run_for(10'000);
+      REQUIRE(answers.size() == 150);
+      for (const auto& answer : answers) {
+        REQUIRE(answer->has_value());
+        CHECK_MESSAGE(**answer, to_string((*answer)->error()));
+      }
+      for (int job = 1; job <= 150; ++job) REQUIRE(s.times_handled(job) <= 1);
+    }
+}
+
 TEST_CASE("no member is paused while all are slow") {
   job_service s;
   for (const auto& name : s.workers) s.work_ms[name] = 600'000;

@@ -20,6 +20,7 @@ struct link_in_use {
   link_peer far;                ///< all new ids of this node are above its `id_floor`
   time_ms used_ms = 0;          ///< the last use that the pool knows of
   bool serves_programs = false; ///< it has carried more than the protocols of the node's services
+  std::optional<message_id> newest_read_at_stop = {}; ///< the peer has stopped, and has read no later request
 };
 
 class link_table {
@@ -34,8 +35,9 @@ public:
   std::shared_ptr<const path_gauge> gauge_of(const identity& peer) const; ///< may be null
   const std::map<identity, link_in_use>& all() const noexcept { return links_; }
 
-  /// Precondition of both: `contains(peer)`. `note_use` returns whether the pool should hear of this use.
+  /// Precondition of these: `contains(peer)`. `note_use` returns whether the pool should hear of this use.
   void serve_programs(const identity& peer) { links_.at(peer).serves_programs = true; }
+  void note_stop(const identity& peer, message_id newest_read) { links_.at(peer).newest_read_at_stop = newest_read; }
   bool note_use(const identity& peer, time_ms now);
 
   /// Returns the links that have carried earlier messages since their last use. They are not idle.

@@ -14,7 +14,8 @@ namespace hanse::internal {
 /// Further requests are not recorded, and calls that were lost meanwhile wait for their timeouts.
 inline constexpr std::size_t owed_answers_max = 65'536, owed_answers_per_peer_max = 16'384;
 
-inline constexpr time_ms caller_memory_ms = 60'000; ///< a peer that has called within this time hears of a stop
+/// How long a caller's newest id is kept apart from those of other peers, whose clocks may be ahead.
+inline constexpr time_ms caller_memory_ms = 60'000;
 
 class owed_answers {
 public:
@@ -24,7 +25,7 @@ public:
 
   bool may_owe(const identity& peer, message_id request, time_ms now) const;
 
-  /// Returns the id of the peer's newest request, if its programs have called lately and the record is complete.
+  /// Returns an id above which no request of the peer has arrived, unless the record is incomplete.
   std::optional<message_id> newest_of(const identity& peer, time_ms now) const;
 
   /// Forgets the requests that have expired without an answer.
@@ -45,6 +46,7 @@ private:
   std::unordered_map<identity, of_peer> peers_;
   std::size_t size_ = 0;            ///< requests of all peers
   time_ms incomplete_until_ms_ = 0; ///< for all peers
+  message_id newest_forgotten_ = 0; ///< of the peers that have no entry, and of the requests that were not recorded
 };
 
 } // namespace hanse::internal

@@ -40,9 +40,11 @@ void end_overdue(router_parts& r);
 /// Unreliable calls whose link has broken.
 namespace lost_calls {
 bool is_plain_call(const post& p);
+void link_ends(router_parts& r, const identity& peer, link_id id); ///< precondition: it is still in the table
 void peer_down(router_parts& r, const identity& peer);
 void peer_up(router_parts& r, const identity& peer);
 void end_unreachable(router_parts& r);
+bool is_stop_note(const envelope& m);
 void announce_stop(router_parts& r);                ///< precondition: this node takes no more messages
 bool take_note(router_parts& r, const inbound& in); ///< returns false if the message is not for this step
 } // namespace lost_calls
