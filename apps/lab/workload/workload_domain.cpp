@@ -129,7 +129,7 @@ void workload_node::rule(const action& a) {
 void workload_node::count_operation(const expected<unit>& done, std::string_view counter, action_kind what,
                                     std::uint64_t number) {
   run_.count(done ? counter : "operations_refused");
-  run_.record(trace_kind::written, index_, done ? number : 0, static_cast<std::uint64_t>(what),
+  run_.record(trace_kind::written, index_, done ? number : 0, 0,
               std::string{to_string(what)} + (done ? "" : ", refused: " + hanse::to_string(done.error())));
 }
 
