@@ -24,6 +24,7 @@ dependencies:
   - benchmark
   - python >=3.11
   - msgpack-python
+  - matplotlib-base # the plots of experiments
   # scripts/wheel
   - pip
   - scikit-build-core

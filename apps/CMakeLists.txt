@@ -71,6 +71,7 @@ hanse_embed(plugin_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/plugin CMakeL
   dissemination.cpp.in dissemination.json.in storage.cpp.in storage.json.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/cli/completion bash zsh fish)
 hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/lab/record/page page.html causes.js stores.js view.js)
+hanse_embed(plot_script ${CMAKE_CURRENT_SOURCE_DIR}/lab/figures plots.py)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/cli/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)
 

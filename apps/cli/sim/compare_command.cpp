@@ -307,11 +307,13 @@ json build_of(const used_files& used) {
 }
 
 /// Checks each variant, so that mistakes are found before the first run. Returns nothing after it has reported one.
+/// Adds to the record what the variants say about their plots.
 std::optional<shared_work> work_of(command_context& c, const compare_arguments& a,
-                                   const std::vector<scenario_variant>& variants, const json& record) {
+                                   const std::vector<scenario_variant>& variants, json& record) {
   shared_work work{"compare", {record, a.spreads_nodes() ? a.hosts : "", a.allows_incomplete}, {}, {a.scenario}};
   std::ranges::copy_if(a.variants, std::back_inserter(work.inputs), is_json_name);
   std::set<std::string> notes;
+  plot_style style;
   for (const auto& v : variants) {
     const auto plan = plan_of_variant(a, v, a.from_seed);
     auto used = plan ? find_used_files(*plan, a.copies) : plan.error();
@@ -321,7 +323,11 @@ std::optional<shared_work> work_of(command_context& c, const compare_arguments& 
     }
     notes.insert(plan->notes.begin(), plan->notes.end());
     work.used.merge(*std::move(used));
+    style.labels.insert(plan->plot.labels.begin(), plan->plot.labels.end());
+    style.ranges.insert(plan->plot.ranges.begin(), plan->plot.ranges.end());
+    if (style.legend == "auto") style.legend = plan->plot.legend;
   }
+  record["plot"] = {{"labels", style.labels}, {"ranges", style.ranges}, {"legend", style.legend}};
   for (const auto& note : notes) c.err << "Note: " << note << '\n';
   return work;
 }

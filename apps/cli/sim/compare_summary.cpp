@@ -81,6 +81,39 @@ compared_parameter fidelity_of(const json& record, const compared_runs& runs) {
   return fidelity;
 }
 
+/// The shards of release 0.9 have no such entry in their record.
+plot_style plot_style_in(const json& record) {
+  plot_style style;
+  if (!record.contains("plot")) return style;
+  record.at("plot").at("labels").get_to(style.labels);
+  record.at("plot").at("ranges").get_to(style.ranges);
+  record.at("plot").at("legend").get_to(style.legend);
+  return style;
+}
+
+/// Returns a note for each name in "plot" that is probably misspelt. A variable may be varied another time.
+std::vector<std::string> unknown_plot_names(const comparison& c, const json& record) {
+  std::set<std::string> known, named;
+  for (const auto& v : record.at("variants")) {
+    const auto variables = v.at("scenario").value("set", json::object());
+    for (const auto& variable : variables.items()) known.insert(variable.key());
+    known.insert(field(v, "variant"));
+  }
+  for (const auto& p : c.parameters) {
+    known.insert(p.name);
+    known.insert(p.values.begin(), p.values.end());
+  }
+  for (const auto* curve : distinct_curves(c)) known.insert({curve->style.name, curve->along});
+  for (const auto& name : c.shown_series()) known.insert(name);
+  for (const auto& label : c.style.labels) named.insert(label.first);
+  for (const auto& range : c.style.ranges) named.insert(range.first);
+  std::vector<std::string> notes;
+  for (const auto& name : named)
+    if (!known.contains(name) && !known.contains(name.substr(0, name.find('='))) && !c.has_figure(name))
+      notes.push_back("\"plot\" names \"" + name + "\", but this experiment has no such figure, parameter or variant");
+  return notes;
+}
+
 } // namespace
 
 json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
@@ -164,6 +197,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   const auto origin = runner + "; Hanse " + field(record, "version");
   comparison all{title_of(scenario, record), lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
                  record.at("interval_ms").get<std::uint32_t>()};
+  all.style = plot_style_in(record);
   for (std::size_t i = 0; i < record.at("variants").size(); ++i) all.variants.push_back({variant_name(record, i)});
   for (const auto& p : record.value("parameters", json::array())) {
     all.parameters.push_back({p.at("name").get<std::string>(), p.at("values").get<std::vector<std::string>>()});
@@ -191,7 +225,13 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
   std::vector<std::string> names;
   for (const auto& [name, text] : files)
     HANSE_CHECK(replace_file(std::filesystem::path{out} / names.emplace_back(name), text));
+  const auto plots = all.plots();
+  HANSE_TRY(const auto undrawn, write_plots(out, comparison_plots, plots));
+  names.push_back(std::string{comparison_plots} + ".py");
+  if (undrawn.empty()) names.push_back(std::to_string(plots.size()) + " plots in " + comparison_plots + '/');
+  if (!undrawn.empty()) summary["plot_problem"] = undrawn;
   summary["figures"] = all.means();
+  for (const auto& note : unknown_plot_names(all, record)) summary["notes"].push_back(note);
   for (const auto& note : curve_notes(all)) summary["notes"].push_back(note);
   std::string notes;
   for (const auto& note : summary.at("notes")) notes += "Note: " + printable(note.get<std::string>()) + '\n';
@@ -199,7 +239,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
                      (seeds > 1 ? "\n± is the 95 % confidence interval; * marks a significant difference\n"
                                 : "\nOne seed gives no confidence interval; use more with --repeat\n") +
                      (!levels.empty() ? "Measured in the " + runner + '\n' : "") + notes + "Written to " + out + ": " +
-                     joined(names) + '\n';
+                     joined(names) + '\n' + (undrawn.empty() ? "" : printable(undrawn) + '\n');
   return summary;
 }
 

@@ -275,11 +275,13 @@ void reproduce(command_context& c, reproduce_arguments a) {
   }
   c.print({{"experiment", a.name}, {"nodes", a.nodes}, {"seed", a.seed}, {"figures", rows}},
           [&] { table.print(c.out); });
+  if (const auto written = replace_file(fs::path{a.out} / (a.name + ".csv"), csv); !written)
+    return c.fail("write the results", written.error());
   const auto title = a.name + ", " + std::to_string(a.nodes) + " nodes";
-  const auto plot = to_svg(title, result->x_name, result->y_name, result->lines);
-  for (const auto& [ending, text] : {std::pair{".csv", csv}, std::pair{".svg", plot}})
-    if (auto written = replace_file(fs::path{a.out} / (a.name + ending), text); !written)
-      return c.fail("write the results", written.error());
+  const auto undrawn =
+      write_plots(a.out, a.name + "-plot", {{a.name, title, {result->x_name}, {result->y_name}, result->lines}});
+  if (!undrawn) return c.fail("write the results", undrawn.error());
+  if (!undrawn->empty()) c.err << printable(*undrawn) << '\n';
 }
 
 } // namespace
@@ -302,7 +304,7 @@ void add_reproduce_command(CLI::App& sim, command_context& context) {
       ->check(CLI::Range(1U, 100'000U))
       ->capture_default_str();
   r->add_option("--seed", a->seed, "The seed of all randomness")->capture_default_str();
-  r->add_option("--out", a->out, "The directory for NAME.csv and NAME.svg")->capture_default_str();
+  r->add_option("--out", a->out, "The directory for NAME.csv, NAME.svg and its script")->capture_default_str();
   r->footer("Exit status 1 if a figure is out of its tolerance. 10000 nodes take 4 GiB.\n\n"
             "Example:\n  hanse sim reproduce hyparview --nodes 1000");
   r->callback([&context, a] { reproduce(context, *a); });

@@ -43,7 +43,10 @@ bool is_result(const fs::path& file, const fs::path& out) {
     return end && end->ends_with("</testsuites>\n");
   }
   std::error_code missing;
-  return (file.extension() == ".csv" || file.extension() == ".svg" || file.filename() == "compare-record.json") &&
+  if (file.filename() == "compare-plots.json" || file.filename() == "compare-plots.py")
+    return fs::equivalent(file.parent_path(), out, missing);
+  if (fs::equivalent(file.parent_path(), out / "compare-plots", missing)) return true;
+  return (file.extension() == ".csv" || file.filename() == "compare-record.json") &&
          std::ranges::count(stems, file.stem().native()) > 0 && fs::equivalent(file.parent_path(), out, missing);
 }
 

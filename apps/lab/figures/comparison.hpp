@@ -1,6 +1,7 @@
 // The results of `hanse sim compare`: the figures of each run, and the tables and plots that are made from them.
 #pragma once
 
+#include "hanse/lab/figures/plots.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/record/verdict.hpp"
@@ -14,6 +15,7 @@ namespace hanse::app {
 
 inline constexpr const char* left_out_figure = "parts_left_out"; ///< only an incomplete run has it
 inline constexpr const char* own_messages_figure = "own_messages";
+inline constexpr const char* comparison_plots = "compare-plots"; ///< the folder, and the stem of its script and data
 
 /// Returns the name under which the theory of a declared figure stands.
 inline std::string theory_figure(const std::string& name) {
@@ -56,6 +58,13 @@ void add_declared_figures(const scenario_file& plan, const run_history& history,
 struct compared_variant {
   std::string name;
   std::vector<measured_run> runs = {}; ///< all variants have the same seeds
+
+  /// These return a value for each seed, which is not a number if that run has none.
+  std::vector<double> figures(const std::string& figure) const;
+  std::vector<double> series(const std::string& figure, std::size_t interval) const;
+
+  /// Returns the number of intervals that all runs have, except those that have died.
+  std::size_t common_intervals() const;
 };
 
 struct compared_parameter {
@@ -69,13 +78,24 @@ struct comparison {
   std::uint32_t interval_ms = 0;
   std::vector<compared_variant> variants = {};
   std::vector<compared_parameter> parameters = {};
+  plot_style style = {};
+
+  bool has_figure(const std::string& name) const; ///< in any run
+  std::vector<figure_style> declared() const;     ///< by any variant, and with one value in a run
+
+  /// Begins with the declared figures. Leaves out the others that are 0 in all runs.
+  std::vector<std::string> shown_figures() const;
+  std::vector<std::string> shown_series() const;
 
   /// Returns the means of the main figures, and their differences from the first variant.
   text_table table() const;
   nlohmann::json means() const;
 
-  /// Returns the content of the CSV and SVG files, by their names.
+  /// Returns the content of the CSV files, by their names.
   std::map<std::string, std::string> files() const;
+
+  std::string caption() const; ///< says what the means are made of
+  std::vector<plot> plots() const;
 };
 
 } // namespace hanse::app

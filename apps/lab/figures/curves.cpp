@@ -1,7 +1,6 @@
 #include "hanse/lab/figures/curves.hpp"
 
 #include "hanse/lab/figures/cells.hpp"
-#include "hanse/lab/figures/plots.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -15,59 +14,6 @@ bool is_same_curve(const measured_curve& a, const measured_curve& b) {
   return a.style.name == b.style.name && a.along == b.along;
 }
 
-/// Returns one example of each figure that any variant has.
-std::vector<const measured_curve*> distinct_curves(const comparison& c) {
-  std::vector<const measured_curve*> all;
-  for (const auto& variant : c.variants)
-    for (const auto& run : variant.runs)
-      for (const auto& curve : run.curves)
-        if (std::ranges::none_of(all, [&](const auto* known) { return is_same_curve(*known, curve); }))
-          all.push_back(&curve);
-  return all;
-}
-
-/// One figure in the runs of one variant.
-class variant_curves {
-public:
-  variant_curves(const compared_variant& variant, const measured_curve& example) {
-    for (const auto& run : variant.runs) {
-      const auto found =
-          std::ranges::find_if(run.curves, [&](const auto& curve) { return is_same_curve(curve, example); });
-      curves_.push_back(found == run.curves.end() ? nullptr : &*found);
-      if (!curves_.back()) continue;
-      for (const auto& point : found->values) points.insert(point.first);
-    }
-  }
-
-  std::set<double> points; ///< at which any run has a value
-
-  /// These return one value for each seed, which is not a number if that run has none.
-  std::vector<double> values_at(double at) const { return collect(&measured_curve::values, at); }
-  std::vector<double> theories_at(double at) const { return collect(&measured_curve::theory, at); }
-
-  std::ptrdiff_t seeds_at(double at) const {
-    return std::ranges::count_if(values_at(at), [](double value) { return !std::isnan(value); });
-  }
-
-  /// Returns whether a run that has the figure lacks one of its points.
-  bool has_holes() const {
-    const auto seeds = std::ssize(curves_) - std::ranges::count(curves_, nullptr);
-    return std::ranges::any_of(points, [&](double at) { return seeds_at(at) < seeds; });
-  }
-
-private:
-  std::vector<double> collect(std::map<double, double> measured_curve::*member, double at) const {
-    std::vector<double> all;
-    for (const auto* curve : curves_) {
-      all.push_back(curve && member == &measured_curve::values ? curve->elsewhere : NAN);
-      if (curve && (curve->*member).contains(at)) all.back() = (curve->*member).at(at);
-    }
-    return all;
-  }
-
-  std::vector<const measured_curve*> curves_; ///< by seed; null for a run without the figure
-};
-
 /// Returns the first point, the last one, and a few at equal steps between them.
 std::set<double> points_for_table(const std::vector<variant_curves>& variants) {
   std::set<double> all, chosen;
@@ -79,35 +25,45 @@ std::set<double> points_for_table(const std::vector<variant_curves>& variants) {
   return chosen;
 }
 
-/// Draws a theory only once if it is the same in all variants.
-plot_panel panel_of_curve(const comparison& c, const measured_curve& example) {
-  plot_panel panel{
-      example.style.name, {}, example.style.unit, example.style.log.starts_with('x'), example.style.log.ends_with('y'),
-      example.along};
-  std::vector<plot_line> theories;
-  for (const auto& variant : c.variants) {
-    const variant_curves runs{variant, example};
-    plot_line measured{c.variants.size() > 1 ? variant.name : "measured", {}}, theory{"theory " + variant.name, {}};
-    for (const auto at : runs.points) {
-      const auto e = estimate_mean(runs.values_at(at));
-      measured.points.emplace_back(at, e.mean);
-      measured.margins.push_back(e.half);
-      if (const auto value = estimate_mean(runs.theories_at(at)).mean; !std::isnan(value))
-        theory.points.emplace_back(at, value);
-    }
-    panel.lines.push_back(std::move(measured));
-    if (!theory.points.empty()) theories.push_back(std::move(theory));
-  }
-  if (theories.size() == c.variants.size() &&
-      std::ranges::all_of(theories, [&](const plot_line& line) { return line.points == theories.front().points; })) {
-    theories.resize(1);
-    theories.front().name = "theory";
-  }
-  panel.lines.insert(panel.lines.end(), theories.begin(), theories.end());
-  return panel;
+} // namespace
+
+std::vector<const measured_curve*> distinct_curves(const comparison& c) {
+  std::vector<const measured_curve*> all;
+  for (const auto& variant : c.variants)
+    for (const auto& run : variant.runs)
+      for (const auto& curve : run.curves)
+        if (std::ranges::none_of(all, [&](const auto* known) { return is_same_curve(*known, curve); }))
+          all.push_back(&curve);
+  return all;
 }
 
-} // namespace
+variant_curves::variant_curves(const compared_variant& variant, const measured_curve& example) {
+  for (const auto& run : variant.runs) {
+    const auto found =
+        std::ranges::find_if(run.curves, [&](const auto& curve) { return is_same_curve(curve, example); });
+    curves_.push_back(found == run.curves.end() ? nullptr : &*found);
+    if (!curves_.back()) continue;
+    for (const auto& point : found->values) points.insert(point.first);
+  }
+}
+
+std::ptrdiff_t variant_curves::seeds_at(double at) const {
+  return std::ranges::count_if(values_at(at), [](double value) { return !std::isnan(value); });
+}
+
+bool variant_curves::has_holes() const {
+  const auto seeds = std::ssize(curves_) - std::ranges::count(curves_, nullptr);
+  return std::ranges::any_of(points, [&](double at) { return seeds_at(at) < seeds; });
+}
+
+std::vector<double> variant_curves::collect(std::map<double, double> measured_curve::*member, double at) const {
+  std::vector<double> all;
+  for (const auto* curve : curves_) {
+    all.push_back(curve && member == &measured_curve::values ? curve->elsewhere : NAN);
+    if (curve && (curve->*member).contains(at)) all.back() = (curve->*member).at(at);
+  }
+  return all;
+}
 
 std::vector<compared_row> curve_rows(const comparison& c) {
   std::vector<compared_row> rows;
@@ -141,13 +97,12 @@ std::vector<std::string> curve_notes(const comparison& c) {
   return notes;
 }
 
-std::map<std::string, std::string> curve_files(const comparison& c, const std::string& caption) {
+std::map<std::string, std::string> curve_files(const comparison& c) {
   const auto headings = parameter_headings(c, {"along", "at", "mean", "half_width", "seeds", "theory"});
   auto means = "variant,figure,along,at,mean,half_width,seeds,theory" + headings + '\n';
   auto values = "variant,seed,figure,along,at,value,theory" + headings + '\n';
-  plot p{.title = c.title, .x_name = "", .panels = {}, .caption = caption};
-  for (const auto* example : distinct_curves(c)) {
-    p.panels.push_back(panel_of_curve(c, *example));
+  const auto examples = distinct_curves(c);
+  for (const auto* example : examples) {
     for (const auto& variant : c.variants) {
       const variant_curves runs{variant, *example};
       const auto first = csv_text(variant.name) + ',', last = parameter_cells(c, variant) + '\n';
@@ -163,8 +118,8 @@ std::map<std::string, std::string> curve_files(const comparison& c, const std::s
       }
     }
   }
-  if (p.panels.empty()) return {};
-  return {{"compare-along.csv", means}, {"compare-along-runs.csv", values}, {"compare-along.svg", to_svg(p)}};
+  if (examples.empty()) return {};
+  return {{"compare-along.csv", means}, {"compare-along-runs.csv", values}};
 }
 
 } // namespace hanse::app

@@ -1,6 +1,11 @@
-// Draws plots as SVG, for reports of simulations.
+// Writes what plots show as JSON, and lets the script plots.py draw them with matplotlib.
 #pragma once
 
+#include "hanse/crypto/error.hpp"
+
+#include <filesystem>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -8,42 +13,38 @@
 namespace hanse::app {
 
 struct plot_line {
-  std::string name;                              ///< lines with the same name look the same
+  std::string label;
   std::vector<std::pair<double, double>> points; ///< a value that is not a number leaves a gap
   std::vector<double> margins = {};              ///< of each point, half the height of its confidence interval
+  std::optional<std::string> theory_of = {};     ///< of a theory, the label of its measured line; empty for all lines
 };
 
-/// One pair of axes. They include 0, unless they are logarithmic.
-struct plot_panel {
-  std::string y_name;
-  std::vector<plot_line> lines;
-  std::string unit = {};   ///< of the y axis
-  bool has_log_x = false;  ///< only with few points, or with `x_name`
-  bool has_log_y = false;  ///< then a value that is not positive leaves a gap
-  std::string x_name = {}; ///< if given, the panel has an x axis of its own, and room for whole intervals
+struct plot_axis {
+  std::string label;
+  bool is_logarithmic = false;
+  std::optional<double> from = {}, to = {}; ///< without one, the axis goes as far as the lines
+  std::vector<double> ticks = {};           ///< without any, they stand at round numbers
 };
 
-/// A stretch of the x axis that is shaded in all panels.
-struct plot_span {
-  std::string name; ///< spans with the same name have the same colour
-  double from = 0, to = 0;
-};
-
+/// Matplotlib takes the text between two dollar signs for a formula, so pass other texts through `plot_text`.
 struct plot {
-  std::string title, x_name;
-  std::vector<plot_panel> panels;
-  std::vector<std::string> categories = {}; ///< if any, they stand at 1, 2, … of the x axis, and points are not joined
-  std::vector<plot_span> spans = {};
-  double span_opacity = 0.25;
-  std::string caption = {};    ///< may have several lines
-  bool has_few_points = false; ///< then each has a marker, a bar for its interval, and a tick on the x axis
+  std::string file; ///< relative to the script, and without its ending
+  std::string title;
+  plot_axis x, y;
+  std::vector<plot_line> lines;
+  std::string caption = {};
+  std::string legend = "auto";
+  std::vector<std::string> categories = {}; ///< if any, they stand at 0, 1, … of the x axis, and points are not joined
+  std::map<std::string, std::vector<std::pair<double, double>>> faults = {}; ///< shaded stretches of x, by their kind
+  double fault_opacity = 0.25;
 };
 
-/// Draws the panels one below the other, or up to three in a row if they have few points.
-std::string to_svg(const plot& p);
+/// Returns a text that a plot shows as it is.
+std::string plot_text(const std::string& text);
 
-/// Draws lines over one pair of axes.
-std::string to_svg(const std::string& title, const std::string& x_name, const std::string& y_name,
-                   const std::vector<plot_line>& lines);
+/// Writes STEM.json into the directory `out`, and STEM.py unless it exists. Then runs that script. Returns an empty
+/// text if the plots are drawn, and otherwise why they are not, and how to get them. Error: `io_error`.
+expected<std::string> write_plots(const std::filesystem::path& out, const std::string& stem,
+                                  const std::vector<plot>& plots);
 
 } // namespace hanse::app

@@ -109,7 +109,7 @@ void read_figure(object_reader& in, std::span<declared_figure> figures, std::uin
   }
   f.theory = in.text("theory");
   if (!f.theory.empty()) check_formula(in, "theory", f.theory, f, figures, nodes);
-  if (const auto axes = in.choice("log", {"none", "x", "y", "xy"}); axes != "none") f.style.log = axes;
+  if (const auto axes = in.choice("log", {"auto", "none", "x", "y", "xy"}); axes != "auto") f.style.log = axes;
   f.style.unit = unit_of_declared(f);
 }
 

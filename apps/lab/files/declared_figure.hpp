@@ -11,7 +11,7 @@ namespace hanse::app {
 struct figure_style {
   std::string name;
   std::string unit = {};
-  std::string log = {}; ///< the logarithmic axes: "x", "y", "xy", or empty
+  std::string log = {}; ///< the logarithmic axes: "x", "y", "xy" or "none"; empty: x if its values are far apart
 };
 
 /// The figures of each run with steps that a formula may name.

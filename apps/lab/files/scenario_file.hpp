@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/lab/files/declared_figure.hpp"
+#include "hanse/lab/files/plot_style.hpp"
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/verdict.hpp"
 #include "hanse/text/json/object_reader.hpp"
@@ -107,6 +108,7 @@ struct scenario_file {
   std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
   std::set<std::string> late_nodes = {};     ///< they begin in a step `start_nodes`, and not with the others
   std::vector<declared_figure> figures = {};
+  plot_style plot = {};
   bool has_bare_nodes = false;          ///< it is simulated with "fidelity": "engines"
   std::filesystem::path site_file = {}; ///< where the file of `sites` was found
   bool links_on_use = false; ///< simulated nodes share their adverts, and get a link for free when they first need it

@@ -741,6 +741,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     if (nodes != 0 && f.has_bare_nodes) check_ranges(); // with more nodes, a fault may have become too large
     f.is_plain = names.is_simulated && !uses_program(document.root());
     f.figures = read_figures(in, f.scenario.node_count());
+    f.plot = read_plot_style(in);
     if (f.is_plain && !f.figures.empty())
       in.problem("figures", "declared figures need a scenario with steps or engines");
     note_reset_latencies(f);
@@ -786,6 +787,7 @@ void read_every_key(object_reader& in) {
   read_common(in, f);
   in.object("defaults", read_node_settings);
   (void)read_figures(in, 1);
+  (void)read_plot_style(in);
   in.each("steps", [&](object_reader& step) { (void)read_step(step, names); });
   in.note_schema("set", {{"type", "object"}});
   in.note_schema("schedule", {{"type", "array"}});

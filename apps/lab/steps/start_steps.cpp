@@ -13,11 +13,12 @@ using nlohmann::json;
 
 namespace {
 
-/// The request that starts an engine. Each incarnation of each node gets it once. Thread-safe.
+/// The request that starts an engine. Each incarnation of each node gets it once, or with `is_once` only the first.
+/// Thread-safe.
 class start_signal {
 public:
-  start_signal(std::string engine, std::string protocol, json body, const std::vector<std::string>& nodes)
-      : engine_(std::move(engine)), protocol_(std::move(protocol)), body_(std::move(body)) {
+  start_signal(std::string engine, std::string protocol, json body, const std::vector<std::string>& nodes, bool is_once)
+      : engine_(std::move(engine)), protocol_(std::move(protocol)), body_(std::move(body)), is_once_(is_once) {
     for (const auto& node : nodes) signalled_[node] = 0;
   }
 
@@ -27,7 +28,7 @@ public:
     if (!before.running || !claim(node, before.starts)) return false;
     const auto called = call_engine(node, w);
     const auto after = w.nodes.state_of(node);
-    if (!after.running || after.starts != before.starts) return false; // its next incarnation gets the request
+    if (!after.running || after.starts != before.starts) return false; // the node has ended meanwhile
     if (!called) return error{called.code(), "cannot start " + node + '/' + engine_ + ": " + called.error().detail};
     return true;
   }
@@ -36,7 +37,8 @@ private:
   bool claim(const std::string& node, std::uint32_t incarnation) {
     const std::lock_guard lock{mutex_};
     const auto known = signalled_.find(node);
-    return known != signalled_.end() && std::exchange(known->second, incarnation) != incarnation;
+    if (known == signalled_.end() || (is_once_ && known->second != 0)) return false;
+    return std::exchange(known->second, incarnation) != incarnation;
   }
 
   control_result call_engine(const std::string& node, step_work& w) const {
@@ -47,6 +49,7 @@ private:
 
   const std::string engine_, protocol_;
   const json body_;
+  const bool is_once_;
   std::mutex mutex_;
   std::unordered_map<std::string, std::uint32_t> signalled_; ///< the last incarnation, by node
 };
@@ -65,10 +68,11 @@ step_action start_engines(step_reader& r) {
   const auto engine = r.named("engine", "engine", r.names.engines), protocol = r.in.protocol("protocol");
   const auto body = r.in.required_list("body");
   const auto named = r.nodes();
+  const bool is_once = r.in.flag("once");
   r.names.used_engines.insert(engine);
   return [=](step_work& w) -> step_result {
     const auto nodes = named.empty() ? nodes_with(engine, w.nodes.plan()) : named;
-    const auto signal = std::make_shared<start_signal>(engine, protocol, body, nodes);
+    const auto signal = std::make_shared<start_signal>(engine, protocol, body, nodes, is_once);
     w.nodes.after_each_start([signal, &all = w.nodes](const std::string& node, step_scope& scope) -> expected<unit> {
       step_work later{all, scope};
       HANSE_CHECK(signal->give(node, later));
@@ -193,7 +197,7 @@ void start_programs_after_set_up(scenario_file& f) {
 }
 
 step_kinds start_steps() {
-  return {{"start_engines", {start_engines, "Calls an engine on all nodes at one instant, and after each restart."}},
+  return {{"start_engines", {start_engines, "Calls an engine on all nodes at one instant, and again after each restart unless `once` is set."}},
           {"start_nodes", {start_nodes, "Starts nodes that have not started with the others."}}};
 }
 
