@@ -179,7 +179,7 @@ std::vector<std::string> plugin_statics::warnings() const {
     texts.push_back("the plug-in " + std::filesystem::path{plugin}.filename().string() +
                     " has changed static variables: " + joined(names) +
                     "; all simulated nodes share them, and no simulated crash resets them, so real processes may "
-                    "behave differently; keep this state in the engine or in its store");
+                    "behave differently; keep this state in the engine, in its store, or in a hanse::run_control");
   }
   return texts;
 }

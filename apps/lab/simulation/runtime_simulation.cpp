@@ -23,6 +23,7 @@
 #include "hanse/lab/simulation/bare_nodes.hpp"
 #include "hanse/lab/simulation/engine_watch.hpp"
 #include "hanse/lab/simulation/picture_recorder.hpp"
+#include "hanse/lab/simulation/plugin_controls.hpp"
 #include "hanse/lab/simulation/shared_adverts.hpp"
 #include "hanse/lab/simulation/simulated_program.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
@@ -117,6 +118,9 @@ public:
     if (plan.links_on_use) world_.wires().make_links_free();
     internal::skips_syncs = true;
     current_crash_witness = &witness_;
+    controls_.attach({&world_, std::bind_front(&simulation::note_event, this, ""), [this](const std::string& why) {
+                        fail_for_engine(failed_at("a control", {errc::engine_error, why}));
+                      }});
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
     world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
@@ -144,6 +148,7 @@ public:
 
   ~simulation() override {
     is_closing_ = true;
+    controls_.detach();
     driver_.stop();
     switches_.clear();
     for (auto& [name, h] : hosts_) switch_off(name, true);
@@ -500,6 +505,7 @@ private:
     };
     HANSE_TRY(h.backend, bare_->start(name, h.engines, simulate));
     run_.state().record(sim::trace_kind::start, h.index, ++h.starts);
+    controls_.node_started(name);
     return ok();
   }
 
@@ -550,6 +556,7 @@ private:
     if (is_judged(name)) run_.node(h.index).board(backend->own_node());
     ++h.starts;
     h.backend = backend;
+    if (!is_twin(name)) controls_.node_started(name);
     launch_programs(name, h);
     return ok();
   }
@@ -640,6 +647,7 @@ private:
   void shut_down(const std::string& name, host& h, bool crashes) {
     auto backend = std::move(h.backend);
     if (!backend) return;
+    controls_.node_ended(name);
     note_progress();
     bytes_of_ended_ += bytes_sent_by(*backend);
     const auto lose_power = [&] {
@@ -807,6 +815,7 @@ private:
                 bytes_of_bare_ = 0; ///< beside those that the running nodes have counted
   const crash_witness witness_{[this] { return world_.running_node(); }, [this] { return world_.now_ms(); },
                                [this] { return running_engine(); }};
+  plugin_controls controls_{names_, plan_.seed.value_or(1)};
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
   test::fault_driver& driver_ = run_.state().faults;
