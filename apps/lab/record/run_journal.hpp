@@ -91,6 +91,7 @@ struct trace_moment {
   shared_text named = {};                   ///< `text` with the names of fields, unless it is null or empty
   std::vector<stored_change> changes = {};  ///< of a "store", whose `key` is the identity of the engine
   std::optional<std::int64_t> held_us = {}; ///< of a "sent": since when the network has held it
+  std::uint64_t link = 0;                   ///< of a "sent": tells a link from earlier ones between the same nodes
 };
 
 struct run_history {

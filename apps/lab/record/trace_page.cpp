@@ -1,5 +1,6 @@
 #include "hanse/lab/record/trace_page.hpp"
 
+#include "hanse/lab/record/message_copies.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/templates.hpp"
 #include "hanse/text/text_table.hpp"
@@ -78,14 +79,6 @@ nlohmann::json json_of_stores(shown_stores stores, std::span<const trace_moment*
   return list;
 }
 
-/// Returns the keys of the messages that arrive in these moments, each with its receiver. A twin counts as its node.
-std::set<std::pair<std::string, std::string>> arrivals_in(std::span<const trace_moment* const> moments) {
-  std::set<std::pair<std::string, std::string>> arrivals;
-  for (const auto* m : moments)
-    if (m->what == "received") arrivals.emplace(m->key, m->node.substr(0, m->node.find('\'')));
-  return arrivals;
-}
-
 /// The first file is the page, and the others are its scripts.
 std::string page_with(const nlohmann::json& data) {
   const auto files = trace_page_files();
@@ -127,15 +120,24 @@ std::string trace_page(const std::string& title, const std::vector<std::string>&
                       {"moments", nlohmann::json::array()}};
   data["stores"] = json_of_stores(history.stores, {end, moments.end()});
   std::map<std::tuple<std::int64_t, std::string_view, std::string_view>, std::size_t> events; // by time, node and name
-  const auto later_arrivals = arrivals_in({end, moments.end()});
+  const auto copies = match_copies(moments);
+  std::unordered_map<const trace_moment*, std::size_t> rows; // of the messages that are sent on the page
+  const auto row_of_sending = [&](const trace_moment* arrival) {
+    const auto sent = copies.sent_as.find(arrival);
+    return sent == copies.sent_as.end() ? rows.end() : rows.find(sent->second);
+  };
   for (auto i = moments.begin() + left_out; i != end; ++i) {
     const auto& m = **i;
     data["moments"].push_back(json_of_moment(m));
-    if (m.what == "sent" && later_arrivals.contains({m.key, m.peer})) data["moments"].back()["arrives_later"] = true;
+    if (m.what == "sent") rows[&m] = data["moments"].size() - 1;
+    if (copies.number.contains(&m)) data["moments"].back()["copy"] = copies.number.at(&m);
+    if (const auto sent = row_of_sending(&m); sent != rows.end()) data["moments"].back()["sent_at"] = sent->second;
     const auto key = m.what == "event" ? event_key(m.label, events[{m.at_us, m.node, m.label}]++) : m.what;
     if (evidence.contains({m.at_us, m.node, key}) || (!m.key.empty() && evidence.contains({m.at_us, m.node, m.key})))
       data["moments"].back()["evidence"] = true;
   }
+  for (auto i = end; i != moments.end(); ++i)
+    if (const auto sent = row_of_sending(*i); sent != rows.end()) data["moments"][sent->second]["arrives_later"] = true;
   return page_with(data);
 }
 

@@ -4,6 +4,10 @@
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/lab/simulation/carried_work.hpp"
+#include "hanse/lab/workload/internal/bodies.hpp"
+#include "hanse/lab/workload/internal/run_state.hpp"
+#include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/turn/internal/object_rows.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/text/json/body_text.hpp"
@@ -49,8 +53,7 @@ bool have_same_names(const test::field_names& a, const test::field_names& b) {
 // --- names ---
 
 void picture_recorder::add_identity(const identity& id, const std::string& node) {
-  known_.owners.emplace(as_text(id.wire()), node);
-  known_.owners.emplace(to_string(id), node);
+  known_.add(id, '@' + node);
 }
 
 void picture_recorder::add_handlers(const identity& engine, std::span<const handler_types> handlers) {
@@ -77,10 +80,17 @@ void picture_recorder::add_signed_type(const std::string& type, test::field_name
 // --- messages ---
 
 shared_text picture_recorder::name_later(const envelope& m, std::string before, std::string after) {
-  if (m.protocol.name.starts_with("hanse.") || m.kind == message_kind::fault) return nullptr;
+  if (m.kind == message_kind::fault) return nullptr;
   const auto [encoded, arguments] = split_call(m.body.view());
   const auto header = encoded.empty() ? call_header{} : decode_call_header(encoded);
   if (!header || header->kind != call_kind::call || header->transfer) return nullptr;
+  const auto& protocol = m.protocol.name;
+  // A message to an actor that another message has named is a call, although its protocol is Hanse's.
+  const bool is_to_reference = protocol == actors_protocol().name && m.kind != message_kind::reply;
+  const auto form = !protocol.starts_with("hanse.") || is_to_reference ? body_kind::call
+                    : protocol == sim::workload_protocol().name        ? body_kind::workload
+                    : protocol == topics_protocol_name                 ? body_kind::topics
+                                                                       : body_kind::other_of_hanse;
   return keep({.arguments = to_bytes(arguments),
                .source = m.source,
                .destination = m.destination,
@@ -89,7 +99,8 @@ shared_text picture_recorder::name_later(const envelope& m, std::string before, 
                .in_reply_to = m.in_reply_to,
                .handler = header->handler,
                .before = std::move(before),
-               .after = std::move(after)});
+               .after = std::move(after),
+               .form = form});
 }
 
 shared_text picture_recorder::name_later(const identity& engine, const handler_types& handler, bytes arguments,
@@ -130,7 +141,7 @@ void picture_recorder::name_call(const kept_body& call, std::map<message_name, c
   auto handler = handler_of(call);
   const auto inside =
       named_arguments(arguments_of(call.arguments), handler.is_name_sent ? 1 : 0, handler.arguments, known_);
-  *call.text = call.before + printable(handler.name) + '(' + inside + ')' + call.after;
+  *call.text = known_.with_names(call.before) + printable(handler.name) + '(' + inside + ')' + call.after;
   handler.arguments = {};
   if (call.kind == message_kind::ask) requests[{call.source, call.id}] = std::move(handler);
 }
@@ -143,8 +154,18 @@ void picture_recorder::name_answer(const kept_body& answer, const std::map<messa
     if (const auto results = decode_message(handler.types->results, answer.arguments))
       names = test::field_names_of(*results);
   const auto inside = named_arguments(answer.arguments, 0, names, known_);
-  *answer.text = answer.before + "reply" + (handler.name.empty() ? "" : " to " + printable(handler.name)) +
+  *answer.text = known_.with_names(answer.before) + "reply" + (handler.name.empty() ? "" : " to " + printable(handler.name)) +
                  (inside.empty() ? "" : ": " + inside) + answer.after;
+}
+
+bool picture_recorder::name_message_of_hanse(const kept_body& message) {
+  const auto work = message.form == body_kind::topics ? events_in_words(message.arguments, known_)
+                    : message.form == body_kind::workload
+                        ? workload_in_words(arguments_of(message.arguments), message.kind == message_kind::reply)
+                        : "";
+  const auto* reply = message.kind == message_kind::reply ? "reply " : "";
+  *message.text = message.before + (work.empty() ? reply + named_value(message.arguments, {}, known_) : work) + message.after;
+  return !work.empty();
 }
 
 // --- stores ---
@@ -179,7 +200,7 @@ void picture_recorder::commit(const std::string& node, const std::vector<record>
     }
     known_rows[r.key] = own->value;
     auto text = std::make_shared<std::string>(named_value(own->value, {}, known_));
-    change.after = keep({.text = std::move(text), .arguments = std::move(own->value), .is_stored = true});
+    change.after = keep({.text = std::move(text), .arguments = std::move(own->value), .form = body_kind::stored_value});
   }
   if (!journal) return;
   for (auto& [engine, list] : changes)
@@ -199,18 +220,38 @@ void picture_recorder::performs(const router& at, const router_effects&) {
   });
 }
 
+void picture_recorder::performs(const topics&, const topics_effects& effects) {
+  for (const auto& effect : effects)
+    if (const auto* known = std::get_if<topic_known>(&effect); known && !known->advert.value.name.empty())
+      known_.add(known->advert.value.topic, '#' + printable(known->advert.value.name));
+}
+
 /// Messages come first, because they teach the names in the signed values of stores.
-void picture_recorder::complete(run_history& history) {
+void picture_recorder::complete(run_history& history, const sim::run_state& run, const std::vector<std::string>& nodes) {
   const hanse::internal::without_handles scope;
+  for (const auto& [id, node] : run.owners) add_identity(id, nodes[node]);
+  if (run.domain) {
+    known_.add(run.domain->domain(), "#" + printable(run.domain->rule.name));
+    for (const auto& topic : run.domain->topics) known_.add(topic.value.topic, '#' + printable(topic.value.name));
+  }
   std::map<message_name, called_handler> requests;
+  std::set<const std::string*> work; // the texts of the messages that the scenario's engines and workload have caused
   for (const auto& body : kept_) {
-    if (body.kind == message_kind::reply)
+    const bool is_reply = body.kind == message_kind::reply;
+    const bool is_call = body.form == body_kind::call || (is_reply && requests.contains({body.destination, body.in_reply_to}));
+    if (is_call && is_reply)
       name_answer(body, requests);
-    else if (!body.is_stored)
+    else if (is_call)
       name_call(body, requests);
+    if (is_call || (body.form != body_kind::stored_value && name_message_of_hanse(body))) work.insert(body.text.get());
   }
   for (const auto& body : std::exchange(kept_, {}))
-    if (body.is_stored) *body.text = named_value(body.arguments, {}, known_);
+    if (body.form == body_kind::stored_value) *body.text = named_value(body.arguments, {}, known_);
+  for (auto& m : history.moments) {
+    if (work.contains(m.named.get()) || m.protocol == sim::workload_protocol().name) m.is_own = false;
+    if (!m.named || m.named->empty()) m.text = known_.with_names(m.text);
+    m.explanation = known_.with_names(m.explanation);
+  }
   kept_bytes_ = 0;
   for (const auto& [node, engine] : stores_) {
     const auto& name = engine_names_[engine];

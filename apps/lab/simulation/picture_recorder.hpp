@@ -13,6 +13,10 @@
 
 #include <set>
 
+namespace hanse::sim {
+struct run_state;
+}
+
 namespace hanse::app {
 
 /// Must outlive the nodes that it observes. Not thread-safe.
@@ -34,7 +38,7 @@ public:
   // --- messages ---
 
   /// Returns a text that `complete` sets to the message between `before` and `after`. It is null or stays empty if the
-  /// message is no call and no answer.
+  /// message cannot be read.
   shared_text name_later(const envelope& message, std::string before, std::string after);
   shared_text name_later(const identity& engine, const handler_types& handler, bytes arguments, std::string after);
 
@@ -45,12 +49,16 @@ public:
 
   using node_observer::performs;
   void performs(const router& at, const router_effects&) override;
+  void performs(const topics&, const topics_effects& effects) override;
 
-  /// Fills in all names. The run must be over, and its signatures must still be valid.
-  void complete(run_history& history);
+  /// Fills in all names. A message that carries the scenario's work no longer counts as Hanse's own. The run must be
+  /// over, and its signatures must still be valid.
+  void complete(run_history& history, const sim::run_state& run, const std::vector<std::string>& nodes);
 
 private:
   using message_name = std::pair<identity, message_id>; ///< the source and the id of a request
+
+  enum class body_kind : std::uint8_t { call, stored_value, workload, topics, other_of_hanse };
 
   struct kept_body {
     std::shared_ptr<std::string> text = std::make_shared<std::string>();
@@ -60,7 +68,7 @@ private:
     message_id id = 0, in_reply_to = 0;
     std::uint64_t handler = 0; ///< as in a call header
     std::string before = {}, after = {};
-    bool is_stored = false; ///< `arguments` is the value of a key
+    body_kind form = body_kind::call;
   };
 
   struct program_handler {
@@ -81,6 +89,7 @@ private:
   called_handler handler_of(const kept_body& call) const;
   void name_call(const kept_body& call, std::map<message_name, called_handler>& requests);
   void name_answer(const kept_body& answer, const std::map<message_name, called_handler>& requests);
+  bool name_message_of_hanse(const kept_body& message); ///< returns whether it carries work of the scenario
 
   known_names known_;
   std::map<identity, std::vector<handler_types>> handlers_;

@@ -313,7 +313,7 @@ public:
     };
   }
 
-  void complete_picture(run_history& history) override { picture_->complete(history); }
+  void complete_picture(run_history& history) override { picture_->complete(history, run_.state(), names_); }
 
   void share_peers(const std::vector<std::pair<std::string, std::string>>& engines,
                    std::map<std::string, identity> peers) override {
@@ -765,6 +765,7 @@ private:
                         world_.faulty().name_of_handler(m),
                         m.protocol.name,
                         std::move(named)};
+    moment.link = s.link;
     if (s.what == kind::sent && !held_since_.empty())
       if (const auto held = held_since_.extract({moment.node, moment.peer, moment.text}))
         moment.held_us = held.mapped();

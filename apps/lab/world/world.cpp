@@ -92,10 +92,13 @@ public:
   void performs(const router& at, const router_effects& out) override {
     machine = &at;
     if (!shows_messages) return;
-    for (const auto& batch : out.to_links)
+    for (const auto& batch : out.to_links) {
+      const auto link = batch.link.as<caf::strong_actor_ptr>();
       for (const auto& burst : batch.messages)
         for (const auto& m : singles_of(opened_burst{burst.message, burst.count}))
-          show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message);
+          show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message,
+               link ? link->id() : 0);
+    }
   }
   void intercept(const router& at, std::vector<post>& posts) override { world_.faulty_->intercept(name_, at, posts); }
   void intercept(const router&, std::vector<inbound>& messages) override {
@@ -134,9 +137,10 @@ private:
     return true;
   }
 
-  void show(sighting::kind what, std::string_view node, const identity& peer, const envelope& message) const {
+  void show(sighting::kind what, std::string_view node, const identity& peer, const envelope& message,
+            std::uint64_t link = 0) const {
     const auto known = world_.names_.find(peer);
-    world_.observer_({what, node, known == world_.names_.end() ? std::string_view{} : known->second, message});
+    world_.observer_({what, node, known == world_.names_.end() ? std::string_view{} : known->second, message, errc::none, link});
   }
 
   world& world_;

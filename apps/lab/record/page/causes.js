@@ -13,14 +13,13 @@ const lanes = trace.nodes.flatMap((node) => [node, ...[...twins].filter((twin) =
 // Gives each moment that ends something, such as the arrival of a message, the moment that began it.
 const begun = new Map();
 for (const moment of trace.moments) {
-  const key = `${moment.key} ${(moment.what === "sent" ? moment.peer : moment.node).replace(/'+$/, "")}`;
-  if (moment.what === "sent" || moment.what === "fault") {
-    begun.set(key, moment);
-    moment.ends = [];
-  } else if (moment.what === "received" || moment.what === "recovery") {
-    moment.begin = begun.get(key);
-    moment.begin?.ends.push(moment);
-  }
+  const key = `${moment.key} ${moment.node.replace(/'+$/, "")}`;
+  if (moment.what === "sent" || moment.what === "fault") moment.ends = [];
+  if (moment.what === "fault") begun.set(key, moment);
+  if (moment.what === "recovery") moment.begin = begun.get(key);
+  if (moment.what === "received") moment.begin = trace.moments[moment.sent_at];
+  if (moment.what === "received" && moment.begin) moment.own = moment.begin.own;
+  moment.begin?.ends.push(moment);
 }
 
 // A misdeed is drawn in the lane of its node, and leads to the message that it has changed or delayed.

@@ -60,12 +60,14 @@ function placeOf(moment) {
   return lanes.includes(moment.node) ? moment.node : "";
 }
 
+const copyOf = (sent) => (sent.copy ? `copy ${sent.copy} of ${sent.text}` : sent.text);
+
 function textOf(moment, isWhole) {
-  if (moment.what === "received") return `gets ${moment.begin.text}`;
+  if (moment.what === "received") return `gets ${copyOf(moment.begin)}`;
   if (moment.what === "sent" && moment.ends.length === 0 && isWhole)
-    return `${moment.text} (${moment.arrives_later ? "it arrives after the failure" : "it has not arrived"})`;
+    return `${copyOf(moment)} (${moment.arrives_later ? "it arrives after the failure" : "it has not arrived"})`;
   if (moment.message?.hold === moment) return `${moment.text}: ${moment.message.text}`;
-  if (moment.what !== "store") return moment.text;
+  if (moment.what !== "store") return copyOf(moment);
   const changes = changesInWords(moment, (value) => isWhole || withShortHashes(value).length <= OLD_VALUE_MAX);
   return `${moment.store.engine} ${moment.text || "commits"}` + (isWhole ? `\n${changes.join("\n")}` : `  ${changes.join(";  ")}`);
 }
@@ -185,6 +187,7 @@ byId("problem").textContent = withShortHashes(trace.problem);
 byId("explanation").textContent = trace.explanation;
 byId("count").textContent = trace.dropped ? `The run is cut: its ${trace.dropped} earliest rows are missing.` : "";
 byId("brief").checked = Boolean(trace.problem);
+byId("own").checked = trace.moments.every((moment) => moment.own || !MESSAGES.includes(moment.what)); // nothing else to show
 byId("brief-label").hidden = !trace.problem;
 byId("stores").hidden = byId("keys-label").hidden = stores.size === 0;
 for (const id of ["brief", "filter", "own", "commits"]) byId(id).oninput = () => select();
