@@ -176,7 +176,7 @@ TEST_CASE("variants are compared under the same seeds: nodes in distant regions 
   CHECK(text.exit_code == exit_ok);
   CHECK(has(text.out, " *"));
   CHECK(has(test::content_of(dir / "compare.csv"), "\"nodes.1.region=sao_paulo\",3,message_p50_ms,"));
-  CHECK(has(test::content_of(dir / "compare.svg"), "message_p50_ms</text>"));
+  CHECK(has(test::content_of(dir / "compare-plots.json"), "median latency of messages (ms)"));
 
   auto arguments = compare;
   arguments.insert(arguments.begin(), "--json");
@@ -195,7 +195,7 @@ TEST_CASE("a published experiment is repeated, and compared with its figures in 
   CHECK(r.exit_code == exit_ok);
   CHECK(has(r.out, "payloads for each delivery"));
   CHECK(has(test::content_of(dir / "gossipsub.csv"), "\"payloads for each delivery\",6.74,"));
-  CHECK(has(test::content_of(dir / "gossipsub.svg"), "deliveries, %</text>"));
+  CHECK(has(test::content_of(dir / "gossipsub-plot.json"), "deliveries, %"));
   const captured_run unknown{{"sim", "reproduce", "chance"}};
   CHECK(unknown.exit_code == exit_usage);
 }

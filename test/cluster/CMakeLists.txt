@@ -133,6 +133,15 @@ if(HANSE_PYTHON3)
     $<TARGET_FILE:hanse_program> $<TARGET_FILE:averager_plugin>)
   set_tests_properties(cluster_declared_figures PROPERTIES LABELS cluster TIMEOUT 600)
 endif()
+hanse_add_plugin(control_plugin SOURCES control_plugin.cpp)
+target_link_libraries(control_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(control_plugin)
+if(HANSE_PYTHON3)
+  add_test(NAME cluster_controls COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/controls.py $<TARGET_FILE:hanse_program>
+    $<TARGET_FILE:control_plugin>)
+  add_test(NAME cluster_plots COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/plots.py $<TARGET_FILE:hanse_program>)
+  set_tests_properties(cluster_controls cluster_plots PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
+endif()
 if(HANSE_PYTHON3 AND NOT HANSE_SANITIZE) # its plug-ins bring their own sanitizer
   add_test(NAME cluster_debugging COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/debugging.py $<TARGET_FILE:hanse_program>
     $<TARGET_FILE:teller_plugin> $<TARGET_PROPERTY:teller_plugin,INCLUDE_DIRECTORIES> COMMAND_EXPAND_LISTS)

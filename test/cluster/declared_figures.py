@@ -8,9 +8,8 @@ import statistics
 import subprocess
 import sys
 from pathlib import Path
-from xml.etree import ElementTree
 
-from scenario_kit import ECHO, HANSE, Case, main, run, snippets
+from scenario_kit import ECHO, HANSE, Case, main, plots, run, snippets
 
 AVERAGER = str(Path(sys.argv.pop(2)).resolve())
 FACTOR = 1 / (2 * math.sqrt(math.e))
@@ -126,9 +125,12 @@ class Curves(Experiment):
         self.assert_close(re.search(r"^ *variance\(32\) +(\S+)", self.said, re.M)[1], statistics.mean(own[32] for own in variances), 0.01)
         self.assertNotIn("Note: s, seed 1: the figure", self.said)
 
-        picture = ElementTree.parse("compare-along.svg")
-        self.assertLessEqual({"variance", "factor", "cycle", "measured", "theory"}, {text.text for text in picture.iterfind(".//{*}text")})
-        self.assertEqual(sum("V" in path.get("d") for path in picture.iterfind(".//{*}path")), 33 + 32)  # the error bars
+        for name, points in ("variance", 33), ("factor", 32):
+            measured, theory = plots()[name]["lines"]
+            self.assertEqual((plots()[name]["x"]["label"], measured["label"], theory["label"]), ("cycle", "measured", "theory"))
+            self.assertEqual(len(measured["half_width"]), points)
+            for drawn, row in zip(measured["half_width"], rows("compare-along.csv", figure=name)):
+                self.assert_close(row["half_width"], drawn)
 
     def test_a_count_is_zero_where_only_other_seeds_have_events_and_a_mean_is_noted(self):
         self.compare(averagers([{"name": "count", "event": "estimate", "along": "value"}, {"name": "mean", **VALUE, "take": "mean", "along": "value"}],
@@ -170,13 +172,6 @@ class Curves(Experiment):
 
 
 class Numbers(Experiment):
-    def drawn_interval(self, is_logarithmic):
-        """Returns the ends of the error bar in compare.svg, as a reader would take them from the axis."""
-        svg = Path("compare.svg").read_text()
-        forth, back = (math.log, math.exp) if is_logarithmic else (float, float)
-        (y1, v1), (y2, v2) = [(float(y) - 4, forth(float(v))) for y, v in re.findall(r"y='([\d.]+)' text-anchor='end'[^>]*>([^<]+)<", svg)[:2]]
-        return [back(v1 + (v2 - v1) * (float(y) - y1) / (y2 - y1)) for y in re.search(r" ([\d.]+)h6m-3 0V([\d.]+)", svg).groups()]
-
     def shifted(self, centre, log):
         """Plots a figure whose mean is `centre`, and returns the half width of its interval."""
         first = {"name": "first", **VALUE, "take": "mean", "along": "cycle"}
@@ -185,17 +180,19 @@ class Numbers(Experiment):
         return STUDENT[3] * statistics.stdev(values) / math.sqrt(3)
 
     def test_an_axis_has_room_for_the_whole_interval(self):
-        for centre, log in (9.99, "y"), (10.01, "y"), (0.01, "none"), (-5, "none"):
+        for centre, log in (9.99, "y"), (10.01, "none"), (0.01, "none"), (-5, "none"):
             with self.subTest(centre=centre, log=log):
                 half = self.shifted(centre, log)
-                for drawn, end in zip(self.drawn_interval(log == "y"), (centre - half, centre + half)):
-                    self.assertAlmostEqual(drawn, end, delta=0.01 * half)
+                plot = plots()["f"]
+                self.assert_close(plot["lines"][0]["half_width"][0], half)
+                low, high = plot["y"]["range"]
+                self.assertTrue((low is None or low < centre - half) and (high is None or high > centre + half), plot)
 
     def test_a_logarithmic_plot_says_what_it_cannot_show(self):
         self.shifted(0.001, "y")
-        self.assertIn("Some intervals go on beyond the end of their axis", Path("compare.svg").read_text())
+        self.assertIn("Some intervals go on beyond the end of the axis", plots()["f"]["caption"])
         self.shifted(-5, "y")
-        self.assertIn("leaves out the points that are not above 0", Path("compare.svg").read_text())
+        self.assertIn("Some points lie beyond the end of the axis", plots()["f"]["caption"])
 
     def test_only_zero_is_written_as_zero(self):
         numbers = {"tiny": "3.00e-16", "negative": "-2.50e-200", "small": "0.00123", "huge": "1.00e+100", "zero": "0.0"}

@@ -174,6 +174,13 @@ class Starts(Simulation):
             self.assertEqual({node: len(times) for node, times in self.times(scenario, fidelity).items()}, {"node1": 1, "node2": 2, "node3": 1})
         self.assertEqual(self.starts_among_processes(scenario), {"node1": 1, "node2": 2, "node3": 1})
 
+    def test_with_once_a_node_that_returns_does_not_start_its_engine_again(self):
+        scenario = chatters(3, {"do": "kill", "node": "node3"}, {**self.GO, "once": True}, wait(2), {"do": "restart", "nodes": ["node1", "node3"]},
+                            faults=[{"do": "crash", "from": "node2", "at_ms": [500], "length_ms": 500}])
+        for fidelity in FIDELITIES:
+            self.assertEqual({node: len(times) for node, times in self.times(scenario, fidelity).items()}, {"node1": 1, "node2": 1, "node3": 1})
+        self.assertEqual(self.starts_among_processes(scenario), {"node1": 1, "node2": 1, "node3": 1})
+
     def starts_among_processes(self, scenario):
         """Returns how often each node has reported "going"."""
         self.run_scenario("cluster", {**scenario, "links": [], "network": "loopback"}, "--logs", "logs")
@@ -234,7 +241,7 @@ class WithoutNodes(Simulation):
         Path("s.json").write_text(json.dumps(chatters(3, wait(1), figures=[{"name": "started", "event": "started"}])))
         for fidelity in FIDELITIES:
             said = self.call(HANSE, "sim", "compare", "s.json", "--repeat", "2", "--fidelity", fidelity)
-            self.assertIn(f"simulator, fidelity {fidelity};", Path("compare.svg").read_text())
+            self.assertIn(f"simulator, fidelity {fidelity};", Path("compare-plots.json").read_text())
         self.assertIn("simulator, fidelity engines", said)
         self.assertEqual({run["fidelity"] for run in csv.DictReader(Path("compare-runs.csv").read_text().splitlines())}, {"engines"})
 

@@ -7,9 +7,8 @@ import shlex
 import statistics
 import subprocess
 from pathlib import Path
-from xml.etree import ElementTree
 
-from scenario_kit import ECHO, HANSE, Case, main, snippets
+from scenario_kit import ECHO, HANSE, Case, main, plots, snippets
 
 COLUMNS = {
     "plain/compare-runs.csv": "variant,seed,ok,adverts_learned,bytes,clock_jumps,commits,confirmed,crashes,delivered,dials,disk_errors,"
@@ -65,9 +64,8 @@ class Figures(Case):
         self.assertAlmostEqual(float(series[0]["messages_per_second"]), 2 * float(series[0]["calls_per_second"]), delta=one_call)
         self.assertEqual({(f["fault"], f["from_s"]) for f in rows("results/compare-faults.csv")}, {("crash", "1")})
 
-        texts = {text.text for text in ElementTree.parse("results/compare-series.svg").iterfind(".//{*}text")}
-        self.assertLessEqual({"calls_per_second", "p99_ms", "bytes_per_second", "crash", "n=2", "n=3"}, texts)
-        self.assertNotIn("nan", Path("results/compare-series.svg").read_text() + Path("results/compare.svg").read_text())
+        over_time = plots("results")["p99_ms-over-time"]
+        self.assertEqual(([line["label"] for line in over_time["lines"]], list(over_time["faults"])), (["n = 2", "n = 3"], ["crash"]))
         record = json.loads(Path("results/compare-record.json").read_text())
         self.assertIn(record["version"], self.call(HANSE, "--version"))
         self.assertRegex(record["build"]["headers"], "^[0-9a-f]{16}$")
@@ -92,8 +90,7 @@ class Figures(Case):
             file = Path("offices.json").resolve()
             file.write_text(json.dumps({**scenario, "name": name} if name else scenario))
             self.call(HANSE, "sim", "compare", str(file), "--vary", "rate=2,4", "--repeat", "1")
-            for plot in "compare.svg", "compare-series.svg":
-                self.assertEqual(ElementTree.parse(plot).find(".//{*}text").text, title)
+            self.assertEqual({plot["title"] for plot in plots().values()}, {title})
 
     def test_each_parameter_has_a_column_and_the_first_numeric_one_is_the_x_axis(self):
         Path("s.json").write_text(json.dumps({**json.loads(small()), "links": [{"latency_ms": 1}]}))
@@ -103,14 +100,10 @@ class Figures(Case):
             self.assertEqual({(row["links.0.latency_ms"], row["rate"]) for row in rows(file)}, set(expected))
         self.assertEqual([(run["links.0.latency_ms"], run["calls"]) for run in rows("compare-runs.csv")], expected)
 
-        picture = ElementTree.parse("compare.svg")
-        self.assertLessEqual({"rate", "2", "4", "8", "ms", "bytes / run", "calls / s", "links.0.latency_ms=[1,2]", "links.0.latency_ms=[20,30]"},
-                             {text.text for text in picture.iterfind(".//{*}text")})
-        lines = [line for line in picture.iterfind(".//{*}polyline") if line.get("stroke-dasharray")]
-        self.assertEqual(len({line.get("stroke-dasharray") for line in lines}), 2)
-        for line in lines:
-            places = [float(point.split(",")[0]) for point in line.get("points").split()]
-            self.assertEqual((len(set(places)), places), (3, sorted(places)))
+        plot = plots()["calls"]
+        self.assertEqual((plot["x"]["label"], plot["x"]["ticks"]), ("rate", [2, 4, 8]))
+        self.assertEqual([(line["label"], line["x"], line["y"]) for line in plot["lines"]],
+                         [(f"links latency = {latency} ms", [2, 4, 8], [2, 4, 8]) for latency in ("[1,2]", "[20,30]")])
 
     def test_a_rate_counts_only_the_time_of_its_loads(self):
         scenario = json.loads(small())
@@ -199,9 +192,9 @@ class Figures(Case):
         Path("servers.json").write_text(snippets("experiments", "json")[0])
         words = HANSE, "sim", "compare", "servers.json", "--vary", "n=2", "--repeat", "2", "--out"
         self.call(*words, "whole")
-        Path("broken/compare.svg").mkdir(parents=True)  # so the experiment fails after its last run
+        Path("broken/compare.csv").mkdir(parents=True)  # so the experiment fails after its last run
         self.call(*words, "broken", status=1)
-        Path("broken/compare.svg").rmdir()
+        Path("broken/compare.csv").rmdir()
         self.assertEqual(self.call(*words, "broken").count("(from compare-progress.jsonl)"), 2)
         whole, broken = ({file.name: file.read_text() for file in Path(folder).iterdir()} for folder in ("whole", "broken"))
         self.assertEqual(whole, broken)

@@ -179,7 +179,7 @@ class Hosts(Scripts):
         self.assertRegex(self.call(*compare, "--allow-incomplete", status=1), r"incomplete, without the latency(.*\n)*parts_left_out +1")
         with open("compare-runs.csv", newline="", encoding="utf-8") as table:
             self.assertEqual([run["ok"] for run in csv.DictReader(table)], ["0"])
-        self.assertIn("INCOMPLETE", Path("compare.svg").read_text())
+        self.assertIn("INCOMPLETE", Path("compare-plots.json").read_text())
         self.assertIn("incomplete", json.loads(Path("compare-record.json").read_text()))
 
 

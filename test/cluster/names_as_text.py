@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
-from scenario_kit import HANSE, Case, main
+from scenario_kit import HANSE, Case, main, plots
 
 AWKWARD = "-a b'c\"d$(touch MARK)`touch MARK`;${dir}\\\\!*%é"
 SSH = r"""#!/bin/sh
@@ -95,7 +95,7 @@ class Names(Case):
         self.assertNotIn("\x1b", self.call(HANSE, "sim", "compare", variant, "gossip=false", "--scenario", "s.json", "--seeds", "1"))
         with open("compare.csv", newline="", encoding="utf-8") as table:
             self.assertEqual({row["variant"] for row in csv.DictReader(table)}, {variant, "gossip=false"})
-        ElementTree.parse("compare.svg")
+        self.assertNotRegex("".join(plots()["sent"]["categories"]), "[\x1b\uffff]")  # XML cannot have these
 
     def test_manifests_keep_texts_from_the_variables_of_containers(self):
         name = "$(HANSE_SOCKET) $$ $HOME \x85"

@@ -44,7 +44,7 @@ if sys.argv[-1] != "look":
 PLACES = "beside", "sys.path", "PYTHONPATH", "archive"
 FORMS = "file", "package", "nested package", "package with data", "folder"
 FILE_NAMES = ("weights.bin", "two words", "größe", ".hidden", "-n", "it's", "$HOME", "compare_baseline.csv", "compare.csv",
-              "compare.svg", "compare-record.json", "my-progress.jsonl", "sim-failure-notes.txt", "slurm-notes.out")
+              "compare-plots.json", "compare-record.json", "my-progress.jsonl", "sim-failure-notes.txt", "slurm-notes.out")
 
 
 class Project:

@@ -9,9 +9,8 @@ import statistics
 import sys
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
-from scenario_kit import ECHO, HANSE, ROOT, Case, main
+from scenario_kit import ECHO, HANSE, ROOT, Case, main, plots
 
 TELLER, RUMOUR = str(Path(sys.argv.pop(2)).resolve()), str(Path(sys.argv.pop(2)).resolve())
 LATENCY_MS, COMMIT_MAX_MS = 20, 8
@@ -127,11 +126,11 @@ class Figures(Experiment):
                            ({"theory": "log3(nodes)"}, "theory"), ({"since": "ever"}, "event:NAME")]:
             self.refused(text, tellers(2, wait(1), figures=[{"name": "f", "event": "told", **keys}]))
 
-    def test_a_logarithmic_axis_spaces_equal_ratios_equally(self) -> None:
-        self.rows(tellers("${n}", wait(2), tells=1, figures=[{"name": "told", "event": "told", "log": "xy"}]), "--vary", "n=2,6,18")
-        points = max((line.attrib["points"].split() for line in ElementTree.parse("compare.svg").iterfind(".//{*}polyline")), key=len)
-        for a, b, c in zip(*(map(float, point.split(",")) for point in dict.fromkeys(points))):
-            self.assertAlmostEqual(b - a, c - b, delta=1)
+    def test_a_figure_chooses_its_logarithmic_axes(self) -> None:
+        figures = [{"name": log, "event": "told", "log": log} for log in ("xy", "y", "none")]
+        self.rows(tellers("${n}", wait(2), tells=1, figures=figures), "--vary", "n=2,6,18")
+        self.assertEqual([[plots()[log][axis]["scale"] for axis in "xy"] for log in ("xy", "y", "none")],
+                         [["log", "log"], ["linear", "log"], ["linear", "linear"]])
 
 
 class Composition(Case):
@@ -293,7 +292,7 @@ class Rumour(Experiment):
             mean, deviation = exact_rounds(nodes)
             self.assertAlmostEqual(float(own[0]["theory:rounds"]), mean, delta=4 * math.log(nodes) / nodes)  # it is asymptotic
             self.assertAlmostEqual(statistics.mean(float(run["rounds"]) for run in own), mean, delta=3 * deviation / math.sqrt(repeat))
-        self.assertIn("theory", Path("compare.svg").read_text())
+        self.assertEqual([line["label"] for line in plots()["rounds"]["lines"]], ["measured", "theory"])
 
     def test_a_single_run_repeats_that_of_a_comparison(self) -> None:
         scenario, options = ROOT / "apps/examples/rumour.json", ("--set", f"plugin={RUMOUR}", "--set", "n=30")

@@ -21,6 +21,7 @@ HANSE = os.path.abspath(sys.argv[1])
 ROOT = Path(__file__).resolve().parents[2]
 ECHO = [{"name": "e", "type": "echo"}]
 os.environ["PATH"] += ":/usr/sbin:/sbin"
+os.environ["HANSE_PLOTS"] = "off"  # drawing takes longer than most experiments of the tests
 for name in ("HANSE_SOCKET", "HANSE_PASSPHRASE", "SLURM_JOB_ID", "SLURM_ARRAY_TASK_ID", "JOB_COMPLETION_INDEX"):
     os.environ.pop(name, None)
 
@@ -50,6 +51,11 @@ def enter_namespaces():
 
 def snippets(guide, language):
     return re.findall(f"```{language}\n(.*?)```", (ROOT / f"docs/guide/{guide}.md").read_text(), re.S)
+
+
+def plots(folder="."):
+    """Returns what the plots of an experiment show, by the names of their files."""
+    return {Path(plot["file"]).name: plot for plot in json.loads(Path(folder, "compare-plots.json").read_text())}
 
 
 def main():

@@ -160,7 +160,7 @@ class Experiments(ShardCase):
         for number, seeds in ("1", 0), ("2", 1), ("3", 1), ("0", 1):  # of five shards, the first has no run
             self.summary(*self.WORDS, "--shards", "5", "--shard", number, "--out", "parts")
             self.assertEqual(self.summary("merge", "parts", status=1)["seeds"], seeds)
-        self.assertIn("INCOMPLETE, missing shards: 4", tables("parts")["compare.svg"])
+        self.assertIn("INCOMPLETE, missing shards: 4", tables("parts")["compare-plots.json"])
         self.summary(*self.WORDS, "--shards", "5", "--shard", "4", "--out", "parts")
         self.assertEqual(self.summary("merge", "parts")["figures"], whole["figures"])
         self.assertEqual(tables("parts"), tables("whole"))

@@ -37,7 +37,7 @@ class Hosts(HostCase):
         command = snippets("shards", "bash")[-1].splitlines()[1]
         self.call("sh", "-c", command)
         self.call("sh", "-c", command.replace("--hosts hosts.txt --shards 4 --out measured", "--out whole"))
-        self.assertIn("compare.svg", tables("whole"))
+        self.assertIn("compare-plots.json", tables("whole"))
         self.assertEqual(tables("measured"), tables("whole"))
 
 

@@ -16,5 +16,5 @@ grep -A2 '^It needs' ../../said | tr '\n' ' ' | grep -Eq ': +[0-9]+ crash office
 grep -q '30 seeds in .* no failure' ../../said
 if grep -E '^(Note:|Handlers that no run)' ../../said; then exit 1; fi
 grep -q '"what":"violation"' sim-failure-*.html
-grep -q 'numbered' results/compare.svg
+grep -q 'events-numbered' results/compare-plots.json
 [ "$(grep -c 'n=[359]' results/compare-runs.csv)" = 15 ]

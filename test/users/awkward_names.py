@@ -124,7 +124,7 @@ class AwkwardNames(Lab):
         self.assertEqual(self.show("sim", "compare", *variants, "--scenario", "s.json", "--seeds", "2").returncode, 0)
         with open("compare.csv", newline="", errors="surrogateescape") as table:
             self.assertEqual({row["variant"] for row in csv.DictReader(table)}, set(variants))
-        minidom.parse("compare.svg")
+        json.loads(Path("compare-plots.json").read_text())
 
     def test_a_cluster_writes_valid_reports_and_manifests(self):
         everything = "".join(TEXTS)

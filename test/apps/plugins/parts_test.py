@@ -134,7 +134,7 @@ class Policies(Nodes):
         median = {policy: [float(r["p50_ms"]) for r in runs if r["variant"] == f"policy={policy}"] for policy in ("default", "nearest-region")}
         self.assertLess(max(median["default"]), 20)
         self.assertGreater(min(median["nearest-region"]), 39)
-        self.assertTrue(Path("results/compare.svg").exists())
+        self.assertTrue(Path("results/compare-plots.json").exists())
 
     def test_a_policy_excludes_engines_and_why_names_it(self):
         self.node("eu-1", plugins=[PARTS], routing={"engine": "not-to-us"})

@@ -92,7 +92,7 @@ class Guide(Case):
     def test_replicas_in_regions_are_plotted(self):
         less = {"f=1,3,5,10": "f=1,2", "rate=20,200": "rate=20", "3": "1"}
         self.call(*[less.get(word, word) for word in self.commands(2)[0]], "--set", "seconds=1")
-        self.assertIn("calls_per_second", Path("results/compare.svg").read_text())
+        self.assertIn("calls_per_second", Path("results/compare-plots.json").read_text())
 
     def test_measured_costs_are_a_variant(self):
         measure, compare = self.commands(3)

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from picture_kit import in_browser, trace_of
-from scenario_kit import HANSE, Case, main
+from scenario_kit import ECHO, HANSE, ROOT, Case, main
 
 VOTES = {"do": "check_events", "event": "voted", "by": ["node", "round"], "same": ["block"]}
 TWINS = {"at_ms": 0, "do": "faulty", "node": "replica1", "way": "twins", "until_ms": 500, "nodes": [], "with_twin": []}
@@ -19,6 +19,16 @@ def replicas(*schedule, **more):
     plugin = str(Path(HANSE).parent / "jolteon_bugs.so")
     return {"nodes": [{"name": "replica", "count": 4, "config": {"plugins": [plugin]}, "engines": [engine]}],
             "signatures": "cheap", "duration_ms": 500, "steps_begin": "after_faults", "steps": [VOTES], "schedule": schedule, **more}
+
+
+def flights_in(trace, sender, text):
+    """Returns, for each copy of the messages with this text, the milliseconds after which it has arrived."""
+    moments = trace["moments"]
+    flights = {i: [] for i, m in enumerate(moments) if (m["what"], m["node"]) == ("sent", sender) and text in m["text"]}
+    for m in moments:
+        if m.get("sent_at") in flights:
+            flights[m["sent_at"]].append((m["at_us"] - moments[m["sent_at"]]["at_us"]) // 1000)
+    return list(flights.values())
 
 
 class Pictures(Case):
@@ -88,6 +98,33 @@ class Pictures(Case):
         self.assertEqual(steps[-1], at_end)
         for detail, words in zip(way_back, ["voted round=", "j commits", "  gets ", " → replica"], strict=True):
             self.assertIn(words, detail)
+
+    def test_each_copy_of_a_message_that_is_sent_again_has_its_own_arrow(self):
+        call = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "reliable": True}
+        slow = {"do": "shape_link", "node": "b", "latency_ms": 1500}
+        self.run_scenario("sim", {"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [
+            {"do": "add"}, {**call, "body": ["quick"]}, slow, {**call, "body": ["slow"]}, {"do": "wait", "duration_ms": 4000}]}, "--trace", "run.html")
+        flights = flights_in(trace_of("run.html"), "a", '"slow"')
+        self.assertGreater(len(flights), 1)
+        self.assertEqual(flights, len(flights) * [[1500]])
+        arrows = in_browser("run.html", """
+            Object.assign(document.getElementById("filter"), {value: '("slow")'}).dispatchEvent(new Event("input"));
+            return all("#picture .arrow").map((arrow) => arrow.classList.contains("lost"));""")
+        self.assertEqual(arrows, len(flights) * [False])
+
+    def test_the_copies_that_a_crash_has_lost_get_no_arrival(self):
+        scenario = {"nodes": [{"name": "n", "count": 3}], "duration_ms": 6000, "signatures": "cheap", "links": [{"latency_ms": 200}],
+                    "workload": [{"per_minute": 600}], "faults": [{"do": "crash", "per_minute": 40, "length_ms": 300}]}
+        self.run_scenario("sim", scenario, "--trace", "run.html")
+        flights = [flight for node in ("n1", "n2", "n3") for flight in flights_in(trace_of("run.html"), node, "message ")]
+        self.assertEqual({tuple(flight) for flight in flights}, {(), (200,)})
+
+    def test_the_work_of_a_scenario_is_shown_at_once_and_with_names(self):
+        self.call(HANSE, "sim", "run", ROOT / "apps/scenarios/topics.json", "--trace", "run.html")
+        moments = trace_of("run.html")["moments"]
+        shown = "\n".join(m["text"] for m in moments if m["what"] == "sent" and not m["own"])
+        self.assertRegex(shown, r"(?m)^event 1 of @\w+ in #\w+ \(")
+        self.assertEqual([m["text"] for m in moments if re.search("hk1[a-z0-9]{7}", m["text"])], [])
 
     def test_no_arrow_crosses_a_label(self):
         self.draw_two_votes()

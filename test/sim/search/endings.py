@@ -278,7 +278,7 @@ class Endings(Case):
         self.assertEqual([figure["variants"][0]["mean"] for figure in summary["figures"] if figure["figure"] in ("calls", "failures")], [5])
         with open("compare-runs.csv", newline="", encoding="utf-8") as file:
             self.assertEqual([row["calls"] for row in csv.DictReader(file)], ["", "5", "5"])
-        self.assertIn("Means of 2 runs", Path("compare.svg").read_text())
+        self.assertIn("Means of 2 runs", Path("compare-plots.json").read_text())
 
     def test_results_are_stale_when_a_file_has_changed_that_a_program_or_a_judge_has_read(self) -> None:
         Path("reader.py").write_text("import pathlib\ndef judge(run): assert run.calls() and pathlib.Path('limits').read_text()")
