@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 EXAMPLE = Path(__file__).resolve().parents[1] / "apps/examples/rumour.json"
+WITHOUT_PLOTS = {**os.environ, "HANSE_PLOTS": "off"}  # the time and memory of matplotlib would count
 
 
 class Cost(NamedTuple):
@@ -28,7 +29,7 @@ def measure(hanse: Path, plugin: Path, scenario: dict[str, Any], nodes: int) -> 
     with tempfile.TemporaryDirectory() as work:
         Path(work, "s.json").write_text(json.dumps(scenario))
         command = [str(hanse.resolve()), "sim", "compare", "s.json", "--set", f"plugin={plugin.resolve()}", "--set", f"n={nodes}", "--repeat", "1"]
-        with Path(work, "said").open("w") as said, subprocess.Popen(command, cwd=work, stdout=said, stderr=said) as process:
+        with Path(work, "said").open("w") as said, subprocess.Popen(command, cwd=work, env=WITHOUT_PLOTS, stdout=said, stderr=said) as process:
             _, status, used = os.wait4(process.pid, 0)
         if status != 0:
             raise SystemExit(Path(work, "said").read_text())

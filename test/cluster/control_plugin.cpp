@@ -53,7 +53,11 @@ struct witness : hanse::run_control {
   void report(const std::string& change, const std::string& node) const {
     std::string alive;
     for (const auto& name : run.alive()) alive += name + ' ';
-    run.event(change, {{"who", node}, {"is_alive", run.is_alive(node)}, {"alive", alive}, {"of", run.nodes().size()}, {"engines", engines}});
+    run.event(change, {{"who", node},
+                       {"is_alive", run.is_alive(node)},
+                       {"alive", alive},
+                       {"of", run.nodes().size()},
+                       {"engines", engines}});
   }
 
   hanse::run_view& run;

@@ -129,8 +129,7 @@ std::vector<std::string> comparison::shown_figures() const {
   auto names = names_to_show(main_figures, names_in_runs(*this, &measured_run::figures));
   const auto own = declared_names(*this);
   std::erase_if(names, [&](const std::string& name) {
-    return std::ranges::count(own, name) > 0 ||
-           std::ranges::all_of(variants, [&](const compared_variant& variant) {
+    return std::ranges::count(own, name) > 0 || std::ranges::all_of(variants, [&](const compared_variant& variant) {
              return std::ranges::all_of(variant.figures(name),
                                         [](double value) { return value == 0 || std::isnan(value); });
            });

@@ -17,9 +17,15 @@ struct label_unit {
   bool is_time = true;
 };
 
-constexpr label_unit label_units[] = {{"_us", "µs", 1},          {"_ms", "ms", 1e3},        {"_s", "s", 1e6},
-                                      {"", "min", 6e7},          {"", "h", 36e8},           {"_bytes", "bytes", 1, false},
-                                      {"", "KiB", 0x1p10, false}, {"", "MiB", 0x1p20, false}, {"", "GiB", 0x1p30, false}};
+constexpr label_unit label_units[] = {{"_us", "µs", 1},
+                                      {"_ms", "ms", 1e3},
+                                      {"_s", "s", 1e6},
+                                      {"", "min", 6e7},
+                                      {"", "h", 36e8},
+                                      {"_bytes", "bytes", 1, false},
+                                      {"", "KiB", 0x1p10, false},
+                                      {"", "MiB", 0x1p20, false},
+                                      {"", "GiB", 0x1p30, false}};
 
 /// Returns the unit with which a name ends, or null.
 const label_unit* unit_in(std::string_view name) {

@@ -44,9 +44,15 @@ nlohmann::json json_of_line(const plot_line& line) {
 nlohmann::json json_of_plot(const plot& p) {
   auto lines = nlohmann::json::array();
   for (const auto& line : p.lines) lines.push_back(json_of_line(line));
-  return {{"file", p.file},         {"title", p.title},       {"caption", p.caption},
-          {"x", json_of_axis(p.x)}, {"y", json_of_axis(p.y)}, {"lines", lines},
-          {"legend", p.legend},     {"faults", p.faults},     {"fault_opacity", p.fault_opacity},
+  return {{"file", p.file},
+          {"title", p.title},
+          {"caption", p.caption},
+          {"x", json_of_axis(p.x)},
+          {"y", json_of_axis(p.y)},
+          {"lines", lines},
+          {"legend", p.legend},
+          {"faults", p.faults},
+          {"fault_opacity", p.fault_opacity},
           {"categories", p.categories}};
 }
 
@@ -78,7 +84,8 @@ std::string run_plot_script(const std::filesystem::path& script) {
       return "their script has failed: " + said.substr(said.rfind(';') + 1) + "; run " + command +
              " to see where, or delete the script to get Hanse's own again";
   }
-  return "they need matplotlib; install it with `apt install python3-matplotlib` or `pip install matplotlib`, and run " +
+  return "they need matplotlib; install it with `apt install python3-matplotlib` or `pip install matplotlib`, and "
+         "run " +
          command;
 }
 

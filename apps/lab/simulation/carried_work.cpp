@@ -42,9 +42,9 @@ std::string events_in_words(byte_view body, const known_names& known) {
   find_events(body, 0, events);
   std::vector<std::string> words;
   for (const auto& event : std::span{events}.first(std::min(events.size(), events_in_row_max)))
-    words.push_back(std::format("{}event {} of {} in {} ({})", event.mode == event_mode::unreliable ? "unreliable " : "",
-                                event.seq, known.name_of(event.chain.publisher), known.name_of(event.topic),
-                                size_text(event.body.size())));
+    words.push_back(
+        std::format("{}event {} of {} in {} ({})", event.mode == event_mode::unreliable ? "unreliable " : "", event.seq,
+                    known.name_of(event.chain.publisher), known.name_of(event.topic), size_text(event.body.size())));
   if (events.size() > words.size()) words.push_back(std::format("and {} more", events.size() - words.size()));
   return joined(words);
 }

@@ -197,7 +197,8 @@ private:
 } // namespace
 
 void known_names::add(const identity& id, const std::string& name) {
-  for (auto form : {std::string{as_text(id.wire())}, to_string(id), to_short_string(id)}) owners.emplace(std::move(form), name);
+  for (auto form : {std::string{as_text(id.wire())}, to_string(id), to_short_string(id)})
+    owners.emplace(std::move(form), name);
 }
 
 std::string known_names::name_of(const identity& id) const {
@@ -209,7 +210,8 @@ std::string known_names::with_names(std::string_view text) const {
   constexpr std::string_view dots = "…"; // they end a shortened identity
   std::string out;
   while (!text.empty()) {
-    auto size = static_cast<std::size_t>(std::ranges::find_if_not(text, [](unsigned char c) { return std::isalnum(c) != 0; }) - text.begin());
+    auto size = static_cast<std::size_t>(
+        std::ranges::find_if_not(text, [](unsigned char c) { return std::isalnum(c) != 0; }) - text.begin());
     if (size > 0 && text.substr(size).starts_with(dots)) size += dots.size();
     const auto word = text.substr(0, std::max<std::size_t>(size, 1));
     const auto found = size == 0 ? owners.end() : owners.find(word);

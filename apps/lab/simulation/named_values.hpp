@@ -12,7 +12,8 @@ namespace hanse::app {
 /// What a run has taught about values, besides the names that come with each of them.
 struct known_names {
   std::map<std::string, test::field_names, std::less<>> signed_values; ///< by type
-  std::map<std::string, std::string, std::less<>> owners; ///< "@node" or "#topic", by the bytes or a text of an identity
+  std::map<std::string, std::string, std::less<>>
+      owners; ///< "@node" or "#topic", by the bytes or a text of an identity
 
   void add(const identity& id, const std::string& name);
   std::string name_of(const identity& id) const; ///< the short form of the identity if it has no name

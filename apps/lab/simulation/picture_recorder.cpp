@@ -154,7 +154,8 @@ void picture_recorder::name_answer(const kept_body& answer, const std::map<messa
     if (const auto results = decode_message(handler.types->results, answer.arguments))
       names = test::field_names_of(*results);
   const auto inside = named_arguments(answer.arguments, 0, names, known_);
-  *answer.text = known_.with_names(answer.before) + "reply" + (handler.name.empty() ? "" : " to " + printable(handler.name)) +
+  *answer.text = known_.with_names(answer.before) + "reply" +
+                 (handler.name.empty() ? "" : " to " + printable(handler.name)) +
                  (inside.empty() ? "" : ": " + inside) + answer.after;
 }
 
@@ -164,7 +165,8 @@ bool picture_recorder::name_message_of_hanse(const kept_body& message) {
                         ? workload_in_words(arguments_of(message.arguments), message.kind == message_kind::reply)
                         : "";
   const auto* reply = message.kind == message_kind::reply ? "reply " : "";
-  *message.text = message.before + (work.empty() ? reply + named_value(message.arguments, {}, known_) : work) + message.after;
+  *message.text =
+      message.before + (work.empty() ? reply + named_value(message.arguments, {}, known_) : work) + message.after;
   return !work.empty();
 }
 
@@ -227,7 +229,8 @@ void picture_recorder::performs(const topics&, const topics_effects& effects) {
 }
 
 /// Messages come first, because they teach the names in the signed values of stores.
-void picture_recorder::complete(run_history& history, const sim::run_state& run, const std::vector<std::string>& nodes) {
+void picture_recorder::complete(run_history& history, const sim::run_state& run,
+                                const std::vector<std::string>& nodes) {
   const hanse::internal::without_handles scope;
   for (const auto& [id, node] : run.owners) add_identity(id, nodes[node]);
   if (run.domain) {
@@ -238,7 +241,8 @@ void picture_recorder::complete(run_history& history, const sim::run_state& run,
   std::set<const std::string*> work; // the texts of the messages that the scenario's engines and workload have caused
   for (const auto& body : kept_) {
     const bool is_reply = body.kind == message_kind::reply;
-    const bool is_call = body.form == body_kind::call || (is_reply && requests.contains({body.destination, body.in_reply_to}));
+    const bool is_call =
+        body.form == body_kind::call || (is_reply && requests.contains({body.destination, body.in_reply_to}));
     if (is_call && is_reply)
       name_answer(body, requests);
     else if (is_call)

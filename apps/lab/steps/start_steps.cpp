@@ -197,7 +197,9 @@ void start_programs_after_set_up(scenario_file& f) {
 }
 
 step_kinds start_steps() {
-  return {{"start_engines", {start_engines, "Calls an engine on all nodes at one instant, and again after each restart unless `once` is set."}},
+  return {{"start_engines",
+           {start_engines,
+            "Calls an engine on all nodes at one instant, and again after each restart unless `once` is set."}},
           {"start_nodes", {start_nodes, "Starts nodes that have not started with the others."}}};
 }
 

@@ -140,7 +140,8 @@ private:
   void show(sighting::kind what, std::string_view node, const identity& peer, const envelope& message,
             std::uint64_t link = 0) const {
     const auto known = world_.names_.find(peer);
-    world_.observer_({what, node, known == world_.names_.end() ? std::string_view{} : known->second, message, errc::none, link});
+    world_.observer_(
+        {what, node, known == world_.names_.end() ? std::string_view{} : known->second, message, errc::none, link});
   }
 
   world& world_;

@@ -50,7 +50,7 @@ struct sighting {
   std::string_view node; ///< where it happened; a lost message left this node
   std::string_view peer; ///< the node at the other end of the link; empty if the message was refused
   const envelope& message;
-  errc why = errc::none; ///< if it was refused
+  errc why = errc::none;  ///< if it was refused
   std::uint64_t link = 0; ///< if it was sent: a number that no other link of the run has
 };
 
