@@ -2,6 +2,7 @@
 """The laboratory measures a protocol among many equal nodes. Usage: research.py HANSE TELLER.so RUMOUR.so"""
 import csv
 import functools
+import itertools
 import json
 import math
 import re
@@ -210,6 +211,12 @@ class Links(Case):
                      "src,x,y\ny,1.0,\nz,12.5,2.0\n"):
             Path("m.csv").write_text(text)
             self.assertEqual(self.round_trip_us({"site": "x"}, {"site": "z"}, sites={"one_way_ms": "m.csv"}), 25_000, text)
+
+    def test_the_columns_may_come_in_any_order(self) -> None:
+        table = ["from", "x", "y", "z"], ["x", "", "5", "7"], ["y", "5", "", "5"], ["z", "9", "5", ""]
+        for order in itertools.permutations(range(4)):
+            Path("m.csv").write_text("Pings\n" + "\n".join(",".join(row[i] for i in order) for row in table))
+            self.assertEqual(self.round_trip_us({"site": "x"}, {"site": "z"}, sites={"one_way_ms": "m.csv"}), 16_000, order)
 
     def test_the_margins_of_a_pivot_are_no_site(self) -> None:
         Path("m.csv").write_text("src,x,y,All\nx,,1.0,1.0\ny,2.0,,2.0\nAll,2.0,1.0,1.5\n")

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <functional>
 #include <set>
 
 namespace hanse::app {
@@ -112,6 +113,29 @@ void remove_row_numbers(std::vector<csv_row>& rows, char separator) {
   });
   for (auto row = header; row != rows.end(); ++row)
     if (row->cells.size() > 1) row->cells.erase(row->cells.begin());
+}
+
+/// Makes the column with the names of the rows the first, if it stands among the columns of numbers or behind them.
+void move_names_to_front(std::vector<csv_row>& rows, char separator) {
+  const auto is_value = [separator](const std::string& cell) { return milliseconds_in(cell, separator).has_value(); };
+  const auto header = std::ranges::adjacent_find(rows, [&](const csv_row& above, const csv_row& row) {
+    return !is_value(above.cells[0]) && is_value(row.cells[0]) &&
+           std::ranges::count_if(row.cells, std::not_fn(is_value)) == 1;
+  });
+  if (header == rows.end()) return;
+  const auto first = header + 1;
+  const auto column = std::ranges::find_if_not(first->cells, is_value) - first->cells.begin();
+  const auto place = static_cast<std::size_t>(column);
+  const auto names_site = [&](const csv_row& r) {
+    return place < r.cells.size() && !is_value(r.cells[place]) && find_site(header->cells, r.cells[place]);
+  };
+  if (std::none_of(first, rows.end(), names_site)) return;
+  for (auto& row : std::span{header, rows.end()}) {
+    if (row.cells.size() == 1 && row.line != header->line) continue; // a footnote
+    row.cells.resize(std::max(row.cells.size(), place + 1));
+    std::rotate(row.cells.begin(), row.cells.begin() + column, row.cells.begin() + column + 1);
+    while (row.cells.size() > 1 && row.cells.back().empty()) row.cells.pop_back();
+  }
 }
 
 /// Removes the last row and the last column if they are the margins of a pivot table, which are no site.
@@ -274,6 +298,7 @@ expected<unit> read_site_file(const std::filesystem::path& file, sim::scenario& 
   for (const char separator : {'\t', ';', ',', '|'}) {
     auto rows = split_csv(text, separator);
     remove_row_numbers(rows, separator);
+    move_names_to_front(rows, separator);
     const auto header = find_header(rows);
     if (header == rows.end()) continue;
     const site_reader matrix{file.string(), separator};

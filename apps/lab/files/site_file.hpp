@@ -7,7 +7,7 @@
 
 namespace hanse::app {
 
-/// Fills in the names and latencies of `s.sites`. The first row and the first column of the matrix have the names, and
+/// Fills in the names and latencies of `s.sites`. The first row and any one column of the matrix have the names, and
 /// a row has the milliseconds from its site. An empty cell takes the value of the other direction. Errors: `bad_value`
 /// with "FILE:LINE: …", and those of read_text_file.
 expected<unit> read_site_file(const std::filesystem::path& file, sim::scenario& s);
