@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A plug-in has one control for each simulated run, which knows who is alive. Usage: controls.py HANSE CONTROL.so"""
 import csv
+import hashlib
 import json
 import sys
 from pathlib import Path
@@ -58,6 +59,12 @@ class Controls(Case):
         self.assertIn("census second=1 alive=5", Path("run.html").read_text())
         self.call(HANSE, "sim", "compare", "s.json", "--repeat", "2")
         self.assertEqual([row["mean"] for row in csv.DictReader(Path("compare-along.csv").read_text().splitlines())], ["0", "5", "4"])
+
+    def test_the_record_of_an_experiment_has_the_hash_of_the_plugin(self):
+        Path("s.json").write_text(json.dumps(peers("peer", wait(1))))
+        self.call(HANSE, "sim", "compare", "s.json", "--repeat", "1")
+        self.assertEqual(json.loads(Path("compare-record.json").read_text())["build"]["plugins"],
+                         {Path(PLUGIN).name: hashlib.blake2b(Path(PLUGIN).read_bytes(), digest_size=32).hexdigest()})
 
     def test_a_control_that_throws_fails_the_run(self):
         scenario = peers("witnessed", {"do": "kill", "node": "fragile"}, wait(1), name="fragile")

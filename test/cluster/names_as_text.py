@@ -95,7 +95,9 @@ class Names(Case):
         self.assertNotIn("\x1b", self.call(HANSE, "sim", "compare", variant, "gossip=false", "--scenario", "s.json", "--seeds", "1"))
         with open("compare.csv", newline="", encoding="utf-8") as table:
             self.assertEqual({row["variant"] for row in csv.DictReader(table)}, {variant, "gossip=false"})
-        self.assertNotRegex("".join(plots()["sent"]["categories"]), "[\x1b\uffff]")  # XML cannot have these
+        labels = "".join(label for plot in plots().values() for label in plot["categories"])
+        self.assertIn("<a>", labels)
+        self.assertNotRegex(labels, "[\x1b\uffff]")  # XML cannot have these
 
     def test_manifests_keep_texts_from_the_variables_of_containers(self):
         name = "$(HANSE_SOCKET) $$ $HOME \x85"

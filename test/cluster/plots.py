@@ -52,6 +52,10 @@ class Choices(Experiment):
         self.assertEqual(([line["label"] for line in plot["lines"]], plot["legend"]), (["idle", "Load = 4"], "lower left"))
         self.assertEqual([line.split('"')[3] for line in self.said.splitlines() if line.startswith('Note: "plot"')], ["sucess"])
 
+    def test_a_number_with_a_label_is_no_place_on_an_axis(self):
+        plot = self.compare(loaded(SUCCESS, plot={"labels": {"session_ms=0": "no churn"}}), "--vary", "session_ms=30000,0", *ONE)["success"]
+        self.assertEqual(plot["categories"], ["session = 30 s", "no churn"])
+
     def test_a_wrong_style_is_refused_before_the_first_run(self):
         for style, text in [({"ranges": {"calls": [1, 0]}}, "lower and the upper end"), ({"ranges": [0, 1]}, "expected an object"),
                             ({"legend": "top"}, "upper left"), ({"lables": {}}, "unknown key")]:
@@ -98,7 +102,7 @@ class Drawing(Experiment):
         self.assertTrue(Path("compare-plots/success.pdf").read_bytes().startswith(b"%PDF"))
 
     def test_a_broken_script_is_reported(self):
-        Path("compare-plots.py").write_text("print(colour)")
+        Path("compare-plots.py").write_text("import sys; print(5000 * 'x', file=sys.stderr); print(colour)")
         self.compare(loaded(SUCCESS), *ONE)
         self.assertIn("their script has failed: NameError: name 'colour' is not defined", self.said)
 

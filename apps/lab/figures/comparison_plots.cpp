@@ -17,9 +17,12 @@ constexpr double tick_distance_min = 0.08; // of an axis; the numbers of closer 
 constexpr std::size_t plot_file_name_max = 100;
 
 /// Returns the first parameter that has a number from 0 in each variant, and not the same one in all. Null: none has.
+/// A number with a label, such as 0 for "no churn", is no place on an axis.
 const compared_parameter* x_parameter_of(const comparison& c) {
-  const auto fits_axis = [](const std::string& value) { return number_in(value).value_or(-1) >= 0; };
   const auto found = std::ranges::find_if(c.parameters, [&](const compared_parameter& p) {
+    const auto fits_axis = [&](const std::string& value) {
+      return number_in(value).value_or(-1) >= 0 && !c.style.labels.contains(p.name + '=' + value);
+    };
     return std::ranges::all_of(p.values, fits_axis) && std::set(p.values.begin(), p.values.end()).size() > 1;
   });
   return found == c.parameters.end() ? nullptr : &*found;

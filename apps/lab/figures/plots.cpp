@@ -17,6 +17,7 @@ namespace hanse::app {
 namespace {
 
 constexpr std::size_t plot_data_size_max = 1 << 30; // bytes
+constexpr std::size_t plot_problem_size_max = 4096; // bytes of what the script has printed
 
 nlohmann::json json_of_axis(const plot_axis& axis) {
   const auto end = [](std::optional<double> value) { return value ? nlohmann::json(*value) : nlohmann::json{}; };
@@ -76,13 +77,19 @@ std::string run_plot_script(const std::filesystem::path& script) {
     return "their script belongs to another user; read it, and run " + command;
   // A virtual environment may lack the matplotlib that the system has.
   for (const char* python : {"python3", "/usr/bin/python3"}) {
+    std::string said; // the last line of a traceback names the problem
+    const auto keep = [&said](std::string_view piece) -> expected<unit> {
+      said = said.substr(said.size() - std::min(said.size(), plot_problem_size_max)).append(piece);
+      return ok();
+    };
     // The safe path keeps a file such as json.py beside the results from replacing a module.
-    const auto ran = run_tool({"env", "PYTHONSAFEPATH=1", python, "--", script.string()}, {.ends_with_caller = true});
+    const auto ran = run_tool({"sh", "-c", R"(PYTHONSAFEPATH=1 exec "$0" -- "$1" 2>&1)", python, script.string()},
+                              {.output = keep, .ends_with_caller = true});
     if (ran) return "";
-    const auto& said = ran.error().detail;
-    if (!said.contains("No module named 'matplotlib'") && !said.contains("exited with status 127"))
-      return "their script has failed: " + said.substr(said.rfind(';') + 1) + "; run " + command +
-             " to see where, or delete the script to get Hanse's own again";
+    if (said.contains("No module named 'matplotlib'") || ran.error().detail.contains("status 127")) continue;
+    while (said.ends_with('\n')) said.pop_back();
+    return "their script has failed: " + (said.empty() ? ran.error().detail : said.substr(said.rfind('\n') + 1)) +
+           "; run " + command + " to see where, or delete the script to get Hanse's own again";
   }
   return "they need matplotlib; install it with `apt install python3-matplotlib` or `pip install matplotlib`, and "
          "run " +

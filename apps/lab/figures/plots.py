@@ -17,7 +17,7 @@ SIZE = (5.0, 3.2)  # inches
 WITH_TITLE_AND_CAPTION = True  # a paper has its own
 COLOURS = "#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#882255", "#999999"  # safe for colour-blind readers
 matplotlib.rcParams.update({"font.size": 9, "axes.titlesize": 10, "axes.spines.top": False, "axes.spines.right": False,
-                            "axes.grid": True, "grid.alpha": 0.3, "axes.formatter.useoffset": False, "axes.formatter.limits": (-4, 7),
+                            "axes.grid": True, "grid.alpha": 0.3, "axes.formatter.useoffset": False, "axes.formatter.limits": (-4, 5),
                             "pdf.fonttype": 42, "svg.fonttype": "none", "svg.hashsalt": "hanse"})
 Json = dict[str, Any]
 
@@ -34,11 +34,11 @@ def draw_lines(axes: Any, plot: Json) -> None:
         colour, marker, dashes = next(styles)
         colours[line["label"]] = colour
         style = {"color": colour, "linestyle": "" if plot["categories"] else dashes, "linewidth": 1.2, "label": line["label"]}
-        if len(x) > 40:  # bars would hide the curve
+        if len(x) > 40 or (len(x) > 1 and plot["file"].endswith("-over-time")):  # bars would hide the curves
             axes.plot(x, y, **style)
-            axes.fill_between(x, [a - b for a, b in zip(y, half)], [a + b for a, b in zip(y, half)], color=colour, alpha=0.18, linewidth=0)
+            axes.fill_between(x, [a - b for a, b in zip(y, half)], [a + b for a, b in zip(y, half)], color=colour, alpha=0.12, linewidth=0)
         else:
-            axes.errorbar(x, y, half, marker=marker, markersize=4, markerfacecolor="white", capsize=2, elinewidth=0.8, **style)
+            axes.errorbar(x, y, half, marker=marker, markersize=4, markerfacecolor="none", capsize=2, elinewidth=0.8, **style)
 
 
 def draw(plot: Json) -> Any:

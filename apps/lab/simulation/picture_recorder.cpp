@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/domains/domain_node.hpp"
 #include "hanse/lab/simulation/carried_work.hpp"
 #include "hanse/lab/workload/internal/bodies.hpp"
 #include "hanse/lab/workload/internal/run_state.hpp"
@@ -19,6 +20,7 @@ namespace hanse::app {
 namespace {
 
 constexpr std::size_t kept_bodies_size_max = 256 << 20; // bytes; beyond it, the earliest messages get no names
+constexpr std::size_t large_body_size_min = 16 << 10; // bytes; such bodies go first, so that a file displaces no votes
 
 /// A row that the engine's own code has written.
 struct own_value {
@@ -113,6 +115,11 @@ shared_text picture_recorder::keep(kept_body body) {
   shared_text text = body.text;
   kept_bytes_ += sizeof(kept_body) + body.arguments.size();
   kept_.push_back(std::move(body));
+  if (kept_.back().arguments.size() >= large_body_size_min) large_.push_back(&kept_.back());
+  for (; kept_bytes_ > kept_bodies_size_max && !large_.empty(); large_.pop_front()) {
+    kept_bytes_ -= large_.front()->arguments.size();
+    *large_.front() = {.text = nullptr};
+  }
   for (; kept_bytes_ > kept_bodies_size_max; kept_.pop_front())
     kept_bytes_ -= sizeof(kept_body) + kept_.front().arguments.size();
   return text;
@@ -222,6 +229,13 @@ void picture_recorder::performs(const router& at, const router_effects&) {
   });
 }
 
+void picture_recorder::performs(const domain_node& at, const domain_effects& effects) {
+  for (const auto& effect : effects)
+    if (const auto* changed = std::get_if<domain_role_changed>(&effect))
+      if (const auto* advert = at.advert(changed->domain); advert && !advert->value.name.empty())
+        known_.add(changed->domain, '#' + printable(advert->value.name));
+}
+
 void picture_recorder::performs(const topics&, const topics_effects& effects) {
   for (const auto& effect : effects)
     if (const auto* known = std::get_if<topic_known>(&effect); known && !known->advert.value.name.empty())
@@ -234,9 +248,11 @@ void picture_recorder::complete(run_history& history, const sim::run_state& run,
   const hanse::internal::without_handles scope;
   for (const auto& [id, node] : run.owners) add_identity(id, nodes[node]);
   if (run.domain) {
-    known_.add(run.domain->domain(), "#" + printable(run.domain->rule.name));
+    known_.add(run.domain->domain(), '#' + printable(run.domain->rule.name));
     for (const auto& topic : run.domain->topics) known_.add(topic.value.topic, '#' + printable(topic.value.name));
   }
+  large_.clear();
+  std::erase_if(kept_, [](const kept_body& body) { return !body.text; });
   std::map<message_name, called_handler> requests;
   std::set<const std::string*> work; // the texts of the messages that the scenario's engines and workload have caused
   for (const auto& body : kept_) {

@@ -49,6 +49,7 @@ public:
 
   using node_observer::performs;
   void performs(const router& at, const router_effects&) override;
+  void performs(const domain_node& at, const domain_effects& effects) override;
   void performs(const topics&, const topics_effects& effects) override;
 
   /// Fills in all names. A message that carries the scenario's work no longer counts as Hanse's own. The run must be
@@ -95,7 +96,8 @@ private:
   std::map<identity, std::vector<handler_types>> handlers_;
   std::map<identity, std::string> programs_;
   std::map<std::pair<std::string, std::string>, program_handler> program_handlers_; ///< by program and name
-  std::deque<kept_body> kept_;
+  std::deque<kept_body> kept_;   ///< one that was dropped has no `text`
+  std::deque<kept_body*> large_; ///< of `kept_`
   std::size_t kept_bytes_ = 0;
   std::map<std::string, std::map<bytes, bytes>> rows_; ///< of each node: the values that the journal knows, by row
   std::set<std::pair<std::string, identity>> stores_;  ///< nodes and their durable engines

@@ -120,11 +120,12 @@ class Pictures(Case):
         self.assertEqual({tuple(flight) for flight in flights}, {(), (200,)})
 
     def test_the_work_of_a_scenario_is_shown_at_once_and_with_names(self):
-        self.call(HANSE, "sim", "run", ROOT / "apps/scenarios/topics.json", "--trace", "run.html")
-        moments = trace_of("run.html")["moments"]
-        shown = "\n".join(m["text"] for m in moments if m["what"] == "sent" and not m["own"])
-        self.assertRegex(shown, r"(?m)^event 1 of @\w+ in #\w+ \(")
-        self.assertEqual([m["text"] for m in moments if re.search("hk1[a-z0-9]{7}", m["text"])], [])
+        event = r"event 1 of @\w+ in #news "
+        for name, work in ("topics", event), ("partition", event), ("unicast_faults", r"message 1 \("):
+            self.call(HANSE, "sim", "run", ROOT / f"apps/scenarios/{name}.json", "--seed", "1", "--trace", "run.html")
+            moments = trace_of("run.html")["moments"]
+            self.assertRegex("\n".join(m["text"] for m in moments if m["what"] == "sent" and not m["own"]), f"(?m)^{work}")
+            self.assertEqual([m["text"] for m in moments if re.search("hk1[a-z0-9]{7}", m["text"])], [])
 
     def test_no_arrow_crosses_a_label(self):
         self.draw_two_votes()
