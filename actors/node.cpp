@@ -110,8 +110,7 @@ expected<unit> set_default_rule(node_core& core, const node_options& options,
 }
 
 /// Gives a core what engines and their handles need, and nothing else; see node_tuning::stand_in_router.
-expected<unit> start_bare(node_core& core, node_options options, node_tuning tuning) {
-  core.is_bare = true;
+expected<unit> start_without_parts(node_core& core, node_options options, node_tuning tuning) {
   core.key = options.key ? *options.key : core.make_passing_key(*tuning.environment.random);
   core.advert.value.node = core.key->identity();
   core.advert.value.name = std::move(options.name);
@@ -121,7 +120,7 @@ expected<unit> start_bare(node_core& core, node_options options, node_tuning tun
   core.router = caf::actor_cast<router_actor>(tuning.stand_in_router(core));
   core.posts = std::make_shared<post_queue>(std::make_shared<router_actor>(core.router));
   core.catalog = std::make_shared<internal::engine_catalog>();
-  return internal::start_handles(core, {}, options.limits.memory_bytes);
+  return internal::start_handles(core, {}, options.limits.memory_bytes, tuning.first_sweep_ms);
 }
 
 } // namespace
@@ -134,10 +133,8 @@ void init_global_meta_objects() {
 }
 
 expected<unit> node_core::check_whole(const std::string& what) const {
-  if (!is_bare) return ok();
-  const error why{errc::bad_config, what + R"( needs a whole node; run the scenario with "fidelity": "nodes")"};
-  services->log(log_level::error, "needs_whole_node", {{"reason", why.detail}});
-  return why;
+  if (refuse_without_parts) return refuse_without_parts(what);
+  return ok();
 }
 
 caf::strong_actor_ptr node_core::local(const identity& engine) const {
@@ -234,7 +231,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
   if (tuning.stand_in_router) {
-    HANSE_CHECK(start_bare(*core, std::move(options), std::move(tuning)));
+    HANSE_CHECK(start_without_parts(*core, std::move(options), std::move(tuning)));
     return std::unique_ptr<node>{new node{core}};
   }
   HANSE_CHECK(internal::add_plugin_parts(options));
@@ -356,7 +353,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->parts_ = std::move(parts);
   result->parts_->own(transports);
   core->catalog = std::make_shared<internal::engine_catalog>();
-  HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes));
+  HANSE_CHECK(internal::start_handles(*core, std::move(own), options.limits.memory_bytes, tuning.first_sweep_ms));
   if (core->sessions) core->sessions->set_link_timeout(link_timeout_ms);
   if (loaded) loaded->add_node(core);
 
@@ -414,7 +411,7 @@ node::~node() {
 
 bool node::stop() {
   if (std::exchange(stopped_, true)) return !core_->services->has_lost_at_stop();
-  if (core_->is_bare) {
+  if (!parts_) { // see node_tuning::stand_in_router
     compat::anon_send(core_->router, stop_atom_v);
     core_->end_owned();
     return true;
@@ -566,8 +563,8 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       if (durable) durable->start();
       return next;
     };
-  if (how == hosting::waits && !core.is_bare)
-    HANSE_CHECK(ask<unit>(core, core.router, add_engine_atom_v, std::move(e)));
+  if (how == hosting::waits)
+    HANSE_CHECK(tell_router(core, add_engine_atom_v, std::move(e)));
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);

@@ -70,7 +70,8 @@ struct peer_list {
   explicit peer_list(std::map<std::string, identity> peers);
 
   std::map<std::string, identity> by_name;
-  std::vector<std::string> names; ///< ascending
+  std::vector<std::string> names;   ///< ascending
+  std::vector<identity> identities; ///< in the order of `names`
 };
 } // namespace internal
 

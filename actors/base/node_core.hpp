@@ -62,9 +62,10 @@ struct node_tuning {
   std::vector<std::string> own_peers = {}; ///< with hanse::remoting, in place of the setting `hanse.own-peers`
   /// Whether the node knows another one that it has not added. The nodes of an experiment know each other in this way.
   std::function<bool(const identity& node)> also_knows = {};
-  /// For the simulator. If it is set, the node is *bare*: it has engines and their handles, and no other part. The
-  /// result takes the router's place.
+  /// If it is set, the node has engines and their handles, and no other part. The result takes the router's place.
   std::function<caf::strong_actor_ptr(node_core&)> stand_in_router = {};
+  /// How soon after making a handle the node looks whether it is still in use. 0: at the next of its regular sweeps.
+  time_ms first_sweep_ms = 0;
 };
 
 class post_queue;
@@ -75,7 +76,6 @@ struct node_core : std::enable_shared_from_this<node_core> {
   caf::actor_system& system;
   services_ptr services;
   bool replaces_middleman = false; ///< see hanse::remoting
-  bool is_bare = false;            ///< see node_tuning::stand_in_router
   bool has_default_rule = false;   ///< false: anybody may call an engine that has no `callers`
   std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
@@ -96,7 +96,10 @@ struct node_core : std::enable_shared_from_this<node_core> {
   bool allow_private = false;      ///< as node_options
   std::shared_ptr<internal::change_signal> changes; ///< of domains, topics and blocks, for calls that wait for a state
 
-  /// Fails with `bad_config`, and logs that, if the node is bare. `what` is the thing that needs a whole node.
+  /// Returns the error for a thing that needs a part which this node lacks. Only a stand-in for the router sets it.
+  std::function<error(const std::string& what)> refuse_without_parts;
+
+  /// Fails if the node has only engines and their handles. `what` is the thing that needs more.
   expected<unit> check_whole(const std::string& what) const;
 
   /// The local engine's handle, null if it is not here.

@@ -57,7 +57,7 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
   if (const auto queue = options.limits.queue_bytes; queue != defaults.limits.queue_bytes && queue > queue_max)
     return error{errc::bad_config, "limits.queue_bytes: expected at most " + std::to_string(queue_max) +
                                        ", a 32nd of limits.memory_bytes, found " + std::to_string(queue)};
-  auto& capacity = tuning.environment.capacity;
+  auto capacity = tuning.environment.capacity ? *tuning.environment.capacity : internal::capacity{};
   const auto pieces = capacity.piece_bytes;
   capacity.fit_into(memory);
   if (options.limits.is_memory_inferred) {
@@ -66,6 +66,7 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
     capacity.piece_bytes = pieces.resized(std::min<std::size_t>(pieces.size(), memory / 2));
     capacity.unsent_size_min = message_size_max;
   }
+  tuning.environment.capacity = std::make_shared<internal::capacity>(std::move(capacity));
   tuning.pool.queue_bytes_max = std::min<std::size_t>(tuning.pool.queue_bytes_max, queue_max);
   return ok();
 }

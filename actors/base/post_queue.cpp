@@ -91,7 +91,7 @@ std::vector<post> post_queue::take() {
   end_bursts();
   is_announced_ = false;
   auto taken = std::exchange(waiting_, {});
-  waiting_.reserve(std::min(taken.size(), reserved_posts_max));
+  if (taken.size() > 1) waiting_.reserve(std::min(taken.size(), reserved_posts_max));
   return taken;
 }
 

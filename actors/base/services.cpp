@@ -44,10 +44,29 @@ std::string traced_handler_of(const envelope& e) {
   return is_name ? std::string{name} : std::string{};
 }
 
+std::shared_ptr<internal::node_metrics> metrics_for(caf::actor_system& system, const identity& node,
+                                                    const node_environment& environment) {
+  static const auto unexported = std::make_shared<internal::node_metrics>();
+  if (!environment.is_monitored) return unexported;
+  return std::make_shared<internal::node_metrics>(system.metrics(),
+                                                  environment.shares_metrics ? "all" : to_short_string(node));
+}
+
+std::shared_ptr<const internal::capacity> with_books(std::shared_ptr<const internal::capacity> given) {
+  if (given && given->nodes) return given;
+  auto own = std::make_shared<internal::capacity>(given ? *given : internal::capacity{});
+  internal::open_books(*own);
+  return own;
+}
+
+void deliver_tick(const caf::weak_actor_ptr& receiver) {
+  if (const auto alive = receiver.lock())
+    compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
+}
+
 } // namespace
 
-node_counters::node_counters(caf::actor_system& system, const identity& node)
-    : metrics_(std::make_shared<internal::node_metrics>(system.metrics(), node ? to_short_string(node) : "all")) {
+node_counters::node_counters(std::shared_ptr<internal::node_metrics> metrics) : metrics_(std::move(metrics)) {
   auto add = [&](dual& counter, std::string_view name, std::string_view help) {
     counter.exported = &metrics_->counter(name, help);
   };
@@ -84,19 +103,19 @@ std::map<std::string, std::uint64_t> node_counters::drops() const {
 
 node_services::node_services(caf::actor_system& system, const identity& id, log_level level, log_sink sink,
                              node_environment environment)
-    : counters(system, environment.shares_metrics ? identity{} : id), self(id),
-      supervisor(std::make_shared<internal::supervisor>()), jumps(system.clock()), environment_(std::move(environment)),
-      level_(level), sink_(std::move(sink)) {
+    : counters(metrics_for(system, id, environment)), self(id), supervisor(std::make_shared<internal::supervisor>()),
+      jumps(system.clock()), environment_(std::move(environment)), level_(level), sink_(std::move(sink)) {
   struct idle {
     caf::behavior make_behavior() {
       return {[](tick_atom) {}};
     }
   };
-  ticker_ = internal::spawn_on<caf::strong_actor_ptr, caf::stateful_actor<idle>, caf::hidden + caf::lazy_init>(
-      environment_.threads, system);
+  if (!environment_.run_later)
+    ticker_ = internal::spawn_on<caf::strong_actor_ptr, caf::stateful_actor<idle>, caf::hidden + caf::lazy_init>(
+        environment_.threads, system);
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
-  if (!environment_.capacity.nodes) internal::open_books(environment_.capacity);
-  expiry = std::make_shared<internal::expiry_clock>(environment_.capacity.nodes);
+  environment_.capacity = with_books(std::move(environment_.capacity));
+  expiry = std::make_shared<internal::expiry_clock>(capacity().nodes);
 }
 
 std::uint64_t node_services::now_us() const {
@@ -133,14 +152,12 @@ time_ms node_services::expiry_ms() const {
 }
 
 caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const {
-  auto tick = caf::make_action([receiver = std::move(receiver)] {
-    if (const auto alive = receiver.lock())
-      compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
-  });
+  auto deliver = [receiver = std::move(receiver)] { deliver_tick(receiver); };
   if (environment_.run_later) {
-    environment_.run_later(delay_ms, [tick]() mutable { tick.run(); });
-    return std::move(tick).as_disposable();
+    environment_.run_later(delay_ms, std::move(deliver));
+    return {};
   }
+  auto tick = caf::make_action(std::move(deliver));
   auto& clock = ticker_->home_system->clock();
   auto set = caf::make_action([&clock, delay_ms, tick, ticker = caf::weak_actor_ptr{ticker_.get()}] {
     const auto due = clock.now() + std::chrono::milliseconds{delay_ms}; // a simulated caller may have another clock
@@ -151,15 +168,13 @@ caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms 
 }
 
 void node_services::run_soon(std::function<void()> work) const {
+  if (environment_.run_later) return environment_.run_later(0, std::move(work));
   compat::deliver(ticker_, nullptr, caf::make_message_id(), caf::make_message(caf::make_action(std::move(work))),
                   nullptr);
 }
 
 std::shared_ptr<void> node_services::tick_at_jumps(caf::weak_actor_ptr receiver) {
-  return jumps.add(caf::weak_actor_ptr{ticker_.get()}, [receiver = std::move(receiver)] {
-    if (const auto alive = receiver.lock())
-      compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
-  });
+  return jumps.add(caf::weak_actor_ptr{ticker_.get()}, [receiver = std::move(receiver)] { deliver_tick(receiver); });
 }
 
 internal::path_state node_services::path_to(const identity& peer) const {
@@ -233,13 +248,13 @@ void node_services::note_dropped_field(const std::string& type, const std::strin
   constexpr std::size_t dropped_fields_max = 64; // callers choose the names
   std::unique_lock guard{state_mutex_};
   if (std::ranges::count(dropped_fields_, std::pair{type, field}) != 0) return;
-  if (dropped_fields_.size() == dropped_fields_max) dropped_fields_.pop_front();
+  if (dropped_fields_.size() == dropped_fields_max) dropped_fields_.erase(dropped_fields_.begin());
   dropped_fields_.emplace_back(type, field);
   guard.unlock();
   log(log_level::warning, "field_dropped", {{"type", type}, {"field", field}});
 }
 
-std::deque<std::pair<std::string, std::string>> node_services::dropped_fields() const {
+std::vector<std::pair<std::string, std::string>> node_services::dropped_fields() const {
   const std::lock_guard guard{state_mutex_};
   return dropped_fields_;
 }
@@ -299,21 +314,28 @@ void node_services::trace(const envelope& e, std::string_view event, std::string
   step.receiver_span = internal::receiver_span(e);
   step.parent_span = parent_span;
   std::lock_guard guard{trace_mutex_};
-  if (traces_.size() >= trace_events_max) traces_.pop_front();
-  traces_.push_back(std::move(step));
+  if (!traces_) traces_ = std::make_unique<std::deque<trace_event>>();
+  if (traces_->size() >= trace_events_max) traces_->pop_front();
+  traces_->push_back(std::move(step));
   ++steps_traced_;
+}
+
+const std::deque<trace_event>& node_services::traced_steps() const {
+  static const std::deque<trace_event> none;
+  return traces_ ? *traces_ : none;
 }
 
 std::vector<trace_event> node_services::steps_since(std::uint64_t& number) const {
   const std::lock_guard guard{trace_mutex_};
-  const auto count = std::min<std::uint64_t>(traces_.size(), steps_traced_ - std::exchange(number, steps_traced_));
-  return {traces_.end() - static_cast<std::ptrdiff_t>(count), traces_.end()};
+  const auto& steps = traced_steps();
+  const auto count = std::min<std::uint64_t>(steps.size(), steps_traced_ - std::exchange(number, steps_traced_));
+  return {steps.end() - static_cast<std::ptrdiff_t>(count), steps.end()};
 }
 
 std::vector<trace_event> node_services::trace_of(const trace_id& id) const {
   std::vector<trace_event> result;
   std::lock_guard guard{trace_mutex_};
-  for (auto& step : traces_)
+  for (const auto& step : traced_steps())
     if (step.trace == id) result.push_back(step);
   return result;
 }
@@ -322,7 +344,7 @@ std::vector<trace_event> node_services::newest_traces(std::size_t count) const {
   std::vector<trace_event> firsts;
   std::set<trace_id> seen;
   std::lock_guard guard{trace_mutex_};
-  for (auto& step : traces_)
+  for (const auto& step : traced_steps())
     if (seen.insert(step.trace).second) firsts.push_back(step);
   if (firsts.size() > count) firsts.erase(firsts.begin(), firsts.end() - static_cast<std::ptrdiff_t>(count));
   std::reverse(firsts.begin(), firsts.end());

@@ -65,13 +65,17 @@ struct node_environment {
   /// Exports the node's counters as part of one sum for all such nodes. CAF needs linear time to find a metric, so
   /// thousands of nodes with metrics of their own would take minutes to start.
   bool shares_metrics = false;
+  bool is_monitored = true; ///< false: the node exports no metrics, and keeps no trace of its engines' events
   /// Runs in the store's thread before each commit. It can sleep to slow the commit, or return an error to fail it.
   std::function<expected<unit>()> before_commit = {};
   machine_traits machine = {};
-  internal::capacity capacity = {};
+  /// Null: the usual limits. The node opens books of its own for a copy, unless `nodes` is set.
+  std::shared_ptr<const internal::capacity> capacity = {};
   std::shared_ptr<internal::own_threads> threads = {}; ///< for the node's actors; null: they share CAF's workers
   std::function<std::int64_t()> boot_time_ms = {};     ///< for a node with its own `now_us`; see node_services
-  /// Runs an action after a delay, outside of any actor. If set, it replaces CAF's clock for `tick_later`.
+  /// Runs an action after a delay, outside of any actor. If set, it replaces the actor behind `tick_later` and
+  /// `run_soon`. The node can then have no durable engines, because it cannot cancel ticks or notice jumps of its
+  /// clock.
   std::function<void(time_ms delay_ms, std::function<void()> action)> run_later = {};
   bool skips_audits = false; ///< a simulated node otherwise checks its tables after each input
 };
@@ -79,7 +83,7 @@ struct node_environment {
 /// Counts what the node does. One increment is two relaxed atomic additions.
 class node_counters {
 public:
-  node_counters(caf::actor_system& system, const identity& node); ///< none: the sum of several nodes
+  explicit node_counters(std::shared_ptr<internal::node_metrics> metrics);
 
   void drop(errc reason, std::uint64_t count = 1);
   std::map<std::string, std::uint64_t> drops() const; ///< by reason, non-zero ones
@@ -132,7 +136,7 @@ public:
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }
   account account_of(const identity& node) const { return {node, capacity().nodes->is_established(node)}; }
-  const internal::capacity& capacity() const noexcept { return environment_.capacity; }
+  const internal::capacity& capacity() const noexcept { return *environment_.capacity; }
   const std::shared_ptr<internal::own_threads>& threads() const noexcept { return environment_.threads; }
   const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }
 
@@ -143,6 +147,8 @@ public:
   }
 
   bool is_simulated() const noexcept { return static_cast<bool>(environment_.run_actors); }
+
+  bool is_monitored() const noexcept { return environment_.is_monitored; }
 
   bool wants_audits() const noexcept { return is_simulated() && !environment_.skips_audits; }
 
@@ -191,7 +197,7 @@ public:
 
   /// Logs that a struct has skipped a field of a later version, unless that is known, and keeps it for the doctor.
   void note_dropped_field(const std::string& type, const std::string& field);
-  std::deque<std::pair<std::string, std::string>> dropped_fields() const;
+  std::vector<std::pair<std::string, std::string>> dropped_fields() const;
 
   /// Logs that the node's stop has lost messages or answers, and makes node::stop say so.
   void note_loss_at_stop(const log_fields& fields);
@@ -247,17 +253,18 @@ private:
   };
 
   void write(log_level level, std::string_view event, const log_fields& fields) const;
+  const std::deque<trace_event>& traced_steps() const; ///< precondition: `trace_mutex_` is locked
 
   node_environment environment_;
   mutable node_clock clock_;
-  caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later` and `run_soon`
+  caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later` and `run_soon`; null with `run_later`
   log_level level_;
   log_sink sink_;
   std::atomic<bool> has_lost_at_stop_{false};
   mutable std::mutex log_mutex_;
   mutable std::map<std::string, log_window, std::less<>> log_windows_; ///< by event
   mutable std::mutex trace_mutex_;
-  std::deque<trace_event> traces_;
+  std::unique_ptr<std::deque<trace_event>> traces_; ///< null until the first step, because an empty deque is large
   std::uint64_t steps_traced_ = 0;
   std::map<trace_id, std::shared_ptr<std::atomic<std::uint32_t>>> followed_; ///< their numbers of messages
   mutable std::mutex gauge_mutex_;
@@ -265,7 +272,7 @@ private:
   mutable std::mutex state_mutex_; ///< guards the members below
   internal::incarnation incarnation_;
   std::vector<trouble> troubles_;
-  std::deque<std::pair<std::string, std::string>> dropped_fields_; ///< the latest ones, with their types
+  std::vector<std::pair<std::string, std::string>> dropped_fields_; ///< the latest ones, with their types
   std::map<internal::order_loss, given_up_order> given_up_orders_;
   std::array<caf::telemetry::int_counter*, 4> order_counters_{}; ///< by order_loss; null until it has happened
 };

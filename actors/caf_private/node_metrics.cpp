@@ -105,16 +105,16 @@ private:
 } // namespace
 
 node_metrics::node_metrics(caf::telemetry::metric_registry& registry, std::string node)
-    : registry_(registry), node_(std::move(node)) {
-  running_nodes_gauge::of(registry_).enter(node_);
+    : registry_(&registry), node_(std::move(node)) {
+  running_nodes_gauge::of(*registry_).enter(node_);
 }
 
 caf::telemetry::int_counter& node_metrics::counter(std::string_view name, std::string_view help, labels more) {
   const std::lock_guard guard{mutex_};
   if (is_withdrawn_) return unexported_counter_;
   more.emplace_back("node", node_);
-  auto* family = registry_.counter_family("hanse", name, names_in(more), help, "1", true);
-  running_nodes_gauge::of(registry_).note(family);
+  auto* family = registry_->counter_family("hanse", name, names_in(more), help, "1", true);
+  running_nodes_gauge::of(*registry_).note(family);
   return *family->get_or_add(more);
 }
 
@@ -122,14 +122,14 @@ caf::telemetry::int_gauge& node_metrics::gauge(std::string_view name, std::strin
   const std::lock_guard guard{mutex_};
   if (is_withdrawn_) return unexported_gauge_;
   more.emplace_back("node", node_);
-  auto* family = registry_.gauge_family("hanse", name, names_in(more), help);
-  running_nodes_gauge::of(registry_).note(family);
+  auto* family = registry_->gauge_family("hanse", name, names_in(more), help);
+  running_nodes_gauge::of(*registry_).note(family);
   return *family->get_or_add(more);
 }
 
 void node_metrics::withdraw() {
   const std::lock_guard guard{mutex_};
-  if (!std::exchange(is_withdrawn_, true)) running_nodes_gauge::of(registry_).leave(node_);
+  if (!std::exchange(is_withdrawn_, true)) running_nodes_gauge::of(*registry_).leave(node_);
 }
 
 } // namespace hanse::internal

@@ -26,22 +26,24 @@ std::string label_value(std::string_view text) {
 void report_event(const node_core& core, const identity& engine, const std::string& engine_name,
                   const std::string& event, const std::vector<event_field>& fields) {
   auto& services = *core.services;
-  log_fields line{{"engine", engine_name}, {"name", event}};
-  std::string detail;
-  for (const auto& field : fields) {
-    line.emplace_back(field.name, field.value);
-    detail += (detail.empty() ? "" : " ") + field.name + '=' + internal::shortened(field.value);
-  }
+  log_fields line;
+  line.reserve(2 + fields.size());
+  line.emplace_back("engine", engine_name);
+  line.emplace_back("name", event);
+  for (const auto& field : fields) line.emplace_back(field.name, field.value);
   services.log_always(log_level::info, "engine_event", line);
   for (auto* observer : services.observers())
     observer->engine_event(engine, engine_name, event, {line.begin() + 2, line.end()});
-  if (core.is_bare) return; // nobody can read its metrics or traces
+  if (!services.is_monitored()) return;
 
   services.counters.metrics()
       .counter("engine-events", "Events that engines reported.",
                {{"engine", label_value(engine_name)}, {"name", label_value(event)}})
       .inc();
 
+  std::string detail;
+  for (const auto& field : fields)
+    detail += (detail.empty() ? "" : " ") + field.name + '=' + internal::shortened(field.value);
   envelope step; // the events of an engine are one trace
   step.source = step.destination = engine;
   std::ranges::copy(byte_view{engine.wire()}.last(step.trace.bytes.size()), step.trace.bytes.begin());
@@ -51,7 +53,12 @@ void report_event(const node_core& core, const identity& engine, const std::stri
 } // namespace
 
 internal::peer_list::peer_list(std::map<std::string, identity> peers) : by_name(std::move(peers)) {
-  for (const auto& [name, id] : by_name) names.push_back(name);
+  names.reserve(by_name.size());
+  identities.reserve(by_name.size());
+  for (const auto& [name, id] : by_name) {
+    names.push_back(name);
+    identities.push_back(id);
+  }
 }
 
 /// Returns the last engine's list if it has the same peers. Otherwise, a simulation would need memory in the square of
@@ -122,6 +129,10 @@ const std::vector<std::string>& engine_context::peer_names() const noexcept {
 }
 
 expected<identity> engine_context::peer_called(const std::string& name) const {
+  // An engine that draws one of `peer_names` needs no search, which is slow among a million peers.
+  const auto& names = peer_names();
+  if (std::less_equal{}(names.data(), &name) && std::less{}(&name, names.data() + names.size()))
+    return profile_->peers->identities[static_cast<std::size_t>(&name - names.data())];
   if (const auto found = peers().find(name); found != peers().end()) return found->second;
   return error{errc::not_found, "this engine has no peer called \"" + name + "\"; add it to the engine's \"peers\""};
 }
@@ -139,8 +150,10 @@ random_source& engine_context::random() const noexcept {
 }
 
 void engine_context::event(std::string name, std::vector<event_field> fields) const {
+  auto engine_name = profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_);
+  if (durable_engine::current() == nullptr) return report_event(*core_, self_, engine_name, name, fields);
   auto report = [core = std::weak_ptr{core_}, self = self_, event = std::move(name), fields = std::move(fields),
-                 engine_name = profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_)] {
+                 engine_name = std::move(engine_name)] {
     if (const auto alive = core.lock()) report_event(*alive, self, engine_name, event, fields);
   };
   internal::run_when_committed(std::move(report));

@@ -15,15 +15,26 @@ namespace {
 /// that came after it.
 class handle_service final : public compat::proxy {
 public:
-  handle_service(caf::actor_config& config, std::shared_ptr<proxy_context> context, caf::strong_actor_ptr gateway)
-      : compat::proxy(config), context_(std::move(context)), gateway_(std::move(gateway)) {}
+  handle_service(caf::actor_config& config, std::shared_ptr<proxy_context> context)
+      : compat::proxy(config), context_(std::move(context)) {}
+
+  /// Returns the gateway of the node's references, which most nodes never need. Null if the node has gone before that.
+  const caf::strong_actor_ptr& gateway() {
+    std::call_once(has_gateway_, [this] {
+      if (const auto core = context_->handles.core()) gateway_ = make_gateway(*core, nullptr, {}, core->services->self);
+    });
+    return gateway_;
+  }
 
   const char* name() const override { return "hanse.handles"; }
   void kill_proxy(compat::host_type*, caf::error) override {}
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
     const auto& content = what->payload;
-    if (content.match_elements<std::vector<inbound>>()) return gateway_->get()->enqueue(std::move(what), host);
+    if (content.match_elements<std::vector<inbound>>()) {
+      const auto& through = gateway();
+      return through && through->get()->enqueue(std::move(what), host);
+    }
     if (content.match_elements<tick_atom>()) {
       context_->sweep();
     } else if (content.match_elements<link_up_atom, identity>()) {
@@ -37,34 +48,30 @@ public:
 
 private:
   const std::shared_ptr<proxy_context> context_;
-  const caf::strong_actor_ptr gateway_; ///< of the node's references
+  std::once_flag has_gateway_;
+  caf::strong_actor_ptr gateway_;
 };
 
 } // namespace
 
-expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes) {
+expected<unit> start_handles(node_core& core, own_system own, std::size_t memory_bytes, time_ms first_sweep_ms) {
   const handle_rules rules{.ends_at_loss = core.replaces_middleman,
                            .shares_registry = core.system.has_middleman() && !remoting::of(core.system),
-                           .is_bare = core.is_bare};
+                           .first_sweep_ms = first_sweep_ms == 0 ? handle_sweep_ms : first_sweep_ms};
   const auto context = core.proxies = std::make_shared<proxy_context>(core, rules);
   core.handles = {context, &context->handles};
   context->turns = std::make_unique<turn_channel>();
-  const auto gateway = make_gateway(core, nullptr, {}, core.services->self);
-  const auto service = compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), context, gateway);
+  const auto service = compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), context);
   context->service = caf::weak_actor_ptr{service.get()};
   if (core.replaces_middleman) {
     auto factory = std::make_unique<session_factory>(*context, core, std::move(own), memory_bytes);
     core.sessions = {context, &factory->sessions};
     context->channels = std::move(factory);
-    HANSE_CHECK(core.sessions->start(core, gateway));
+    HANSE_CHECK(core.sessions->start(core, static_cast<handle_service*>(service->get())->gateway()));
   } else {
     context->channels = std::make_unique<post_factory>(*context);
   }
-  if (core.is_bare) { // its stand-in has done this when the call returns, and waiting would cost an actor
-    compat::anon_send(core.router, add_service_atom_v, actors_protocol().name, service);
-    return ok();
-  }
-  return ask<unit>(core, core.router, add_service_atom_v, actors_protocol().name, service);
+  return tell_router(core, add_service_atom_v, actors_protocol().name, service);
 }
 
 caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interface& interface, const identity& source,

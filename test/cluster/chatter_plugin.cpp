@@ -3,6 +3,8 @@
 #include <hanse/actors/durable.hpp>
 #include <hanse/actors/plugin.hpp>
 
+#include <caf/event_based_actor.hpp>
+
 namespace chatter {
 
 /// Both messages have the time when they were sent. The first is a request, and the second has its remaining hops.
@@ -77,9 +79,25 @@ struct state {
             [this](const caf::error&) { context.event("failed"); });
   }
 
+  /// The helper is no engine, so the result of its one-way message comes back to a reference.
+  void send_helper() {
+    self->system().spawn([context = context, peer = any_peer(), sent_ms = now_ms()](caf::event_based_actor* helper) {
+      hanse::compat::send(helper, peer, sent_ms, context.node_name());
+      return caf::behavior{[context](std::int64_t) { context.event("helped"); }};
+    });
+  }
+
+  void report_departure() {
+    const auto peer = any_peer();
+    hanse::compat::send(self, peer, now_ms(), std::int32_t{1});
+    hanse::when_sent(self, peer, [this](const caf::error& why) { context.event(why ? "stayed" : "departed"); });
+  }
+
   void obey(const std::string& order) {
     if (order == "throw") throw std::runtime_error{"as ordered"};
     if (order == "go") return context.event("going");
+    if (order == "help") return send_helper();
+    if (order == "depart") return report_departure();
     if (order == "quit") return self->quit();
     if (order == "discover") return static_cast<void>(context.discover(self, "chatter/1", [](const auto&) {}));
     const auto other = caf::actor_cast<caf::strong_actor_ptr>(*context.peer<chatter_actor>(order, {.reliable = false}));

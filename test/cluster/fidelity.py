@@ -4,7 +4,9 @@ import collections
 import csv
 import json
 import math
+import os
 import statistics
+import subprocess
 import sys
 from pathlib import Path
 
@@ -13,6 +15,7 @@ from scenario_kit import HANSE, ROOT, Case, for_each_seed, main
 CHATTER, AVERAGING = str(Path(sys.argv.pop(2)).resolve()), str(Path(sys.argv.pop(2)).resolve())
 FIDELITIES = "nodes", "engines"
 COMMIT_MAX_MS = 8  # a whole node waits for its disk before a reliable message, and before its first one
+NODE_MAX_KIB = 22
 
 
 def chatters(count, *steps, parameters=None, **keys):
@@ -79,6 +82,15 @@ class Alike(Simulation):
                     events = self.events(chatters(2, order("node1", "node2"), wait(8), end, wait(8)), fidelity)
                     [down] = [event for event in events if event["event"] == "down"]
                     self.assertTrue(8000 < down["at_us"] / 1000 < 12_500, down)
+
+    def test_an_actor_that_is_no_engine_gets_its_answer(self):
+        for fidelity in FIDELITIES:
+            self.assertIn("helped", {event["event"] for event in self.events(chatters(2, order("node1", "help"), wait(1)), fidelity)})
+
+    def test_an_engine_learns_when_its_message_has_left(self):
+        for fidelity in FIDELITIES:
+            events = self.events(chatters(2, order("node1", "depart"), wait(1)), fidelity)
+            self.assertEqual(sorted(event["event"] for event in events), ["departed", "heard", "started", "started"])
 
     def test_an_engine_that_throws_fails_the_run(self):
         for fidelity in FIDELITIES:
@@ -282,6 +294,18 @@ class WithoutNodes(Simulation):
     def test_more_than_ten_thousand_nodes_need_this_fidelity(self):
         self.refused('need "fidelity": "engines"', chatters(10_001, wait(1)))
         self.assertEqual(len(self.events(chatters(10_001, wait(1)), "engines")), 10_001)
+
+    def test_a_node_with_one_engine_needs_little_memory(self):
+        if any(name in Path(HANSE).read_bytes() for name in (b"__asan_handle_no_return", b"__tsan_init")):
+            self.skipTest("a sanitizer needs memory of its own")
+
+        def peak_kib(count):
+            Path("s.json").write_text(json.dumps(chatters(count, wait(1), fidelity="engines")))
+            _, status, used = os.wait4(self.start(HANSE, "sim", "run", "s.json", stdout=subprocess.DEVNULL).pid, 0)
+            self.assertEqual(status, 0)
+            return used.ru_maxrss
+
+        self.assertLess((peak_kib(4000) - peak_kib(1000)) / 3000, NODE_MAX_KIB)
 
     def test_a_step_splits_ten_thousand_nodes_and_heals_them(self):
         scenario = chatters(10_000, {"do": "partition", "mode": "majority", "length_ms": 2000}, wait(2), parameters={"period_ms": 2000})

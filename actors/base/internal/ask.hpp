@@ -80,4 +80,13 @@ expected<Result> ask(const node_core& core, const Handle& handle, Ts&&... xs) {
   return receive<Result>(core, self, compat::request(self.ptr(), handle, timeout, std::forward<Ts>(xs)...));
 }
 
+/// Sends the router a message, and waits until it has handled that. An actor without a mailbox does so during the send.
+template <class... Ts>
+expected<unit> tell_router(const node_core& core, Ts&&... xs) {
+  if (dynamic_cast<caf::actor_proxy*>(caf::actor_cast<caf::abstract_actor*>(core.router)) == nullptr)
+    return ask<unit>(core, core.router, std::forward<Ts>(xs)...);
+  compat::anon_send(core.router, std::forward<Ts>(xs)...);
+  return ok();
+}
+
 } // namespace hanse::internal

@@ -20,6 +20,9 @@ public:
   /// `node` is the value of the label "node" in all its lines. Nodes with the same value share their lines.
   node_metrics(caf::telemetry::metric_registry& registry, std::string node);
 
+  /// Exports nothing, as if it had been withdrawn.
+  node_metrics() : is_withdrawn_(true) {}
+
   /// These return the line "hanse_NAME" with the labels `more`, and add it if it is new.
   caf::telemetry::int_counter& counter(std::string_view name, std::string_view help, labels more = {});
   caf::telemetry::int_gauge& gauge(std::string_view name, std::string_view help, labels more = {});
@@ -28,7 +31,7 @@ public:
   void withdraw();
 
 private:
-  caf::telemetry::metric_registry& registry_;
+  caf::telemetry::metric_registry* const registry_ = nullptr;
   const std::string node_;
   std::mutex mutex_;
   bool is_withdrawn_ = false;

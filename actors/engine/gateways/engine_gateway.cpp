@@ -64,7 +64,7 @@ bool engine_gateway::enqueue(caf::mailbox_element_ptr what, compat::host_type* h
   } else if (content.match_elements<stop_atom, caf::error>()) {
     close(host);
     replace(nullptr);
-  } else if (content.match_elements<tick_atom>()) {
+  } else if (content.match_elements<tick_atom>() && requests.needs_tick()) {
     requests.expire(is_for_references() || engine(), host);
   }
   return true;

@@ -33,6 +33,9 @@ public:
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override;
   void kill_proxy(compat::host_type*, caf::error) override { replace(nullptr); } ///< releases the engine
 
+  /// Takes messages from the router.
+  virtual void receive(std::vector<inbound>& messages, compat::host_type* host) { take(messages, replies_, host); }
+
   /// Delivers messages, which are answered through `replies`.
   void take(std::vector<inbound>& messages, const std::shared_ptr<reply_channel>& replies, compat::host_type* host);
 
@@ -80,8 +83,6 @@ protected:
 
   // --- the steps in which gateways differ ---
 
-  /// Takes messages from the router.
-  virtual void receive(std::vector<inbound>& messages, compat::host_type* host) { take(messages, replies_, host); }
   virtual void close(compat::host_type* host) = 0; ///< the router has removed the engine
   virtual verdict admit_event(const identity& /* publisher */, const identity& /* topic */) { return {}; }
   virtual void take_admitted(const arrival& a, compat::host_type* host);

@@ -181,6 +181,12 @@ void request_tracker::tick_later() {
   context_->services->tick_later(caf::weak_actor_ptr{gateway_}, 1000);
 }
 
+bool request_tracker::needs_tick() {
+  const std::lock_guard guard{mutex_};
+  is_ticking_ = open_.size() != 0;
+  return is_ticking_;
+}
+
 void request_tracker::expire(bool is_working, compat::host_type* host) {
   std::unique_lock guard{mutex_};
   open_.for_each([](open_request& r) {

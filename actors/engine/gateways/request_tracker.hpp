@@ -46,6 +46,9 @@ public:
   /// little of its time is left. Returns whether the engine shall handle it.
   bool begin(std::uint64_t number, bool may_refuse);
 
+  /// Returns false, and plans no more ticks, if no request is open. Otherwise, call `expire`.
+  bool needs_tick();
+
   /// `is_working`: the engine has not ended.
   void expire(bool is_working, compat::host_type* host);
 

@@ -19,10 +19,6 @@ namespace {
 /// A search for unused proxies looks at no more than this many entries for each proxy that was asked for.
 constexpr std::size_t entries_searched_per_request = 64;
 
-/// See handle_rules::is_bare. Shorter: more requests still wait for their answers. Longer: more proxies have left the
-/// cache.
-constexpr time_ms early_sweep_ms = 20;
-
 std::uint64_t next_epoch() {
   static std::atomic<std::uint64_t> last{0};
   return ++last;
@@ -367,7 +363,7 @@ caf::strong_actor_ptr handle_table::add(const table_lock& lock, const key& k, co
   as_remote(handle).home_node = same_as != 0 ? services_->self : e.home_node;
   if (is_charged) as_remote(handle).charged_to = peer;
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
-  context_.plan_sweep(rules_.is_bare ? early_sweep_ms : handle_sweep_ms);
+  context_.plan_sweep(rules_.first_sweep_ms);
   return handle;
 }
 
@@ -709,6 +705,7 @@ handle_table::sweep_result handle_table::sweep(time_ms now, time_ms lag_ms) {
 }
 
 void handle_table::give_up(const handles& unreached) {
+  if (unreached.empty()) return;
   // Once such a handle is down, its waiting messages must not arrive any more.
   for (const auto& handle : rules_.ends_at_loss ? unreached : handles{}) {
     auto withdrawal = note_to(services_->self, as_remote(handle).where.at, actors_protocol(), {});

@@ -43,9 +43,7 @@ struct handle_rules {
   /// lost, and later handles get another one.
   bool ends_at_loss = false;
   bool shares_registry = false; ///< CAF's own middleman is loaded, and needs CAF's registry as it is
-  /// The node is one of very many in a simulation; see node_tuning::stand_in_router. It looks for unused proxies early,
-  /// while they are still in the processor's cache.
-  bool is_bare = false;
+  time_ms first_sweep_ms = 0;   ///< a new proxy plans a sweep after this time, unless one is planned
 };
 
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.

@@ -112,9 +112,12 @@ void remote_streams::sweep(time_ms now) {
     if (end.has_source_quit && end.silent_ms == 0) end.silent_ms = now;
     return compat::handle_count(end.actor) == 0 || (end.has_source_quit && now >= end.silent_ms + ttl_default_ms);
   };
+  std::unique_lock guard{mutex_};
+  if (ends_.empty() && unreported_.empty() && unchecked_.empty()) return;
+  guard.unlock();
   end_those(is_over, to_caf(error{errc::engine_down, "the source has ended, and the rest of its stream has not come"}),
             nullptr);
-  std::unique_lock guard{mutex_};
+  guard.lock();
   const auto unreported = std::exchange(unreported_, {});
   const auto unchecked = std::exchange(unchecked_, {});
   guard.unlock();

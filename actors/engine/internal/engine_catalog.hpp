@@ -6,7 +6,7 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/protocols/routing/engine_access.hpp"
 
-#include <deque>
+#include <list>
 #include <mutex>
 
 namespace hanse::internal {
@@ -37,7 +37,7 @@ private:
   std::map<identity, std::string> hosted_; ///< also some that have ended
   std::size_t swept_at_ = 0;               ///< the size of `hosted_` after the last sweep
   std::map<identity, access_rules> rules_;
-  std::deque<identity> order_; ///< of `rules_`, the oldest first
+  std::list<identity> order_; ///< of `rules_`, the oldest first
 };
 
 /// Prepares the rules of an engine that the node's program spawns, with the earlier rules that it keeps.

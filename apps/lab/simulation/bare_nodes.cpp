@@ -11,6 +11,10 @@
 namespace hanse::app {
 namespace {
 
+/// A node drops its unused handles after this time, while they are still in the processor's cache. Shorter: more
+/// requests still wait for their answers, and busy nodes make the same handles more often.
+constexpr time_ms first_sweep_ms = 20;
+
 /// Answers the two commands that steps may give a bare node.
 class bare_backend final : public node_backend {
 public:
@@ -57,8 +61,8 @@ bare_nodes::bare_nodes(test::world& world, const std::filesystem::path& director
     : network(world), world_(world), directory_(directory), types_(engines::builtin()) {
   internal::capacity with_books;
   internal::open_books(with_books);
-  standings_ = with_books.nodes;
-  standings_->set_default(true); // the nodes of a run have one operator
+  limits_->nodes = with_books.nodes; // so a node opens no books, which would be a third of its memory
+  limits_->nodes->set_default(true); // the nodes of a run have one operator
 }
 
 const key_pair& bare_nodes::key_of(const std::string& node, const engine_config& engine) {
@@ -87,11 +91,12 @@ expected<std::shared_ptr<node_backend>> bare_nodes::start(const std::string& nam
                                                           const std::function<void(node_options&)>& simulate) {
   auto tuning = std::make_shared<node_tuning>();
   tuning->stand_in_router = [&](node_core& core) { return network.attach(name, core); };
-  tuning->environment.shares_metrics = true;
+  tuning->first_sweep_ms = first_sweep_ms;
+  tuning->environment.is_monitored = false;
   tuning->environment.run_later = [&world = world_](time_ms delay_ms, std::function<void()> action) {
     world.network().at_us(world.now_us() + 1000 * delay_ms, std::move(action));
   };
-  tuning->environment.capacity.nodes = standings_; // so the node opens no books, which would be a third of its memory
+  tuning->environment.capacity = limits_;
   node_options options{.name = name};
   options.key = world_.key(name);
   options.log = log_level::warning;

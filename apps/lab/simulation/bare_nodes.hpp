@@ -28,7 +28,7 @@ private:
   test::world& world_;
   const std::filesystem::path& directory_;
   engine_registry types_;
-  std::shared_ptr<internal::standings> standings_;
+  const std::shared_ptr<internal::capacity> limits_ = std::make_shared<internal::capacity>(); ///< of all nodes
   std::map<std::string, std::shared_ptr<const std::vector<engine_config>>> engines_; ///< by node; a group shares them
 };
 

@@ -407,9 +407,9 @@ private:
   struct host {
     std::uint32_t index = 0;
     std::uint32_t starts = 0;
-    std::unique_ptr<node_config> config; ///< null for a bare node
-    std::string config_text;             ///< from which `config` was parsed
-    std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
+    std::unique_ptr<node_config> config;  ///< null for a bare node
+    std::string config_text;              ///< from which `config` was parsed
+    std::shared_ptr<block_table> content; ///< null for a bare node
     simulated_engines engines;
     task_mutex changing;                   ///< held while the node starts or ends
     std::shared_ptr<node_backend> backend; ///< null unless it runs; each request holds a copy
@@ -485,14 +485,15 @@ private:
   /// Lets the run learn of engine events and failures from what a node logs.
   void follow_log(const std::string& name, node_options& o) {
     const auto shown = std::exchange(o.log, std::max(o.log, log_level::info)); // the checks need these lines
-    o.sink = [this, name, shown, write = o.sink](log_level level, std::string_view event, log_fields fields) {
+    o.sink = [this, name, shown, write = o.sink](log_level level, std::string_view event, const log_fields& fields) {
       if (event == "engine_event" && world_.has_power(name)) note_event(name, fields);
       if (event == "turn_undone" && world_.has_power(name)) note_undone_turn(name, fields);
       if (event == "engine_failed" && world_.has_power(name)) note_failed_engine(name, fields);
       if (event == "needs_whole_node") fail_for_engine(could_not_run({errc::bad_config, fields.front().second}));
       if (level > shown) return;
-      fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
-      write(level, event, fields);
+      auto timed = fields;
+      timed.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
+      write(level, event, timed);
     };
   }
 
@@ -524,6 +525,7 @@ private:
       follow_log(name, o);
       if (!plan_.stores_content) { // opening the databases of content would be a third of the start
         auto parts = std::make_shared<part_options>(*o.parts);
+        if (!h.content) h.content = std::make_shared<memory_block_table>();
         parts->blocks.table = h.content;
         o.parts = std::move(parts);
       }

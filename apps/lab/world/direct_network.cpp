@@ -4,7 +4,9 @@
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/engine/bodies/error_encoding.hpp"
-#include "hanse/actors/engine/handles/handle_table.hpp"
+#include "hanse/actors/engine/gateways/engine_gateway.hpp"
+#include "hanse/actors/engine/handles/proxy_context.hpp"
+#include "hanse/actors/engine/handles/remote_actor.hpp"
 #include "hanse/actors/router/internal/engine_ends.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/transport/router/watch_table.hpp"
@@ -25,6 +27,10 @@ std::vector<T> list_of_one(T item) { // a list in braces would copy the item
   std::vector<T> list;
   list.push_back(std::move(item));
   return list;
+}
+
+std::span<const std::byte> memory_of(const auto& object) {
+  return {reinterpret_cast<const std::byte*>(&object), sizeof object};
 }
 
 } // namespace
@@ -106,6 +112,12 @@ caf::strong_actor_ptr direct_network::attach(const std::string& node, node_core&
   at.core = &core;
   at.id = core.services->self;
   ++at.incarnation;
+  at.life = world_.running_life();
+  core.refuse_without_parts = [&services = *core.services](const std::string& what) {
+    error why{errc::bad_config, what + R"( needs a whole node; run the scenario with "fidelity": "nodes")"};
+    services.log(log_level::error, "needs_whole_node", {{"reason", why.detail}});
+    return why;
+  };
   if (!at.untold.empty()) later(0, [this, &at] { tell_watchers(at); });
   return router;
 }
@@ -184,7 +196,17 @@ void direct_network::add_engine(station& at, engine_entry e) {
   place.gateway = e.gateway.as<caf::strong_actor_ptr>();
   place.protocols = std::move(e.protocols);
   at.hosted.push_back(e.id);
-  if (!e.engine) return;
+  if (!e.engine) {
+    const auto& core = *at.core;
+    for (const auto object :
+         {memory_of(*core.proxies), memory_of(*core.services), memory_of(core), memory_of(*core.posts)})
+      world_.note_hot(at.life, object);
+    return;
+  }
+  if (const auto* gateway = hanse::internal::engine_gateway::of(place.gateway))
+    world_.note_hot(at.life, memory_of(*gateway));
+  if (const auto* actor = dynamic_cast<caf::scheduled_actor*>(e.engine.as<caf::strong_actor_ptr>()->get()))
+    world_.note_hot(at.life, memory_of(*actor));
   place.hosting = std::make_shared<unit>();
   const std::weak_ptr<void> hosting = place.hosting;
   const auto on_end = [this, &at, id = e.id, name = e.name, hosting](const caf::error& reason) {
@@ -337,6 +359,7 @@ void direct_network::show(sighting::kind what, const station& at, const station&
 
 void direct_network::arrive(station& from, station& to, flight& f) {
   if (!to.core) return answer_later(f.of, f.of.expires_ms, {errc::timed_out, "the receiver's node has ended"});
+  world_.prefetch(to.life);
   show(sighting::kind::received, to, from, f);
   if (f.to) return deliver(from, to, f);
   if (f.end) return to.core->handles->gone({*f.end}, nullptr);
@@ -377,7 +400,11 @@ void direct_network::deliver(station& from, station& to, flight& f) {
     in.delivery = stream_ref{m.source, m.destination, 1, m.id};
   }
   in.message = std::move(m);
-  enqueue_at(place.gateway, list_of_one(std::move(in)));
+  auto* gateway = hanse::internal::engine_gateway::of(place.gateway);
+  if (gateway == nullptr) return enqueue_at(place.gateway, list_of_one(std::move(in)));
+  arriving_.push_back(std::move(in));
+  gateway->receive(arriving_, nullptr);
+  arriving_.clear();
 }
 
 /// Tells a caller the outcome of its message at a time of the world, or at once if that time is over.
@@ -391,8 +418,10 @@ void direct_network::answer_later(caller who, time_ms at_ms, const error& why) {
 }
 
 void direct_network::tell(const caller& who, answer a) {
-  if (who.reply_to && who.at->core && who.at->incarnation == who.incarnation)
-    enqueue_at(who.reply_to.as<caf::strong_actor_ptr>(), list_of_one(std::move(a)));
+  if (!who.reply_to || !who.at->core || who.at->incarnation != who.incarnation) return;
+  const auto sink = who.reply_to.as<caf::strong_actor_ptr>();
+  if (auto* handle = hanse::internal::remote_actor::of(sink)) return handle->take_answer(a, nullptr);
+  enqueue_at(sink, list_of_one(std::move(a)));
 }
 
 } // namespace hanse::test

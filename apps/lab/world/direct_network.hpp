@@ -72,6 +72,7 @@ private:
   struct station {
     std::string name;
     std::uint32_t number = 0, incarnation = 0;
+    std::uint32_t life = 0; ///< the world's number of that incarnation
     identity id = {};
     node_core* core = nullptr; ///< null while the node is down
     stand_in* router = nullptr;
@@ -138,6 +139,7 @@ private:
   std::unordered_map<identity, address> addresses_;        ///< none is ever erased
   std::unordered_map<std::uint64_t, path> paths_;
   std::map<std::string, partition> partitions_; ///< by name
+  std::vector<inbound> arriving_;               ///< empty between two deliveries, each of which saves an allocation
   message_id last_id_ = 0;
 };
 

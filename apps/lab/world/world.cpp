@@ -153,8 +153,8 @@ struct world::host {
   set_up engines;
   std::shared_ptr<const node_options> options; ///< null if the caller starts it
   std::shared_ptr<disk> records = std::make_shared<disk>();
-  std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
-  std::optional<sim::range> commit_ms; ///< none: by the costs, or else as on an SSD
+  std::shared_ptr<block_table> content; ///< null unless the world has started it
+  std::optional<sim::range> commit_ms;  ///< none: by the costs, or else as on an SSD
   std::int64_t clock_ahead_ms = 0, drift_permille = 0;
   time_ms clock_steps_ms = 0; ///< since the node's start
   std::string lan;
@@ -288,16 +288,17 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   environment.boot_time_ms = [&h, ahead_ms = h.clock_ahead_ms] {
     return ahead_ms + static_cast<std::int64_t>(h.clock_steps_ms);
   };
-  environment.now_us = [this, &h, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms),
-                        &clock = clock_of(name)] {
+  lives_.back().wall_origin_us = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms);
+  environment.now_us = [this, number = h.life] {
+    const auto& l = lives_[number];
     const auto now = system_.now_us();
-    return start + now + static_cast<std::uint64_t>(clock.gained(now)) + 1000 * (slept_ms_ + h.clock_steps_ms);
+    return l.wall_origin_us + now + static_cast<std::uint64_t>(system_.clock(l.clock).gained(now)) + 1000 * slept_ms_;
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.machine = draw_machine(random_for(seed_, "machine of " + name));
   const bool is_tiny = tiny_network_ != 0 && (tiny_nodes_.empty() || tiny_nodes_.contains(name));
   if (auto drawn = random_for(seed_, "limits of " + name); is_tiny)
-    environment.capacity = draw_tiny_limits(drawn, tiny_network_);
+    environment.capacity = std::make_shared<hanse::internal::capacity>(draw_tiny_limits(drawn, tiny_network_));
   if (costs_) environment.machine.steps_lone_messages = false; // computing delays only the next step of an actor
   environment.run_actors = [this, number = h.life](const auto& done) {
     // A planned action that calls the node gets a worker, because no fault can end while it waits.
@@ -369,12 +370,25 @@ void world::power_off(const std::string& name) {
 }
 
 bool world::has_power(const std::string& name) const {
+  if (!name.empty() && name == running_node()) // the usual question needs no search
+    return !lives_[lives_[spawning_life_].of->life].is_dead;
   const auto i = hosts_.find(name);
   return i != hosts_.end() && i->second.life != 0 && !lives_[i->second.life].is_dead;
 }
 
 void world::work_for(const std::string& name) {
   spawn_for(hosts_.at(name).life);
+}
+
+void world::note_hot(std::uint32_t life, std::span<const std::byte> object) {
+  constexpr std::size_t hot_objects_max = 8; // with more, a node of many engines loads more than a message needs
+  if (auto& hot = lives_[life].hot; hot.size() < hot_objects_max) hot.push_back(object);
+}
+
+void world::prefetch(std::uint32_t life) const {
+  constexpr std::size_t line_bytes = 64;
+  for (const auto object : lives_[life].hot)
+    for (std::size_t at = 0; at < object.size(); at += line_bytes) __builtin_prefetch(object.data() + at);
 }
 
 void world::pause(const std::string& name, bool paused) {
@@ -403,6 +417,7 @@ void world::boot(const std::string& name, host& h) {
   power_on(name, o);
 
   auto parts = o.parts ? *o.parts : part_options{};
+  if (!h.content) h.content = std::make_shared<memory_block_table>();
   parts.blocks.table = h.content;
   o.parts = std::make_shared<part_options>(std::move(parts));
   auto node = node::start(actors(), std::move(o));
@@ -551,6 +566,7 @@ void world::step() {
   if (actor != 0 && actor == lives_[number].store && waits_for_disk(number))
     return system_.set_aside(job, disk_group + number);
   ++steps_;
+  if (number != spawning_life_) prefetch(number);
   spawn_for(number);
   const auto outer = std::exchange(running_, actor);
   if (cpu)
@@ -725,6 +741,7 @@ void world::set_clock(const std::string& name, std::int64_t ahead_ms) {
 void world::step_clock(const std::string& name, time_ms by_ms) {
   auto& h = hosts_.at(name);
   h.clock_steps_ms += by_ms;
+  lives_[h.life].wall_origin_us += 1000 * by_ms;
   h.clock_ahead_ms += static_cast<std::int64_t>(by_ms);
 }
 

@@ -112,6 +112,13 @@ public:
   bool has_power(const std::string& name) const;
   void work_for(const std::string& name); ///< the actors that the caller spawns next belong to this node
 
+  std::uint32_t running_life() const noexcept { return spawning_life_; } ///< a number for the next two
+
+  /// Names an object that most messages of a life need. Among many nodes, the next one is never in the processor's
+  /// cache, and its objects load much faster together than one by one. They are never read, so they may have gone.
+  void note_hot(std::uint32_t life, std::span<const std::byte> object);
+  void prefetch(std::uint32_t life) const; ///< the world does this itself before an actor runs
+
   // --- requests ---
 
   /// Sends a request with a result of type R. For a handler that returns `caf::result<A, B>`, R is `std::tuple<A, B>`.
@@ -291,8 +298,10 @@ private:
     time_ms commit_ms = 0;     ///< when the store's next commit is complete
     std::uint64_t commits = 0; ///< of its disk, when that commit began
     bool is_dead = false, is_paused = false;
-    time_ms wakes_ms = 0;  ///< when its actors that wait for the processor run again
-    std::size_t clock = 0; ///< see seeded_system
+    time_ms wakes_ms = 0;             ///< when its actors that wait for the processor run again
+    std::size_t clock = 0;            ///< see seeded_system
+    std::uint64_t wall_origin_us = 0; ///< what its wall clock adds to the world's time, apart from drift and sleep
+    std::vector<std::span<const std::byte>> hot = {};
   };
 
   struct slow_engine {
@@ -334,13 +343,13 @@ private:
   std::optional<std::string> broken_;     ///< the first invariant that did not hold
   std::map<identity, std::string> names_; ///< of nodes
   sim::agenda agenda_, commits_;
+  std::vector<life> lives_{1};
   seeded_system system_; ///< its last actors use the members above
   std::map<std::string, host> hosts_;
   std::unique_ptr<faulty_replicas> faulty_;
   std::map<std::string, key_pair> keys_;
   std::vector<std::uint32_t> lives_of_actors_; ///< by their ids; later actors belong to `spawning_life_`
   std::uint32_t spawning_life_ = 0;            ///< 0: the test
-  std::vector<life> lives_{1};
   std::set<caf::actor_id> dead_engines_;
   std::map<caf::actor_id, slow_engine> slow_engines_;
   std::uint64_t failed_requests_ = 0;

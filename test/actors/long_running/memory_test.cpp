@@ -10,7 +10,9 @@ constexpr std::size_t memory_bytes = 64 << 20, event_bytes = 200'000, events_eac
 
 node_options with_little_memory() {
   auto tuning = std::make_shared<node_tuning>();
-  tuning->environment.capacity.fit_into(memory_bytes);
+  const auto limits = std::make_shared<hanse::internal::capacity>();
+  limits->fit_into(memory_bytes);
+  tuning->environment.capacity = limits;
   node_options options;
   options.tuning = tuning;
   return options;

@@ -21,9 +21,10 @@ node_options with_small_tables() {
   parts.domains.machine.domains_max = parts.domains.machine.finds_max = places;
   parts.domains.machine.introducer.domains_max = parts.domains.machine.requester.attempts_max = places;
   node_tuning tuning;
-  auto& limits = tuning.environment.capacity;
+  hanse::internal::capacity limits;
   limits.watches = limits.held_references = limits.group_messages = limits.sought_identities = places;
   limits.requests = limits.known_engines = limits.remote_handles = 2 * places;
+  tuning.environment.capacity = std::make_shared<hanse::internal::capacity>(limits);
   node_options options;
   options.parts = std::make_shared<part_options>(std::move(parts));
   options.tuning = std::make_shared<node_tuning>(std::move(tuning));
