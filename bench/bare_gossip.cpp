@@ -1,7 +1,7 @@
-// The floor for gossip.py: the protocol of apps/examples/averaging_plugin.cpp on nothing but CAF. Each node is two
-// actors. One averages, and the other serializes its messages and delays them. Usage: bare_gossip NODES CYCLES
+// The floor for gossip.py: a protocol of cycle_protocols.hpp on nothing but CAF. Each node is two actors. One runs the
+// protocol, and the other serializes its messages and delays them. Prints the number of messages.
+#include "cycle_protocols.hpp"
 #include "hanse/actors/base/caf_compat.hpp"
-#include "hanse/crypto/random.hpp"
 #include "hanse/lab/world/seeded_system.hpp"
 
 #include <caf/binary_deserializer.hpp>
@@ -10,84 +10,95 @@
 
 #include <cstdio>
 
-namespace bare_gossip {
+namespace cycles {
 
 using std::chrono::milliseconds;
 
 struct network {
-  std::vector<caf::actor> averagers, links;
+  std::string protocol;
+  std::uint32_t nodes = 0, cycles = 0;
+  std::vector<caf::actor> members = {}, links = {};
   hanse::seeded_random random{1};
   std::uint64_t messages = 0;
 };
 
 caf::behavior link(caf::event_based_actor* self, network* net, std::uint32_t number) {
-  return {[=](std::uint32_t to, bool is_request, double value) {
+  return {[=](std::uint32_t to, std::uint32_t origin, bool is_answer, double value, std::string& data) {
             caf::byte_buffer wire;
             caf::binary_serializer out{self->system(), wire};
-            if (!out.apply(number) || !out.apply(is_request) || !out.apply(value)) return;
+            if (!out.apply(origin) || !out.apply(is_answer) || !out.apply(value) || !out.apply(data)) return;
             self->run_delayed(milliseconds{1 + net->random.below(5)},
                               [=, wire = std::move(wire)] { hanse::compat::send(self, net->links[to], wire); });
           },
           [=](const caf::byte_buffer& wire) {
-            std::uint32_t from = 0;
-            bool is_request = false;
-            double value = 0;
+            note n;
             caf::binary_deserializer in{self->system(), wire};
-            if (!in.apply(from) || !in.apply(is_request) || !in.apply(value)) return;
+            if (!in.apply(n.origin) || !in.apply(n.is_answer) || !in.apply(n.value) || !in.apply(n.data)) return;
             ++net->messages;
-            hanse::compat::send(self, net->averagers[number], from, is_request, value);
+            hanse::compat::send(self, net->members[number], n.origin, n.is_answer, n.value, std::move(n.data));
           }};
 }
 
-struct averager {
-  averager(caf::event_based_actor* self, network* net, std::uint32_t number, std::uint32_t cycles)
-      : self(self), net(net), number(number), cycles(cycles) {}
+class member : public host {
+public:
+  member(caf::event_based_actor* self, network* net, std::uint32_t number)
+      : self_(self), net_(*net), number_(number), cycles_left_(net->cycles),
+        protocol_(make_protocol(net->protocol, *this)) {}
 
   caf::behavior make_behavior() {
-    begin_cycle();
-    return {[this](std::uint32_t from, bool is_request, double theirs) {
-      if (is_request) hanse::compat::send(self, net->links[number], from, false, value);
-      value += (theirs - (is_request ? value : sent)) / 2;
+    if (protocol_) begin_cycle();
+    return {[this](std::uint32_t origin, bool is_answer, double value, std::string& data) {
+      protocol_->receive(*this, {origin, is_answer, value, std::move(data)});
     }};
   }
 
-  void begin_cycle() {
-    if (cycles-- == 0) return;
-    self->run_delayed(milliseconds{1000}, [this] { begin_cycle(); });
-    self->run_delayed(milliseconds{net->random.below(900)}, [this] {
-      const auto peer = static_cast<std::uint32_t>(net->random.below(net->links.size()));
-      hanse::compat::send(self, net->links[number], peer, true, sent = value);
-    });
+  std::uint32_t number() const override { return number_; }
+  std::uint32_t nodes() const override { return net_.nodes; }
+  hanse::random_source& random() override { return net_.random; }
+  void report(const char*, double) override {}
+
+  void send(std::uint32_t to, note n) override {
+    hanse::compat::send(self_, net_.links[number_], to, n.origin, n.is_answer, n.value, std::move(n.data));
   }
 
-  caf::event_based_actor* self;
-  network* net;
-  std::uint32_t number, cycles;
-  double value = static_cast<double>(net->random.below(1000)), sent = 0;
+private:
+  void begin_cycle() {
+    if (cycles_left_-- == 0) return;
+    self_->run_delayed(milliseconds{cycle_ms}, [this] { begin_cycle(); });
+    self_->run_delayed(milliseconds{1 + random().below(cycle_ms * 9 / 10)}, [this] { protocol_->act(*this); });
+  }
+
+  caf::event_based_actor* self_;
+  network& net_;
+  std::uint32_t number_, cycles_left_;
+  std::unique_ptr<protocol> protocol_;
 };
 
-} // namespace bare_gossip
+} // namespace cycles
 
 int main(int argc, char** argv) {
-  using namespace bare_gossip;
-  if (argc != 3) {
-    std::puts("usage: bare_gossip NODES CYCLES");
+  if (argc != 4) {
+    std::puts("usage: bare_gossip PROTOCOL NODES CYCLES");
     return 2;
   }
-  const auto nodes = static_cast<std::uint32_t>(std::stoul(argv[1])),
-             cycles = static_cast<std::uint32_t>(std::stoul(argv[2]));
   hanse::test::seeded_system system;
-  network net;
-  for (std::uint32_t i = 0; i < nodes; ++i) {
-    net.links.push_back(system.actors().spawn(bare_gossip::link, &net, i));
-    net.averagers.push_back(system.actors().spawn<caf::stateful_actor<averager>>(&net, i, cycles));
+  cycles::network net{argv[1], static_cast<std::uint32_t>(std::stoul(argv[2])),
+                      static_cast<std::uint32_t>(std::stoul(argv[3]))};
+  for (std::uint32_t i = 0; i < net.nodes; ++i) {
+    net.links.push_back(system.actors().spawn(cycles::link, &net, i));
+    net.members.push_back(system.actors().spawn<caf::stateful_actor<cycles::member>>(&net, i));
   }
   const auto run_jobs = [&system] {
     while (system.jobs() > 0) system.run(0);
   };
   for (run_jobs(); system.next_timer_us() != UINT64_MAX; run_jobs())
     system.advance_us(system.next_timer_us() - system.now_us());
-  std::printf("%llu\n", static_cast<unsigned long long>(net.messages));
+  const auto messages = net.messages;
   net = {};
   run_jobs();
+  if (messages == 0) {
+    std::fprintf(stderr, "no message was sent; is \"%s\" a protocol of cycle_protocols.hpp?\n", argv[1]);
+    return 1;
+  }
+  std::printf("%llu\n", static_cast<unsigned long long>(messages));
 }
