@@ -3,13 +3,17 @@ foreach(part CORE NODES PROGRAM)
 endforeach()
 
 # hanse_gather(TARGET FUNCTION NAMESPACE TYPE HEADER FILES…) makes a function that returns one TYPE for each file. The file
-# NAME.cpp defines `TYPE NAME()`. So a new fault or step needs no line outside of its own file.
+# NAME.cpp or NAME.hpp defines `TYPE NAME()`. So a new fault or step needs no line outside of its own file.
 function(hanse_gather target function namespace type header)
-  list(TRANSFORM ARGN REPLACE "^.*/(.*)\\.cpp$" "\\1()")
-  list(JOIN ARGN ", " calls)
+  list(TRANSFORM ARGN REPLACE "^.*/(.*)\\..pp$" "\\1()" OUTPUT_VARIABLE calls)
+  list(JOIN calls ", " calls)
+  list(FILTER ARGN INCLUDE REGEX "hpp$")
+  list(TRANSFORM ARGN REPLACE "^.*/apps/lab/" "")
+  list(PREPEND ARGN ${header})
+  list(TRANSFORM ARGN REPLACE ".+" "#include \"hanse/lab/\\0\"\n")
+  list(JOIN ARGN "" includes)
   set(output ${CMAKE_CURRENT_BINARY_DIR}/${function}.cpp)
-  file(CONFIGURE OUTPUT ${output} CONTENT "#include \"hanse/lab/${header}\"
-namespace ${namespace} {
+  file(CONFIGURE OUTPUT ${output} CONTENT "${includes}namespace ${namespace} {
 ${type} ${calls};
 std::vector<${type}> ${function}() { return {${calls}}; }
 }\n")
@@ -20,8 +24,8 @@ endfunction()
 hanse_layer(sim_core
   FOLDERS ${lab_CORE}
   USES hanse::crypto hanse::protocols hanse::transport hanse::domains)
-file(GLOB files CONFIGURE_DEPENDS lab/faults/*_faults.cpp)
-hanse_gather(hanse_sim_core fault_files hanse::sim fault_types plan/fault_type.hpp ${files})
+file(GLOB files CONFIGURE_DEPENDS lab/faults/*_faults.hpp)
+hanse_gather(hanse_sim_core fault_files hanse::sim fault_file plan/fault_type.hpp ${files})
 
 # The simulator: whole nodes under a seed, for scenarios and for tests of engines. hanse::test is another name for it.
 hanse_layer(sim

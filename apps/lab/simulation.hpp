@@ -41,7 +41,7 @@ struct run_result {
   counts undone_turns = {};                 ///< of durable engines on correct nodes, by their reasons
   std::vector<action> adversary_deeds = {}; ///< these repeat the run in place of the actions `adversary`
   std::vector<action> restated = {};        ///< see faulty_replicas::restated
-  std::set<std::string> hit_aims = {};      ///< see fault_driver::hit_aims
+  std::set<std::string> hit_aims = {};      ///< see world_stage::hit_aims
   std::uint64_t held_messages = 0;          ///< reliable ones that waited at their receivers' nodes in the end
 };
 

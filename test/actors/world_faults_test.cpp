@@ -3,8 +3,10 @@
 #include "kit/seeds.hpp"
 
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/lab/world/fault_driver.hpp"
-#include "hanse/lab/world/wiring.hpp"
+#include "hanse/lab/faults/clock_faults.hpp"
+#include "hanse/lab/faults/crash_faults.hpp"
+#include "hanse/lab/faults/disk_faults.hpp"
+#include "hanse/lab/world/world_stage.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/world.hpp"
 
@@ -62,21 +64,21 @@ TEST_CASE("test kit: a commit takes its time, and a crash meanwhile loses it") {
 }
 
 TEST_CASE("test kit: a node crashes or its disk fails at a commit, and it restarts later") {
-  for (const auto& [fault, is_kept] : {std::pair{sim::action_kind::crash, false},
-                                       {sim::action_kind::crash, true},
-                                       {sim::action_kind::disk_error, false}}) {
+  for (const auto& [fault, is_kept] : {std::pair{sim::action{0, sim::crash_fault{.down_ms = 1000}}, false},
+                                       {{0, sim::crash_fault{.down_ms = 1000, .point = {.is_written = true}}}, true},
+                                       {{0, sim::disk_error_fault{.down_ms = 1000}}, false}}) {
     world w{hanse::test::seed()};
     w.start("a");
     w.run_for(5000);
-    test::fault_driver driver{w, {"a"}};
-    REQUIRE(driver.apply({.what = fault, .y = 1000, .flag = is_kept}));
+    test::world_stage stage{w, {"a"}};
+    stage.runner.strike(fault);
     write_note(w, "a");
     w.run_for(500);
     CHECK_FALSE(w.is_up("a"));
     w.run_for(1000);
     CHECK(w.is_up("a"));
     CHECK(has_note(w, "a") == is_kept);
-    CHECK(driver.happened() == sim::counts{{std::string{to_string(fault)}, 1}});
+    CHECK(stage.happened() == sim::counts{{std::string{fault.name()}, 1}});
   }
 }
 
@@ -84,12 +86,12 @@ TEST_CASE("test kit: a clock that has jumped is right again when the faults end"
   world w{hanse::test::seed()};
   w.start("a");
   w.start("b");
-  test::fault_driver driver{w, {"a", "b"}};
+  test::world_stage stage{w, {"a", "b"}};
   const auto ahead_ms = [&w] { return w["a"].services().now_ms() - w["b"].services().now_ms(); };
-  driver.apply({.what = sim::action_kind::clock_jump, .x = 60'000});
+  stage.runner.strike({0, sim::clock_jump_fault{.by_ms = 60'000}});
   w.run_for(1000);
   CHECK(ahead_ms() == 60'000);
-  driver.heal();
+  stage.runner.heal();
   CHECK(ahead_ms() == 0);
 }
 

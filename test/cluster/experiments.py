@@ -192,6 +192,22 @@ class Faults(Case):
                                                    "steps": [ADD, wrong, {"do": "join"}, right, LAST_CALL]})
             self.assertEqual(report["faults"], {"clock_jump": 1})
 
+    def test_a_partition_that_was_saved_path_by_path_is_one_partition_with_the_same_run(self):
+        def run(*schedule):
+            report = self.run_scenario("sim", {"nodes": [{"name": "n", "count": 5}], "duration_ms": 3000, "workload": [{"per_minute": 600}],
+                                               "schedule": [*sends, *({"at_ms": 500, "until_ms": 2000, **a} for a in schedule)]})
+            return report["faults"], report["trace_hash"]
+
+        sends = [{"do": "send", "at_ms": 700 + 50 * a + 5 * b, "node": f"n{a}", "to": f"n{b}", "bytes": 8, "ttl_ms": 30_000}
+                 for a in range(1, 6) for b in range(1, 6) if a != b]
+        sides, runs = [["n2", "n4"], ["n1", "n3", "n5"]], []
+        for one_way in False, True:
+            paths = [(a, b) if one_way else sorted((a, b)) for a in sides[0] for b in sides[1]]
+            runs.append(run(*({"do": "block", "node": a, "to": b, "one_way": one_way} for a, b in paths)))
+            self.assertEqual(runs[-1], run({"do": "partition", "groups": sides, "one_way": one_way}))
+            self.assertEqual(runs[-1][0], {"partition": 1})
+        self.assertNotEqual(*runs)
+
     def test_only_faults_of_messages_can_hit_any_node(self):
         for kind in ("crash", "clock_jump"):
             self.refused(f'"{kind}" needs a node', {"nodes": TWO, "schedule": [{"do": kind, "node": "any"}]})

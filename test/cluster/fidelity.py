@@ -307,19 +307,20 @@ class WithoutNodes(Simulation):
 
         self.assertLess((peak_kib(4000) - peak_kib(1000)) / 3000, NODE_MAX_KIB)
 
-    def test_a_step_splits_ten_thousand_nodes_and_heals_them(self):
-        scenario = chatters(10_000, {"do": "partition", "mode": "majority", "length_ms": 2000}, wait(2), parameters={"period_ms": 2000})
-        events = self.events(scenario, "engines")
-        for ago_ms, share in (3000, 0.5), (1000, 1):
-            middle_us = events[-1]["at_us"] - 1000 * ago_ms
-            counts = collections.Counter(event["event"] for event in events if abs(event["at_us"] - middle_us) < 800_000)
-            self.assertAlmostEqual(counts["heard"] / counts["sent"], share, delta=0.04)
+    def test_a_step_or_a_fault_splits_ten_thousand_nodes_and_heals_them(self):
+        split = {"do": "partition", "length_ms": 2000}
+        for mode in "majority", "ring":
+            for steps, keys in ([{**split, "mode": mode}, wait(2)], {}), \
+                               ([wait(4)], {"faults": [{**split, "mode": mode, "at_ms": [0]}], "steps_begin": "with_faults"}):
+                events = self.events(chatters(10_000, *steps, parameters={"period_ms": 2000}, **keys), "engines")
+                for ago_ms, share in (3000, 0.5), (1000, 1):
+                    middle_us = events[-1]["at_us"] - 1000 * ago_ms
+                    counts = collections.Counter(event["event"] for event in events if abs(event["at_us"] - middle_us) < 800_000)
+                    self.assertAlmostEqual(counts["heard"] / counts["sent"], share, delta=0.04, msg=(mode, keys))
 
-    def test_a_fault_that_lists_too_many_pairs_is_refused(self):
-        for text, keys in {'use the step "partition"': {"faults": [{"do": "partition", "at_ms": [1]}]},
-                           'leave out "from" or "to"': {"faults": [{"do": "loss", "from": "node", "to": "node", "permille": 1}]},
-                           "use another shape": {"steps": [{"do": "partition", "mode": "ring"}]}}.items():
-            self.refused(text, {**chatters(2001, wait(1), fidelity="engines"), **keys})
+    def test_a_fault_of_messages_that_lists_too_many_pairs_is_refused(self):
+        loss = {"do": "loss", "from": "node", "to": "node", "permille": 1}
+        self.refused('leave out "from" or "to"', chatters(2001, wait(1), fidelity="engines", faults=[loss]))
 
     def test_a_search_of_many_nodes_adds_no_fault_that_is_too_large(self):
         Path("s.json").write_text(json.dumps(chatters(2001, wait(1), {"do": "check_events", "event": "started", "same": ["engine"]})))

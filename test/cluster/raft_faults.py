@@ -25,7 +25,7 @@ class Raft(Case):
         self.assertTrue(those("sent", "request_vote("))
         (cut,) = those("fault", "partition")
         leader = [m["node"] for m in those("event", "leader term=") if m["at_us"] <= cut["at_us"]][-1]
-        self.assertRegex(cut["text"], f"[:;] {leader} cannot reach node. node.")
+        self.assertRegex(cut["text"], f": {leader} [|] node., node.")
         crashes = those("fault", "crash")
         self.assertGreater(len(crashes), 0)
         self.assertEqual(report["faults"], {"partition": 1, "crash": len(crashes)})

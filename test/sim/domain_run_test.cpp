@@ -1,6 +1,8 @@
 // Whole runs with a domain and topics: the production machines on simulated nodes, judged; the same seed, the same run.
 #include "sim/scenarios.hpp"
 
+#include "hanse/lab/faults/byzantine_faults.hpp"
+#include "hanse/lab/plan/work.hpp"
 #include "hanse/lab/shrink/shrink.hpp"
 #include "hanse/protocols/topics/topic_event.hpp"
 
@@ -30,10 +32,6 @@ scenario lively(time_ms duration_ms = 15'000) {
   s.domain.emplace();
   s.topics = {{"news", "*", 0}};
   return s;
-}
-
-std::size_t count(const std::vector<action>& all, action_kind what) {
-  return static_cast<std::size_t>(std::count_if(all.begin(), all.end(), [&](auto& a) { return a.what == what; }));
 }
 
 } // namespace
@@ -116,16 +114,15 @@ TEST_CASE("in a schedule, all members join, only introducers promote and expel, 
   s.faults[0].what = fault_kind::byzantine;
   s.faults[0].count = 8;
   const auto all = plan(s, 5);
-  CHECK(count(all, action_kind::enter) == 3);
-  CHECK(count(all, action_kind::byzantine) == 7);
+  CHECK(std::ranges::count_if(all, &action::is<enter_work>) == 3);
+  CHECK(std::ranges::count_if(all, &action::is<liar_fault>) == 7);
   for (const auto& a : all) {
-    if (a.what == action_kind::byzantine) CHECK(a.a != 0);
-    if (a.what == action_kind::promote || a.what == action_kind::expel) {
-      CHECK(a.a < 2);
-      CHECK(a.b == 2);
-    }
-    if (a.what == action_kind::leave) CHECK(a.a == 2);
-    if (a.what == action_kind::put) CHECK(a.a < 3);
+    if (a.is<liar_fault>()) CHECK(a.node() != 0);
+    if (a.is<promote_work>() || a.is<expel_work>()) CHECK(a.node() < 2);
+    if (const auto* promotion = a.as<promote_work>()) CHECK(promotion->member == 2);
+    if (const auto* expulsion = a.as<expel_work>()) CHECK(expulsion->member == 2);
+    if (a.is<leave_work>()) CHECK(a.node() == 2);
+    if (a.is<put_work>()) CHECK(a.node() < 3);
   }
 }
 

@@ -3,12 +3,12 @@
 
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/signed.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/replicas/internal/message_fields.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
-#include "hanse/lab/world/fault_driver.hpp"
 #include "hanse/lab/world/faults.hpp"
 #include "hanse/lab/world/judges.hpp"
+#include "hanse/lab/world/world_stage.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
 #include <doctest/doctest.h>
@@ -136,19 +136,15 @@ void convene(world& w, std::uint32_t quorum, bool is_reliable) {
 
 /// A council of four with a quorum of three, in which b commits some misdeeds.
 struct sitting {
-  explicit sitting(std::vector<sim::action> misdeeds, bool is_reliable = false) {
+  explicit sitting(const std::vector<sim::action>& misdeeds, bool is_reliable = false) {
     convene(w, 3, is_reliable);
-    for (auto& a : misdeeds) {
-      a.what = sim::action_kind::faulty;
-      a.a = 1;
-    }
     w.faulty().prepare(names, misdeeds);
     w.faulty().report = [this](auto&, auto&, const std::string& text) { told.push_back(text); };
     w.start_twin("b");
-    fault_driver driver{w, names};
-    for (const auto& a : misdeeds) w.after(a.at, [&driver, a] { driver.apply(a); });
+    world_stage stage{w, names};
+    for (const auto& a : misdeeds) w.after(a.at, [&stage, a] { stage.runner.strike(a); });
     w.run_for(1500);
-    driver.heal();
+    stage.runner.heal();
   }
 
   /// Returns the values that a node has been sent in a round. b leads the rounds 1 and 5.
@@ -165,8 +161,8 @@ struct sitting {
   std::vector<std::string> told;
 };
 
-sim::action misdeed(misdeed_kind way, sim::misdeed_aim aim = {}, time_ms late_ms = 0) {
-  return {.x = static_cast<std::uint64_t>(way), .y = 1500, .z = late_ms, .aim = std::move(aim)};
+sim::action misdeed(misdeed_kind way, sim::message_aim aim = {}, time_ms late_ms = 0) {
+  return {0, sim::interception{.node = 1, .until_ms = 1500, .way = way, .late_ms = late_ms, .aim = std::move(aim)}};
 }
 
 std::optional<finding> search_council(std::uint32_t quorum, sim::fault_rule rule, bool is_reliable,
@@ -205,7 +201,7 @@ TEST_CASE("faulty replicas: twins are one sender, and each side hears its own co
 TEST_CASE("faulty replicas: messages are left out for some, delayed and repeated") {
   for (const bool is_reliable : {false, true}) {
     CAPTURE(is_reliable);
-    const sim::misdeed_aim in_round_1{.nodes = {0}, .round = "round", .rounds = {1, 1}};
+    const sim::message_aim in_round_1{.nodes = {0}, .round = "round", .rounds = {1, 1}};
     sitting s{{misdeed(misdeed_kind::omit, in_round_1), misdeed(misdeed_kind::repeat, {.nodes = {2}}, 50),
                misdeed(misdeed_kind::delay, {.nodes = {3}}, 600)},
               is_reliable};
@@ -222,8 +218,8 @@ TEST_CASE("faulty replicas: messages are left out for some, delayed and repeated
 TEST_CASE("faulty replicas: all receivers get the same changed message, and the report shows the field") {
   bool has_changed_value = false;
   for (std::uint64_t pick = 1; pick < 30 && !has_changed_value; ++pick) {
-    auto change = misdeed(misdeed_kind::change, {.pick = pick});
-    change.handler = "move";
+    auto change = misdeed(misdeed_kind::change, {.handler = "move"});
+    change.as<sim::interception>()->pick = pick;
     const sitting s{{change}};
     REQUIRE(!s.told.empty());
     has_changed_value = s.told.front().find("motion.value") != std::string::npos;
@@ -269,8 +265,7 @@ TEST_CASE("faulty replicas: a replica that forgets restarts from an earlier stat
   for (const bool is_reliable : {false, true}) {
     CAPTURE(is_reliable);
     auto forget = misdeed(misdeed_kind::forget);
-    forget.at = 500;
-    forget.y = 900;
+    forget.set_period(500, 900);
     const sitting s{{forget}, is_reliable};
     std::vector<std::string> voted;
     for (const auto& e : s.w.events())

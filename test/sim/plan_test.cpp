@@ -1,6 +1,8 @@
 // Schedules follow from scenario and seed, and keep to what the scenario says.
 #include "sim/scenarios.hpp"
 
+#include "hanse/lab/plan/work.hpp"
+
 #include <doctest/doctest.h>
 
 namespace plan_test {
@@ -24,7 +26,7 @@ TEST_CASE("the same scenario and seed give the same schedule, in order of time")
 TEST_CASE("adding a fault does not change the workload") {
   auto s = quiet(4);
   const auto sends = [](std::vector<action> all) {
-    std::erase_if(all, [](const action& a) { return a.what != action_kind::send; });
+    std::erase_if(all, [](const action& a) { return !a.is<send_work>(); });
     return all;
   };
   const auto before = sends(plan(s, 3));
@@ -42,8 +44,8 @@ TEST_CASE("a workload rule applies only to its groups and its period, and at its
   const auto all = plan(s, 1);
   CHECK(all.size() == 100); // two senders, half a minute
   for (const auto& a : all) {
-    CHECK(a.a < 2);
-    CHECK(a.b >= 2);
+    CHECK(a.node() < 2);
+    CHECK(a.as<send_work>()->to >= 2);
     CHECK(a.at >= 10'000);
     CHECK(a.at < 40'000);
   }

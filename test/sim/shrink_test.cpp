@@ -3,6 +3,9 @@
 
 #include "hanse/lab/shrink/shrink.hpp"
 
+#include "hanse/lab/faults/path_faults.hpp"
+#include "hanse/lab/plan/work.hpp"
+
 #include <doctest/doctest.h>
 
 namespace shrink_test {
@@ -14,13 +17,8 @@ namespace {
 
 std::vector<action> numbered(std::uint32_t count) {
   std::vector<action> out;
-  for (std::uint32_t i = 0; i < count; ++i) {
-    action a;
-    a.at = i;
-    a.what = i % 2 == 0 ? action_kind::send : action_kind::clog;
-    a.a = i % 7;
-    out.push_back(a);
-  }
+  for (std::uint32_t i = 0; i < count; ++i)
+    out.push_back(i % 2 == 0 ? action{i, send_work{.node = i % 7}} : action{i, clog_fault{.node = i % 7}});
   return out;
 }
 
@@ -101,6 +99,15 @@ TEST_CASE("several runs at once give the same result in fewer rounds") {
   CHECK(alone.first.size() == 3);
   CHECK((together.first == alone.first));
   CHECK(together.second < alone.second);
+}
+
+TEST_CASE("a partition keeps only the nodes that the failure needs") {
+  const auto parts_1_from_4 = [](const std::vector<action>& s) {
+    const auto names = std::vector<std::string>{"0", "1", "2", "3", "4", "5"};
+    return !s.empty() && blocked_paths{with_names(s[0].as<partition_fault>()->sides, names)}.contains("1", "4");
+  };
+  const auto left = minimize({{7, partition_fault{apart_from_rest({0, 1, 2}, 6), 100}}}, 400, parts_1_from_4);
+  CHECK(left == std::vector<action>{{7, partition_fault{{{{1}, {4}}}, 100}}});
 }
 
 TEST_CASE("a run that does not converge shrinks to a schedule that still does not") {

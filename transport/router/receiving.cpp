@@ -198,7 +198,8 @@ static void check_replay(router_parts& r, inbound&& in) {
   const auto seen = r.ids.replays().accept(m.source, m.destination, m.id, m.expires_ms(), r.now(), from);
   if (!seen) return r.scope.observer.dropped(&m, seen.error()); // no fault: it would answer the original request
   if (*seen == replay_verdict::fresh) return dispatch(r, std::move(in));
-  if (lost_calls::is_stop_note(m)) return dispatch(r, std::move(in)); // a copy does no harm, and its link is about to end
+  if (lost_calls::is_stop_note(m))
+    return dispatch(r, std::move(in)); // a copy does no harm, and its link is about to end
   // Its id is above the mark on the disk, so a restart would let a copy pass. An answer waits only for the sake of the
   // order: a crash ends its request, so nobody would take a copy of it.
   const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;

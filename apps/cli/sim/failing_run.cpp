@@ -1,7 +1,9 @@
 #include "hanse/cli/sim/failing_run.hpp"
 
 #include "hanse/crypto/hash.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/asynchrony_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
+#include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/search/variation.hpp"
 #include "hanse/lab/shrink/shrink.hpp"
 
@@ -33,7 +35,7 @@ public:
     shorten_steps(); // first, because it makes all further runs quicker
     leave_out_actions(sim::shrink_passes::coarse);
     if (schedule().size() <= schedule_runs_max) {
-      if (sim::whole_faults(schedule()).size() > shortened_faults_max) leave_out_actions(sim::shrink_passes::fine);
+      if (schedule().size() > shortened_faults_max) leave_out_actions(sim::shrink_passes::fine);
       begin_earlier();
       shorten_faults();
       shorten_steps();
@@ -159,7 +161,7 @@ private:
   /// The same for an adversary. It stays if the process has died, because nobody knows what it has done then.
   void replace_adversary() {
     auto all = schedule();
-    if (std::erase_if(all, [](const auto& a) { return a.what == sim::action_kind::adversary; }) == 0) return;
+    if (std::erase_if(all, [](const sim::action& a) { return a.is<sim::adversary_fault>(); }) == 0) return;
     all.insert(all.end(), best_.outcome.adversary_deeds.begin(), best_.outcome.adversary_deeds.end());
     take_first_failing({with_schedule(std::move(all))});
   }
@@ -168,7 +170,7 @@ private:
   void name_positions() {
     if (best_.outcome.restated.empty()) return;
     auto all = schedule();
-    std::erase_if(all, [](const sim::action& a) { return intercepts(a.what); });
+    std::erase_if(all, [](const sim::action& a) { return a.is<sim::interception>(); });
     all.insert(all.end(), best_.outcome.restated.begin(), best_.outcome.restated.end());
     auto candidate = with_schedule(std::move(all));
     if (candidate.attempt.faults.schedule != schedule() &&
@@ -183,11 +185,12 @@ private:
     const auto attacks = schedule();
     std::size_t tried = 0;
     for (const auto& a : attacks) {
-      if (!bare || !is_attack(a) || a.flag || a.aim.where.empty() || ++tried > timeless_attacks_max) continue;
+      const auto* attack = is_attack(a) ? a.as<sim::interception>() : nullptr;
+      if (!bare || !attack || attack->is_held || attack->aim.where.empty() || ++tried > timeless_attacks_max) continue;
       auto all = schedule();
       const auto same = std::ranges::find(all, a);
       if (same == all.end()) continue;
-      set_period(*same, 0, std::max(a.y, bare->scenario.duration_ms));
+      set_period(*same, 0, std::max(a.end(), bare->scenario.duration_ms));
       take_first_failing({with_schedule(std::move(all))});
     }
   }
@@ -232,22 +235,20 @@ private:
       const auto by = 250 * (quarters - kept);
       auto moved = schedule();
       for (auto& a : moved)
-        if (a.at > 0) set_period(a, a.at - by, end_of(a) - by);
+        if (a.at > 0) set_period(a, a.at - by, a.end() - by);
       candidates.push_back(with_schedule(std::move(moved)));
     }
     take_first_failing(std::move(candidates));
   }
 
   void shorten_faults() {
-    const auto count = sim::whole_faults(schedule()).size();
+    const auto count = schedule().size();
     for (std::size_t i = 0; i < count && count <= shortened_faults_max; ++i) {
       std::vector<failing_run> candidates;
       for (const time_ms eighths : {1U, 4U, 6U}) {
-        auto faults = sim::whole_faults(schedule());
-        if (i >= faults.size() || end_of(faults[i].front()) < faults[i].front().at + 8) break;
-        for (auto& a : faults[i]) set_period(a, a.at, a.at + (end_of(a) - a.at) * eighths / 8);
-        actions shorter;
-        for (const auto& fault : faults) shorter.insert(shorter.end(), fault.begin(), fault.end());
+        auto shorter = schedule();
+        if (i >= shorter.size() || shorter[i].length() < 8) break;
+        set_period(shorter[i], shorter[i].at, shorter[i].at + shorter[i].length() * eighths / 8);
         candidates.push_back(with_schedule(std::move(shorter)));
       }
       take_first_failing(long_enough(std::move(candidates)));
@@ -268,7 +269,16 @@ private:
       return node != sim::any_node && std::ranges::count(names, sim::node_name(scenario_, node)) == 0;
     };
     auto left = schedule();
-    std::erase_if(left, [&](const auto& a) { return is_gone(a.a) || (form_of(a.what).has_target && is_gone(a.b)); });
+    for (auto& a : left)
+      if (auto* partition = a.as<sim::partition_fault>())
+        for (auto& group : partition->sides.groups) std::erase_if(group, is_gone);
+    const auto names_gone_node = [&](const sim::action_key& key) {
+      const auto* node = std::get_if<std::uint32_t*>(&key.value);
+      return node && is_gone(**node);
+    };
+    std::erase_if(left, [&](const sim::action& a) {
+      return !a.problem().empty() || std::ranges::any_of(a.keys(), names_gone_node);
+    });
     auto candidate = with_schedule(std::move(left));
     candidate.document = std::move(document);
     if (!runs_.parse(with_attempt(candidate.document, scenario_, candidate.attempt))) return std::nullopt;
@@ -302,7 +312,7 @@ private:
 
   void end_with_the_schedule() {
     time_ms end = 1;
-    for (const auto& a : schedule()) end = std::max(end, end_of(a) + 1);
+    for (const auto& a : schedule()) end = std::max(end, a.end() + 1);
     if (end >= duration_ms_) return;
     const json::json_pointer duration{"/duration_ms"};
     // A fault may wait beyond its own end, as a disk error does for the next commit.

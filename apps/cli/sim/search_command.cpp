@@ -5,9 +5,10 @@
 #include "hanse/cli/sim/shards.hpp"
 #include "hanse/cli/sim/summary_report.hpp"
 #include "hanse/control/stop_signals.hpp"
+#include "hanse/lab/faults/message_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/event_faults.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 #include "hanse/lab/record/run_record.hpp"
@@ -82,7 +83,9 @@ public:
       if (rule.what == sim::fault_kind::faulty ? rule.count > 0 : rule.permille > 0)
         want_messages(rule.handler, rule.protocol);
     for (const auto& a : a_.listed_faults&& plan_.schedule ? *plan_.schedule : script()) {
-      want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
+      const auto* hit = a.as<sim::interception>();
+      if (hit && hit->aim.handler != sim::reply_handler) want_messages(hit->aim.handler, "");
+      if (const auto* fault = a.as<sim::message_fault>()) want_messages(fault->handler, "");
       if (names_messages(a) && !plan_.attacks_may_miss) idle_attacks_.insert(describe(a, plan_.scenario));
     }
     if (a_.listed_faults || run_without_faults()) {

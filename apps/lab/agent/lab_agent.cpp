@@ -4,6 +4,8 @@
 #include "hanse/lab/agent/message_faults.hpp"
 #include "hanse/lab/agent/process_liar.hpp"
 #include "hanse/lab/agent/process_replica.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
+#include "hanse/lab/faults/replica_faults.hpp"
 #include "hanse/text/text_file.hpp"
 
 namespace hanse::app {
@@ -41,7 +43,6 @@ lab_agent::lab_agent(const node_config& of_node, agent_config given, unique_fd t
 }
 
 expected<unit> lab_agent::equip(node_options& options) {
-  using enum sim::action_kind;
   if (!orders.misbehaviour.empty() && !config.control.testing)
     return error{errc::bad_config, R"("byzantine", "faulty" and attacks need "testing": true at all nodes)"};
   end_node_ = options.on_fatal;
@@ -53,21 +54,21 @@ expected<unit> lab_agent::equip(node_options& options) {
   // Causal order holds only among established nodes. As in a simulation, all are, unless they starve others.
   if (orders.has_engine) tuning->adjust_directory = [](directory_options& d) { d.established_trust = trust_default; };
   for (const auto& a : orders.misbehaviour) {
-    if (intercepts(a.what) && !parts_[faulty]) parts_[faulty] = make_process_replica(*this, *options.key);
-    if (a.what != byzantine) continue;
-    if (a.a == index() && !parts_[byzantine]) parts_[byzantine] = make_process_liar(*this, *options.key, a);
-    if (static_cast<sim::byzantine_behaviour>(a.x) == sim::byzantine_behaviour::starve)
-      options.trust[node_id_of(a.a)] = trust_default - 1;
+    const auto* liar = a.as<sim::liar_fault>();
+    if (!liar && !parts_[part::replica]) parts_[part::replica] = make_process_replica(*this, *options.key);
+    if (!liar) continue;
+    if (liar->node == index() && !parts_[part::liar]) parts_[part::liar] = make_process_liar(*this, *options.key, a);
+    if (liar->behaviour == sim::byzantine_behaviour::starve) options.trust[node_id_of(liar->node)] = trust_default - 1;
   }
   tuning->environment.observers.push_back(this);
-  for (const auto& [kind, part] : parts_) tuning->environment.observers.push_back(part.get());
+  for (const auto& [kind, doer] : parts_) tuning->environment.observers.push_back(doer.get());
   if (orders.shapes_links) {
     HANSE_TRY(shaper_, link_shaper::make());
     tuning->environment.observers.push_back(shaper_.get());
   }
   options.tuning = std::move(tuning);
   options.on_start = [this, start_others = std::move(options.on_start)](node& n) -> expected<unit> {
-    for (const auto& [kind, part] : parts_) part->starting(n);
+    for (const auto& [kind, doer] : parts_) doer->starting(n);
     HANSE_CHECK(start_others(n));
     return orders.has_engine ? start_engine(n) : ok();
   };
@@ -77,7 +78,7 @@ expected<unit> lab_agent::equip(node_options& options) {
 
 expected<unit> lab_agent::start(node& n) {
   node_ = &n;
-  for (const auto& [kind, part] : parts_) HANSE_CHECK(part->started(n));
+  for (const auto& [kind, doer] : parts_) HANSE_CHECK(doer->started(n));
   if (!parts_.empty()) flush_frames();
   const std::lock_guard lock{mutex};
   if (began_ms_) plan_actions(false);
@@ -94,7 +95,7 @@ void lab_agent::stop() {
   }
   agenda_changed_.notify_all();
   if (thread_.joinable()) thread_.join();
-  for (const auto& [kind, part] : parts_) part->stopping();
+  for (const auto& [kind, doer] : parts_) doer->stopping();
   engine_ = nullptr;
 }
 
@@ -113,7 +114,7 @@ expected<agent_request::reply> lab_agent::answer(const agent_request& r) {
   }
   if (r.settle) heal();
   if (r.settle && orders.has_engine && !lies(index())) probe();
-  return agent_request::reply{.misbehaves = std::ranges::count(orders.misbehaviour, index(), &sim::action::a) > 0,
+  return agent_request::reply{.misbehaves = std::ranges::count(orders.misbehaviour, index(), &sim::action::node) > 0,
                               .restart = wants_restart_,
                               .open = lies(index()) ? 0 : open_.size()};
 }
@@ -122,7 +123,7 @@ expected<agent_request::reply> lab_agent::answer(const agent_request& r) {
 
 bool lab_agent::lies(std::uint32_t node) const {
   return std::ranges::any_of(orders.misbehaviour,
-                             [node](const auto& a) { return a.what == sim::action_kind::byzantine && a.a == node; });
+                             [node](const sim::action& a) { return a.is<sim::liar_fault>() && a.node() == node; });
 }
 
 /// A later incarnation leaves out the messages whose time is past, because an earlier one may have sent them.
@@ -130,22 +131,22 @@ void lab_agent::plan_actions(bool is_first_start) {
   const auto now = elapsed_ms();
   const auto until = [now](time_ms at) { return at - std::min(at, now); };
   for (const auto& [number, a] : orders.sends) {
-    if (a.a != index() || (!is_first_start && a.at <= now)) continue;
+    if (a.node() != index() || (!is_first_start && a.at <= now)) continue;
     open_.insert(number);
-    after(until(a.at), [this, number = number, size = a.x] { post(number, size); });
+    after(until(a.at), [this, number = number, size = a.as<sim::send_work>()->size] { post(number, size); });
   }
   for (const auto& a : orders.misbehaviour) {
-    const auto part = intercepts(a.what) ? sim::action_kind::faulty : a.what;
-    if (!parts_.contains(part)) continue;
+    const auto kind = a.is<sim::liar_fault>() ? part::liar : part::replica;
+    if (!parts_.contains(kind)) continue;
     const auto past_ms = is_first_start || a.at > now ? std::nullopt : std::optional{now - a.at};
-    after(until(a.at), [this, &a, part, past_ms] { parts_[part]->begin(a, past_ms); });
+    after(until(a.at), [this, &a, kind, past_ms] { parts_[kind]->begin(a, past_ms); });
   }
   after(until(orders.heal_ms), [this] { heal(); });
 }
 
 void lab_agent::heal() {
   has_healed_ = true;
-  for (const auto& [kind, part] : parts_) part->heal();
+  for (const auto& [kind, doer] : parts_) doer->heal();
 }
 
 /// Sends one message to an honest neighbour. Without faults, it has to arrive.
@@ -169,8 +170,9 @@ sim::message_info lab_agent::message(std::uint64_t number) const {
   }
   const auto planned = orders.sends.find(number % reply_step);
   if (planned == orders.sends.end()) return {};
-  const auto& a = planned->second;
-  return {a.a, a.b, static_cast<std::uint32_t>(a.z), static_cast<std::uint32_t>(a.y), a.flag};
+  const auto& send = *planned->second.as<sim::send_work>();
+  return {send.node, send.to, static_cast<std::uint32_t>(send.reply_permille), static_cast<std::uint32_t>(send.ttl_ms),
+          send.is_reliable};
 }
 
 const identity& lab_agent::engine_id_of(std::uint32_t node) const {

@@ -90,7 +90,8 @@ private:
   std::vector<identity> node_ids_;
   std::vector<key_pair> engine_keys_; ///< empty unless the nodes have the engine of the work
   std::map<identity, std::uint32_t> owners_;
-  std::map<sim::action_kind, std::unique_ptr<misbehaviour>> parts_;
+  enum class part : std::uint8_t { liar, replica };
+  std::map<part, std::unique_ptr<misbehaviour>> parts_;
   std::unique_ptr<link_shaper> shaper_; ///< null unless the orders ask for it
   std::function<void(const error&)> end_node_;
   std::atomic<node*> node_ = nullptr;

@@ -17,7 +17,7 @@ public:
   using late_frame = std::pair<frame_kind, bytes>;
 
   /// Returns how many payloads the rule with this number has hit. `fault.to` is the text of an identity, or empty.
-  std::uint64_t set(std::uint64_t number, test::message_fault fault) {
+  std::uint64_t set(std::uint64_t number, test::wire_fault fault) {
     std::lock_guard lock{mutex_};
     is_used = true;
     rules_[number].fault = std::move(fault);
@@ -25,12 +25,12 @@ public:
   }
 
   /// Ignores a version that is older than the last one.
-  void cut(std::uint64_t version, const test::host_paths& paths, time_ms now) {
+  void cut(std::uint64_t version, sim::shared_paths paths, time_ms now) {
     std::lock_guard lock{mutex_};
     if (version < cut_version_) return;
     is_used = true;
     cut_version_ = version;
-    cut_.set(paths, now);
+    cut_.set({std::move(paths)}, now);
   }
 
   /// Returns whether a payload goes out now. Keeps the copies that go out later.
@@ -45,7 +45,7 @@ public:
     for (auto& [number, rule] : rules_) {
       const auto& f = rule.fault;
       if (now >= f.until_ms || (!f.to.empty() && f.to != to)) continue;
-      if (f.what != sim::action_kind::loss && late_bytes_ >= late_bytes_max) continue;
+      if (f.what != sim::fault_kind::loss && late_bytes_ >= late_bytes_max) continue;
       if (test::strike(f, payload, now, random_, delays)) ++rule.hits;
     }
     const auto goes_now = !delays.empty() && delays.front() == 0;
@@ -97,7 +97,7 @@ public:
 
 private:
   struct counted_rule {
-    test::message_fault fault;
+    test::wire_fault fault;
     std::uint64_t hits = 0;
   };
   std::mutex mutex_;
@@ -199,16 +199,16 @@ expected<unit> allow_message_faults(node_tuning& tuning, const key_pair& key) {
 
 expected<inject_request::reply> disturb_messages(const node_parts& n, const inject_request& r) {
   static_assert(message_fault_rule::time_max_ms == sim::duration_max_ms);
-  const auto& kinds = sim::words<sim::action_kind>;
+  const auto& kinds = sim::words<sim::fault_kind>;
   const auto kind = std::ranges::find(kinds, r.rule.action);
-  test::message_fault fault{.what = static_cast<sim::action_kind>(kind - kinds.begin()),
-                            .to = r.target,
-                            .permille = r.rule.permille,
-                            .until_ms = wall_clock_ms() + r.rule.length_ms,
-                            .late_ms = r.rule.late_ms,
-                            .protocol = r.rule.protocol,
-                            .handler = r.rule.handler,
-                            .is_held = r.rule.held};
+  test::wire_fault fault{.what = static_cast<sim::fault_kind>(kind - kinds.begin()),
+                         .to = r.target,
+                         .permille = r.rule.permille,
+                         .until_ms = wall_clock_ms() + r.rule.length_ms,
+                         .late_ms = r.rule.late_ms,
+                         .protocol = r.rule.protocol,
+                         .handler = r.rule.handler,
+                         .is_held = r.rule.held};
   if (!fault.to.empty()) {
     HANSE_TRY(const auto node, resolve(n, fault.to));
     fault.to = to_string(node);
@@ -238,12 +238,12 @@ bool send_due_frames(const node_core& core) {
 }
 
 expected<inject_request::reply> cut_off_nodes(const node_parts& n, const inject_request& r) {
-  test::host_paths paths;
+  sim::named_sides sides{.groups = {{""}, {}}, .one_way = true};
   for (const auto& target : r.targets) {
     HANSE_TRY(const auto node, resolve(n, target));
-    paths.emplace("", to_string(node));
+    sides.groups.back().push_back(to_string(node));
   }
-  faults().cut(r.version, paths, n.node->services().now_ms());
+  faults().cut(r.version, std::make_shared<const sim::blocked_paths>(sides), n.node->services().now_ms());
   return inject_request::reply{};
 }
 

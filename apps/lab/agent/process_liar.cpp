@@ -2,6 +2,7 @@
 
 #include "hanse/actors/sockets/sockets.hpp"
 #include "hanse/lab/agent/message_faults.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
 #include "hanse/lab/workload/internal/liar.hpp"
 #include "hanse/transport/pool/address.hpp"
 
@@ -13,7 +14,7 @@ class process_liar final : public misbehaviour, sim::liar {
 public:
   process_liar(lab_agent& agent, const key_pair& node_key, const sim::action& first)
       : liar(agent, node_key), agent_(agent) {
-    behaviour = static_cast<sim::byzantine_behaviour>(first.x);
+    behaviour = first.as<sim::liar_fault>()->behaviour;
     relapses_ = agent.disk.is_planned();
     if (agent.elapsed_ms() > first.at) before_start();
     rewrite_frames([this](frame_kind kind, bytes& payload) {
@@ -25,8 +26,8 @@ public:
   }
 
   void begin(const sim::action& a, std::optional<time_ms>) override {
-    if (a.a != agent_.index()) return;
-    behaviour = static_cast<sim::byzantine_behaviour>(a.x);
+    if (a.node() != agent_.index()) return;
+    behaviour = a.as<sim::liar_fault>()->behaviour;
     if (std::exchange(has_turned_, true)) return;
     after_start();
     with_parts([](const node_parts& parts) { // the runner subscribes only honest nodes

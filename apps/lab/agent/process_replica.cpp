@@ -1,7 +1,7 @@
 #include "hanse/lab/agent/process_replica.hpp"
 
 #include "hanse/lab/agent/message_faults.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/node/runtime_backend.hpp"
 #include "hanse/text/text_file.hpp"
@@ -25,7 +25,8 @@ public:
   }
 
   void begin(const sim::action& a, std::optional<time_ms> past_ms) override {
-    if (misdeed_of(a) == sim::misdeed_kind::forget && (a.a != agent_.index() || past_ms)) return;
+    const bool forgets = a.as<sim::interception>()->is_misdeed(sim::misdeed_kind::forget);
+    if (forgets && (a.node() != agent_.index() || past_ms)) return;
     const auto reboot = [this] {
       testify_counts();
       agent_.want_restart();

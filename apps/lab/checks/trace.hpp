@@ -30,7 +30,7 @@ enum class trace_kind : std::uint8_t {
   converged,
   violation, // of the whole run; node is any_node
   role,      // x: domain_role; the text says why
-  written,   // x: number of a write to a register, or 0; y: action_kind
+  written,   // x: number of a write to a register, or 0
   published, // x: event number, y: topic
   joined,    // y: topic
   event,     // x: event number, y: the publishing node

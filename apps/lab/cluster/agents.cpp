@@ -22,7 +22,8 @@ expected<checked_testimony> check_testimony_once(cluster& nodes, step_scope& sco
   checked_testimony heard{checker_for(nodes.plan())};
   sim::hear(heard.judge, by_node);
   for (const auto& a : nodes.plan().actions)
-    if (!a.aim.round.empty()) heard.round_fields[a.aim.round] = 0;
+    if (const auto* hit = a.as<sim::interception>(); hit && !hit->aim.round.empty())
+      heard.round_fields[hit->aim.round] = 0;
   using enum sim::testimony::kind;
   for (const auto& testimonies : by_node)
     for (const auto& t : testimonies) {
@@ -37,7 +38,8 @@ expected<checked_testimony> check_testimony_once(cluster& nodes, step_scope& sco
 } // namespace
 
 bool needs_work_engine(const scenario_file& plan) {
-  return std::ranges::any_of(plan.actions, [](const auto& a) { return is_for_agent(a) && !intercepts(a.what); });
+  return std::ranges::any_of(plan.actions,
+                             [](const sim::action& a) { return is_for_agent(a) && !a.is<sim::interception>(); });
 }
 
 expected<unit> give_orders(cluster& nodes, step_scope& scope) {
@@ -51,20 +53,20 @@ expected<unit> give_orders(cluster& nodes, step_scope& scope) {
     HANSE_TRY(const auto id, nodes.identity_of(place, scope));
     orders.engines[id] = static_cast<std::uint32_t>(std::ranges::find(orders.names, place.node) - orders.names.begin());
   }
-  orders.key_seed = nodes.random().next_u64();
+  orders.key_seed = nodes.platform().random().next_u64();
   orders.has_engine = needs_work_engine(plan);
   orders.has_domain = s.domain.has_value();
   if (s.domain) orders.domain = s.domain->name;
   orders.gossip = s.gossip;
   orders.heal_ms = orders.has_engine || s.domain ? s.duration_ms : sim::duration_max_ms;
   orders.converge_ms = s.converge_ms;
-  const auto is_send = [](const sim::action& a) { return a.what == sim::action_kind::send; };
   for (const auto& a : plan.actions)
-    if (is_for_agent(a) && !is_send(a)) orders.misbehaviour.push_back(a);
+    if (is_for_agent(a) && !a.is_work()) orders.misbehaviour.push_back(a);
   for (; orders.node < orders.names.size(); ++orders.node) {
     orders.sends.clear();
     for (std::size_t i = 0; i < plan.actions.size(); ++i)
-      if (const auto& a = plan.actions[i]; is_send(a) && (a.a == orders.node || a.z > 0)) orders.sends[i + 1] = a;
+      if (const auto* send = plan.actions[i].as<sim::send_work>())
+        if (send->node == orders.node || send->reply_permille > 0) orders.sends[i + 1] = plan.actions[i];
     HANSE_CHECK(write_orders(nodes.directory() / orders.names[orders.node], orders));
   }
   return ok();
@@ -77,7 +79,7 @@ sim::checker checker_for(const scenario_file& plan) {
   if (plan.runs_commands && plan.scenario.expect.empty()) // they may set a disk back, or run a node without its agent
     for (const auto what : {sim::invariant::adverts_monotonic, sim::invariant::no_false_proof}) judge.ignore(what);
   for (const auto& a : plan.actions)
-    if (a.what == sim::action_kind::byzantine) judge.exempt(a.a);
+    if (a.is<sim::liar_fault>()) judge.exempt(a.node());
   return judge;
 }
 

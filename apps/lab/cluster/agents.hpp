@@ -2,18 +2,20 @@
 #pragma once
 
 #include "hanse/lab/cluster/cluster.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
+#include "hanse/lab/faults/replica_faults.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
 
 namespace hanse::app {
 
 /// Returns whether an agent performs this action. The runner performs all others.
-constexpr bool is_for_agent(const sim::action& a) {
-  return a.what == sim::action_kind::send || a.what == sim::action_kind::byzantine || intercepts(a.what);
+inline bool is_for_agent(const sim::action& a) {
+  return a.is<sim::send_work>() || a.is<sim::liar_fault>() || a.is<sim::interception>();
 }
 
 /// Returns whether the runner has a step for this piece of work.
 inline bool is_work_of_step(const sim::action& a, const scenario_file& plan) {
-  return is_work(a.what) && !plan.is_judged && (!is_for_agent(a) || plan.has_own_echo);
+  return a.is_work() && !plan.is_judged && (!is_for_agent(a) || plan.has_own_echo);
 }
 
 /// Returns whether each process gets the engine of the work, which sends its messages and which liars attack.

@@ -3,10 +3,8 @@
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/domains/config/private_text.hpp"
 #include "hanse/lab/cluster/agents.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
-#include "hanse/lab/platforms/judged_log.hpp"
-#include "hanse/lab/platforms/processes.hpp"
 #include "hanse/node/config/node_config.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
@@ -86,26 +84,17 @@ struct cluster::node {
   fs::path config_file() const { return directory / "config.json"; }
 };
 
-cluster::cluster(const scenario_file& plan, cluster_options options)
-    : journal(options.measure_every > 0ms, options.is_traced), faults(*this, plan), plan_(plan),
-      options_(std::move(options)), choices_(plan.seed.value_or(1)) {
+cluster::cluster(const scenario_file& plan, const cluster_options& options, app::platform& place)
+    : journal(options.measure_every > 0ms, options.is_traced), faults(*this), plan_(plan), options_(options),
+      platform_(place), choices_(plan.seed.value_or(1)) {
   for (const auto i : sim::faulty_nodes(plan.actions)) faulty_nodes.insert(node_name(plan.scenario, i));
   journal.keeps_calls = options_.keeps_calls;
   if (options_.keeps_log) journal.keep_log(sim::node_names(plan.scenario));
-  if (options_.simulation)
-    options_.simulation->record_to(&journal);
-  else if (options_.hosts.machines.empty())
-    processes_ = std::make_unique<local_processes>(plan, options_.program, options_.directory, options_.keep,
-                                                   options_.allows_incomplete);
-  else
-    processes_ = std::make_unique<remote_processes>(plan, options_.program, options_.directory, options_.hosts,
-                                                    options_.allows_incomplete);
+  platform_.record_to(&journal);
   for (const auto& n : plan_.nodes) {
     numbers_[n.name] = nodes_.size();
     auto& entry = nodes_.emplace_back(node{n.name, n.config, {}, options_.directory / n.name});
     entry.programs = take_programs(entry.config);
-    if (processes_) remove_hiding_log_settings(entry.config);
-    if (processes_) journal.watch(n.name, entry.directory / "node.log");
   }
   std::uint64_t first = 0;
   for (const auto& group : plan.scenario.groups) {
@@ -116,7 +105,7 @@ cluster::cluster(const scenario_file& plan, cluster_options options)
 }
 
 cluster::~cluster() {
-  if (options_.simulation) options_.simulation->record_to(nullptr);
+  platform_.record_to(nullptr);
   platform().stop_all();
 }
 
@@ -126,8 +115,8 @@ const cluster::node& cluster::find(const std::string& name) const {
 
 expected<unit> cluster::prepare(step_scope& scope) {
   for (const auto& n : nodes_) HANSE_CHECK(make_keys(n));
-  if (processes_) HANSE_CHECK(give_orders(*this, scope));
-  if (options_.simulation && !has_step(plan_.steps, "move_engine")) HANSE_CHECK(share_peers(scope));
+  if (platform_.has_agents) HANSE_CHECK(give_orders(*this, scope));
+  if (platform_.shares_memory && !has_step(plan_.steps, "move_engine")) HANSE_CHECK(share_peers(scope));
   node_configs configs;
   for (auto& n : nodes_) { // only the start of a program reads a configuration again
     HANSE_TRY(configs[n.name], fill(n.programs.empty() ? std::exchange(n.config, {}) : n.config, scope));
@@ -156,7 +145,7 @@ expected<unit> cluster::share_peers(step_scope& scope) {
     for (const auto& [name, text] : filled.items()) {
       HANSE_TRY(peers[name], identity::parse(text.get<std::string>()));
     }
-    options_.simulation->share_peers(engines, std::move(peers));
+    platform_.share_peers(engines, std::move(peers));
   }
   return ok();
 }
@@ -166,7 +155,7 @@ expected<unit> cluster::share_peers(step_scope& scope) {
 expected<unit> cluster::make_keys(const node& n) {
   if (plan_.has_bare_nodes) { // such a node has no files, and all its keys follow from the seed
     const auto note = [this](const std::string& place) {
-      identities_.put(place, to_string(options_.simulation->identity_of(place)));
+      identities_.put(place, to_string(*platform_.identity_of(place)));
     };
     note(n.name);
     for (const auto& engine : n.config.value("engines", json::array()))
@@ -175,12 +164,13 @@ expected<unit> cluster::make_keys(const node& n) {
   }
   HANSE_CHECK(make_private_directory(n.directory));
   HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
-  if (options_.simulation) {
-    identities_.put(n.name, to_string(options_.simulation->identity_of(n.name)));
+  auto& random = platform_.random();
+  if (const auto known = platform_.identity_of(n.name)) {
+    identities_.put(n.name, to_string(*known));
   } else if (plan_.named_at_start.contains(n.name) || !fs::exists(config.key_file)) {
-    HANSE_TRY(const auto identity, provide_key(config.key_file, random_));
+    HANSE_TRY(const auto identity, provide_key(config.key_file, random));
     identities_.put(n.name, identity);
-  } else if (const auto given = provide_key(config.key_file, random_)) { // else it may need a passphrase
+  } else if (const auto given = provide_key(config.key_file, random)) { // else it may need a passphrase
     identities_.put(n.name, *given);
   }
   for (const auto& engine : config.engines) {
@@ -189,14 +179,14 @@ expected<unit> cluster::make_keys(const node& n) {
     const auto usual_file = config.data_path() / "engines" / (engine.name + ".key");
     for (const auto& folder : {config.data_path(), usual_file.parent_path()})
       HANSE_CHECK(make_private_directory(folder));
-    HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random()));
+    HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random));
     identities_.put(place, identity);
   }
   for (const auto& program : n.programs) {
     const auto keys = config.data_path() / "engines" / "clients";
     for (const auto& folder : {config.data_path(), keys.parent_path(), keys})
       HANSE_CHECK(make_private_directory(folder));
-    HANSE_TRY(const auto identity, provide_key(keys / (program.name + ".key"), random()));
+    HANSE_TRY(const auto identity, provide_key(keys / (program.name + ".key"), random));
     identities_.put(endpoint{n.name, program.name}.text(), identity);
   }
   return ok();
@@ -250,7 +240,7 @@ expected<unit> cluster::start_programs(step_scope& scope) {
 void cluster::after_each_start(start_hook hook) {
   const std::lock_guard lock{hooks_mutex_};
   start_hooks_.push_back(std::move(hook));
-  if (options_.simulation) options_.simulation->after_restart = std::bind_front(&cluster::run_start_hooks, this);
+  platform_.after_restart = std::bind_front(&cluster::run_start_hooks, this);
 }
 
 expected<unit> cluster::run_start_hooks(const std::string& name, step_scope& scope) {
@@ -262,7 +252,7 @@ expected<unit> cluster::run_start_hooks(const std::string& name, step_scope& sco
 }
 
 void cluster::renew_tickets(const std::string& name, step_scope& scope) {
-  if (!processes_) return;
+  if (platform_.keeps_addresses) return;
   const auto all = nodes();
   const auto own = summary_of(name);
   for (const auto& n : all) { // only one end of a link may dial, so the others need this node's ticket, too
@@ -322,7 +312,6 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
       return error{errc::not_found, name + " is not running"};
     journal.fault_ends("pause", name);
     journal.fault_begins(signal == SIGKILL ? "crash" : "stop", name);
-    if (signal == SIGKILL && !simulation()) journal.may_have_lost_events(name); // a simulation knows if it has
   }
   return platform().end(name, signal, scope);
 }
@@ -398,27 +387,10 @@ std::uint64_t cluster::random_below(std::uint64_t bound) {
   return choices_.below(bound);
 }
 
-node_sides cluster::sides_around(const std::string& name, sim::partition_mode mode) {
-  const auto names = sim::node_names(plan_.scenario);
-  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
-  node_sides sides;
-  std::lock_guard lock{choices_mutex_};
-  for (const auto& side : sim::sides_around(index, plan_.scenario.node_count(), mode, choices_)) {
-    auto& group = sides.groups.emplace_back();
-    for (const auto node : side) group.push_back(names[node]);
-  }
-  return sides;
-}
-
-node_paths cluster::ring_around(const std::string& name) {
-  const auto names = sim::node_names(plan_.scenario);
-  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
-  node_paths paths;
-  std::lock_guard lock{choices_mutex_};
-  for (const auto& [from, to] :
-       sim::partition_around(index, plan_.scenario.node_count(), sim::partition_mode::ring, choices_))
-    paths.emplace(names[from], names[to]);
-  return paths;
+sim::named_sides cluster::partition_around(const std::string& name, sim::partition_mode mode) {
+  const std::lock_guard lock{choices_mutex_};
+  return with_names(sim::partition_around(number_of(name), plan_.scenario.node_count(), mode, choices_),
+                    sim::node_names(plan_.scenario));
 }
 
 void cluster::moved(const std::string& engine, const std::string& from, const std::string& to) {

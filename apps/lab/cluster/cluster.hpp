@@ -92,7 +92,6 @@ struct cluster_domain {
   bool is_judged = false; ///< by the invariants of a simulation
 };
 
-class process_work;   ///< steps/process_work.hpp
 struct checked_topic; ///< steps/topic_steps.cpp
 
 struct kept_content {
@@ -108,7 +107,7 @@ std::vector<std::string> nodes_called(const sim::scenario& s, const std::string&
 /// Thread-safe, because steps may run at the same time.
 class cluster {
 public:
-  cluster(const scenario_file& plan, cluster_options options);
+  cluster(const scenario_file& plan, const cluster_options& options, app::platform& place);
 
   /// Stops all running nodes (SIGTERM, or SIGKILL if they hang) and waits for them.
   ~cluster();
@@ -150,9 +149,6 @@ public:
     return reply_of<Request>(ask(node, request_message(request), scope, file));
   }
 
-  /// Returns the source of keys, which follows from the seed in a simulation.
-  random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
-
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
 
@@ -166,9 +162,10 @@ public:
   /// Returns a number below `bound` that follows from the scenario's seed, also with processes.
   std::uint64_t random_below(std::uint64_t bound);
 
-  /// These return a partition in which the other nodes have seeded places. A ring is the only shape without sides.
-  node_sides sides_around(const std::string& node, sim::partition_mode mode);
-  node_paths ring_around(const std::string& node);
+  /// Returns a partition in which the other nodes have seeded places.
+  sim::named_sides partition_around(const std::string& node, sim::partition_mode mode);
+
+  std::uint32_t number_of(const std::string& node) const { return static_cast<std::uint32_t>(numbers_.at(node)); }
 
   /// Records that an engine has moved to another node.
   void moved(const std::string& engine, const std::string& from, const std::string& to);
@@ -187,8 +184,7 @@ public:
   const scenario_file& plan() const noexcept { return plan_; }
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 
-  app::platform& platform() const noexcept { return processes_ ? *processes_ : *options_.simulation; }
-  simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
+  app::platform& platform() const noexcept { return platform_; }
 
   std::set<std::string> faulty_nodes; ///< their engines are Byzantine
   run_journal journal;
@@ -198,7 +194,7 @@ public:
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
-  std::shared_ptr<process_work> work; ///< from the beginning of the schedule; null in a simulation
+  scenario_work* work = nullptr; ///< the owner sets it before the first step
 
 private:
   struct node;
@@ -213,14 +209,13 @@ private:
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
 
   const scenario_file& plan_;
-  cluster_options options_;
-  system_random random_;
+  const cluster_options options_;
+  app::platform& platform_;
   std::mutex choices_mutex_;
   seeded_random choices_; ///< guarded by choices_mutex_
   std::atomic<bool> programs_wait_ = plan_.programs_wait;
   std::mutex hooks_mutex_;
-  std::vector<start_hook> start_hooks_;      ///< guarded by hooks_mutex_
-  std::unique_ptr<app::platform> processes_; ///< null in a simulation
+  std::vector<start_hook> start_hooks_; ///< guarded by hooks_mutex_
   std::vector<node> nodes_;
   std::map<std::string, std::size_t> numbers_;            ///< of the nodes, by name
   std::map<std::string, sim::range> groups_;              ///< the first and the last number of each, and of "*"

@@ -166,6 +166,12 @@ nlohmann::json read_object(object_reader& in, const std::string& key);
 /// Reads the latency, loss and rate of a link.
 sim_path read_path(object_reader& in);
 
+/// Reads a whole number, or two of them as [least, most].
+void read_range(object_reader& in, const char* key, sim::range& value);
+
+/// Returns a text that is the same after variables are filled in.
+std::string without_variables(std::string text);
+
 /// Returns the value of variable `name` in the text at `path`, or nothing to leave it as it is.
 using variable_lookup = std::function<std::optional<nlohmann::json>(const std::string& name, const std::string& path)>;
 

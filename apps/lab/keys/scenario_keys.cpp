@@ -138,23 +138,14 @@ private:
     if (scenario_.fidelity == fidelity_level::engines && problems_.empty()) check_pairs(f);
   }
 
-  /// A schedule has an action for each pair of nodes that such a fault hits, which could use up the machine's memory.
+  /// A schedule has an action for each pair of nodes that a fault of messages names, which could use up the machine's
+  /// memory.
   void check_pairs(const fault_rule& f) {
-    const auto demand_few = [this](std::uint64_t pairs, const std::string& remedy) {
-      if (pairs > bare_pairs_max)
-        problem("do", "this fault can hit " + std::to_string(pairs) + " pairs of nodes, expected at most " +
-                          std::to_string(bare_pairs_max) + "; " + remedy);
-    };
-    const auto size_of = [this](const std::string& group) { return nodes_of(scenario_, group).size(); };
-    if (f.what <= fault_kind::reorder && f.from != "*" && f.to != "*")
-      demand_few(size_of(f.from) * size_of(f.to), R"(leave out "from" or "to")");
-    if (f.what != fault_kind::partition) return;
-    const std::uint64_t nodes = scenario_.node_count();
-    const auto cut_off = f.mode > partition_mode::one ? nodes / 2
-                         : f.mode == partition_mode::one || f.follows_events()
-                             ? 1
-                             : std::min<std::uint64_t>(nodes / 2, size_of(f.from));
-    demand_few(cut_off * (nodes - cut_off), R"(use the step "partition", which works for any number of nodes)");
+    if (type_of(f.what).timing != fault_timing::share || f.from == "*" || f.to == "*") return;
+    if (const auto pairs = nodes_of(scenario_, f.from).size() * nodes_of(scenario_, f.to).size();
+        pairs > bare_pairs_max)
+      problem("do", "this fault can hit " + std::to_string(pairs) + " pairs of nodes, expected at most " +
+                        std::to_string(bare_pairs_max) + R"(; leave out "from" or "to")");
   }
 
   void check_churn(const fault_rule& f) {

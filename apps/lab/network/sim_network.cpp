@@ -74,8 +74,8 @@ std::uint64_t sim_network::draw_arrival_us(const std::string& from, const std::s
 }
 
 time_ms sim_network::blocked_for_ms(const std::string& from, const std::string& to) const {
-  if (blocks_.empty() || !blocked({from, to}, present_)) return 0;
-  return 1 + (blocks_.at({from, to}) - present_ - 1) / 1000;
+  const auto until_us = clogs_.empty() && partitions_.empty() ? 0 : blocked_until({from, to});
+  return until_us <= present_ ? 0 : 1 + (until_us - present_ - 1) / 1000;
 }
 
 time_ms sim_network::draw_round_trip(const std::string& from, const std::string& to) {
@@ -288,35 +288,43 @@ void sim_network::send_datagram(const std::string& from, const std::string& to, 
   }
 }
 
-bool sim_network::blocked(const path_key& path, micros now) const {
-  const auto it = blocks_.find(path);
-  return it != blocks_.end() && it->second > now;
+sim_network::micros sim_network::blocked_until(const path_key& path) const {
+  const auto clog = clogs_.find(path);
+  auto until_us = clog == clogs_.end() ? 0 : clog->second;
+  for (const auto& [paths, end_us] : partitions_)
+    if (end_us > until_us && paths->contains(path.first, path.second)) until_us = end_us;
+  return until_us;
 }
 
-void sim_network::partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms) {
-  for (const auto& from : a) {
-    for (const auto& to : b) {
-      blocks_[{from, to}] = UINT64_MAX;
-      if (!one_way) blocks_[{to, from}] = UINT64_MAX;
-    }
-  }
+void sim_network::partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms now) {
+  const sim::named_sides sides{{std::vector(a.begin(), a.end()), std::vector(b.begin(), b.end())}, one_way};
+  block(std::make_shared<const sim::blocked_paths>(sides), UINT64_MAX, now);
+}
+
+void sim_network::block(sim::shared_paths paths, time_ms until, time_ms now) {
+  const bool has_end = until < UINT64_MAX / 1000;
+  partitions_.emplace_back(std::move(paths), has_end ? 1000 * until : UINT64_MAX);
+  if (has_end) agenda_.at(std::max(1000 * until, exact(now)), [this] { release(now_); });
 }
 
 void sim_network::clog(const std::string& from, const std::string& to, time_ms until, time_ms now) {
-  auto& end = blocks_[{from, to}];
+  auto& end = clogs_[{from, to}];
   const auto until_us = 1000 * std::min(until, UINT64_MAX / 1000);
   end = std::max(end, until_us);
   agenda_.at(std::max(until_us, exact(now)), [this] { release(now_); });
 }
 
 void sim_network::heal(time_ms now) {
-  blocks_.clear();
+  clogs_.clear();
+  partitions_.clear();
   release(exact(now));
 }
 
 // Resumes delivery on paths that are not blocked any more.
 void sim_network::release(micros now) {
-  std::erase_if(blocks_, [&](const auto& block) { return block.second <= now; });
+  const auto is_over = [now](const auto& with_end) { return with_end.second <= now; };
+  std::erase_if(clogs_, is_over);
+  std::erase_if(partitions_, is_over);
   for (endpoint_id end = 0; end < 2 * streams_.size(); ++end) {
     if (!find(end)) continue;
     auto& way = find(end)->ways[side_of(end)];

@@ -4,6 +4,7 @@
 
 #include "hanse/crypto/random.hpp"
 #include "hanse/lab/network/agenda.hpp"
+#include "hanse/lab/network/sides.hpp"
 
 #include <list>
 #include <map>
@@ -150,6 +151,8 @@ public:
 
   /// Blocks the paths from every host of `a` to every host of `b`, and back unless `one_way`.
   void partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms now);
+  /// Blocks the paths between the sides of a partition until `until`, or with UINT64_MAX until `heal`.
+  void block(sim::shared_paths paths, time_ms until, time_ms now);
   /// Blocks one direction of one path until `until`.
   void clog(const std::string& from, const std::string& to, time_ms until, time_ms now);
   /// Lifts all partitions and clogs.
@@ -203,7 +206,8 @@ private:
   micros latency(const sim_path& path);
   micros draw_repeating_us(const sim_path& path);
   micros transmit(const path_key& path, std::size_t size, micros now);
-  bool blocked(const path_key& path, micros now) const;
+  micros blocked_until(const path_key& path) const;
+  bool blocked(const path_key& path, micros now) const { return blocked_until(path) > now; }
   stream* find(endpoint_id endpoint);
   void put(endpoint_id sender, item_kind what, bytes data, micros now);
   void send_segments(endpoint_id sender, micros now);
@@ -223,7 +227,8 @@ private:
   bool has_fractions_ = false;
   micros present_ = 0;                                                     // of the last `advance`
   std::map<std::string, std::uint64_t> sent_until_us_, received_until_us_; // by host, if the bandwidth is limited
-  std::map<path_key, micros> blocks_; // time at which each block ends; UINT64_MAX: with heal()
+  std::map<path_key, micros> clogs_;                                       // with their ends
+  std::vector<std::pair<sim::shared_paths, micros>> partitions_;           // the same; UINT64_MAX: with heal()
   std::set<std::string> listeners_, behind_nat_;
   std::vector<std::unique_ptr<stream>> streams_; // stream i has the ends 2i (dialling) and 2i + 1; null if it is over
   std::map<std::string, std::vector<endpoint_id>> ends_of_; // by host; a crash removes those that are over

@@ -1,4 +1,5 @@
 // See internal/adversary.hpp.
+#include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/plan/internal/attack_script.hpp"
 #include "hanse/lab/plan/internal/tactics.hpp"
 #include "hanse/lab/plan/links.hpp"
@@ -52,8 +53,7 @@ public:
     means_.crash = [this, crash = std::move(crash)](const node_set& nodes, time_ms delay) {
       const auto at = now_ + 1 + delay;
       if (means_.is_lossless || at >= means_.end) return;
-      for (const auto node : nodes)
-        crash(crashes_.emplace_back(action{.at = at - origin_, .what = action_kind::crash, .a = node}), at - now_);
+      for (const auto node : nodes) crash(crashes_.emplace_back(at - origin_, crash_fault{node}), at - now_);
     };
   }
 
@@ -62,12 +62,13 @@ public:
       origin_ = now - std::min(now, a.at);
       begin_ = now + 1;
     }
-    means_.random = std::make_unique<seeded_random>(a.aim.pick);
-    means_.is_lossless = a.flag;
-    means_.usual.insert(a.aim.usual.begin(), a.aim.usual.end());
-    means_.kinds.insert(a.aim.usual.begin(), a.aim.usual.end());
+    const auto& phase = *a.as<adversary_fault>();
+    means_.random = std::make_unique<seeded_random>(phase.pick);
+    means_.is_lossless = phase.is_lossless;
+    means_.usual.insert_range(phase.usual);
+    means_.kinds.insert_range(phase.usual);
     if (now >= means_.end || means_.chance(15)) choose_tactics();
-    means_.end = std::max(means_.end, now + length_of(a));
+    means_.end = std::max(means_.end, now + a.length());
     for (const auto& t : tactics_) t->reconsider(now);
   }
 

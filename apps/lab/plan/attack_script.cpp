@@ -25,13 +25,14 @@ public:
       const auto& best = wide.messages.size() > narrow.messages.size() ? wide : narrow;
       if (best.messages.empty()) continue;
       for (const auto covered : best.messages) is_covered_[covered] = true;
-      out.push_back(best.what);
+      out.emplace_back(best.at, best.what);
     }
   }
 
 private:
   struct cover {
-    action what;
+    interception what;
+    time_ms at = 0;
     std::vector<std::size_t> messages = {}; ///< those that no earlier action covers
   };
 
@@ -61,7 +62,9 @@ private:
   }
 
   cover cover_from(const decided_message& first, const std::string& handler) const {
-    cover c{{.what = first.is_lost ? action_kind::drop : action_kind::delay, .a = first.from, .handler = handler}};
+    cover c{{.kind = first.is_lost ? interception_kind::drop : interception_kind::delay,
+             .node = first.from,
+             .aim = {.handler = handler}}};
     auto all = stretch_around(first, first.to, handler);
     if (all.messages.empty()) return c;
     const auto last = sent_[all.messages.back()]->at;
@@ -77,10 +80,10 @@ private:
     }
     std::erase_if(all.messages, [&](std::size_t i) { return sent_[i]->at >= all.until; });
     const auto after = sent_[std::ranges::max(all.messages)]->at + 1;
-    c.what.at = (all.from + first.at) / 2;
-    c.what.y = after + std::min(attack_margin_ms, (all.until - after) / 2);
-    c.what.flag = !first.is_lost;
-    c.what.z = first.is_lost ? 0 : first.held_until - c.what.y;
+    c.at = (all.from + first.at) / 2;
+    c.what.until_ms = after + std::min(attack_margin_ms, (all.until - after) / 2);
+    c.what.is_held = !first.is_lost;
+    c.what.late_ms = first.is_lost ? 0 : first.held_until - c.what.until_ms;
     c.what.aim.nodes.assign(receivers.begin(), receivers.end());
     c.messages = std::move(all.messages);
     return c;

@@ -1,5 +1,4 @@
-// Decides when and where a fault rule that follows the events of engines strikes. Scenario files and C++ tests share
-// it, and each performs the faults in its own way.
+// Decides when and where a fault rule that follows the events of engines strikes.
 #pragma once
 
 #include "hanse/crypto/random.hpp"

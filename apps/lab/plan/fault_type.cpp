@@ -1,17 +1,35 @@
 #include "hanse/lab/plan/fault_type.hpp"
 
+#include "hanse/lab/plan/work.hpp"
+
 namespace hanse::sim {
 
-std::vector<fault_types> fault_files(); // the build writes this function
+std::vector<fault_file> fault_files(); // the build writes this function
 
 const fault_types& all_fault_types() {
   static const auto types = [] {
     fault_types all;
-    for (const auto& more : fault_files()) all.insert(all.end(), more.begin(), more.end());
+    for (const auto& file : fault_files()) all.append_range(file.rules);
     std::ranges::stable_sort(all, {}, [](const fault_type& t) { return std::ranges::find(words<fault_kind>, t.name); });
     return all;
   }();
   return types;
+}
+
+const std::vector<action>& all_action_types() {
+  static const auto types = [] {
+    std::vector<action> all{{0, send_work{}},    {0, enter_work{}}, {0, leave_work{}},  {0, put_work{}},
+                            {0, promote_work{}}, {0, expel_work{}}, {0, publish_work{}}};
+    for (const auto& file : fault_files()) all.append_range(file.actions);
+    return all;
+  }();
+  return types;
+}
+
+const action* action_called(std::string_view name) {
+  const auto& all = all_action_types();
+  const auto found = std::ranges::find(all, name, &action::name);
+  return found == all.end() ? nullptr : &*found;
 }
 
 std::optional<fault_kind> fault_called(std::string_view name) {
@@ -26,7 +44,11 @@ std::string aim_name(std::string_view kind, const std::string& protocol, const s
 }
 
 std::string aim_name(const action& a) {
-  return aim_name(to_string(a.what), a.protocol, a.handler, a.engine);
+  std::map<std::string_view, std::string> texts;
+  for (const auto& key : a.keys())
+    if (const auto* text = std::get_if<std::string*>(&key.value)) texts[key.name] = **text;
+  const auto &protocol = texts["protocol"], &handler = texts["handler"], &engine = texts["engine"];
+  return (protocol + handler + engine).empty() ? "" : aim_name(a.name(), protocol, handler, engine);
 }
 
 std::string_view missed_by(const fault_rule& rule, const counts& happened, const std::set<std::string>& hit_aims) {

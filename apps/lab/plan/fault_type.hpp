@@ -1,8 +1,8 @@
-// The faults that a scenario can name. Each turns its rule into actions, which every platform performs, the shrinker
-// shortens and the picture shows. A new fault is one file NAME_faults.cpp in ../faults; see power_faults.cpp.
+// The faults that a scenario can name. Each turns its rule into actions, which every stage performs, the shrinker
+// shortens and the picture shows. A new fault is one file NAME_faults.hpp in ../faults; see pause_faults.hpp.
 #pragma once
 
-#include "hanse/lab/plan/counts.hpp"
+#include "hanse/lab/plan/fault_runner.hpp"
 #include "hanse/lab/plan/plan.hpp"
 
 #include <set>
@@ -36,8 +36,21 @@ struct fault_type {
   bool has_receivers = false;         ///< the rule's `to` has an effect, as it always has for a `share`
   bool needs_length = false;          ///< nothing happens if `length_ms` is 0
   std::string_view counted_as = name; ///< reports count what the actions did
+  fault_needs needs = {};
 };
 using fault_types = std::vector<fault_type>;
+
+/// What one file of ../faults adds. NAME_faults.hpp defines `fault_file NAME_faults()`.
+struct fault_file {
+  fault_types rules = {};
+  std::vector<action> actions = {}; ///< one of each name, with its default values
+};
+
+/// Returns one action of each name that a schedule can have, with its default values.
+const std::vector<action>& all_action_types();
+
+/// Returns null if there is no such action.
+const action* action_called(std::string_view name);
 
 /// Returns the faults of all files. A fault_kind is an index into this list, also if it has no enumerator.
 const fault_types& all_fault_types();
@@ -50,7 +63,7 @@ inline const fault_type& type_of(fault_kind kind) {
 /// this name, so that we can tell which of two faults of one kind has hit nothing.
 std::string aim_name(std::string_view kind, const std::string& protocol, const std::string& handler,
                      const std::string& engine = {});
-std::string aim_name(const action& a);
+std::string aim_name(const action& a); ///< empty unless it is limited to any of them
 
 /// Returns what a rule has failed to hit, such as "message", or nothing if it has had an effect or is turned off.
 std::string_view missed_by(const fault_rule& rule, const counts& happened, const std::set<std::string>& hit_aims);

@@ -2,6 +2,7 @@
 #include "hanse/lab/plan/plan.hpp"
 
 #include "hanse/lab/plan/fault_type.hpp"
+#include "hanse/lab/plan/work.hpp"
 
 #include <algorithm>
 
@@ -60,7 +61,7 @@ private:
     seeded_random random{stream(enter_stream)};
     for (const auto node : domain_nodes(scenario_)) {
       const auto at = std::min(in_range(random, scenario_.domain->enter_ms), scenario_.duration_ms - 1);
-      out_.push_back({.at = at, .what = action_kind::enter, .a = node});
+      out_.emplace_back(at, enter_work{node});
     }
   }
 
@@ -80,41 +81,27 @@ private:
     if (w.what == work_kind::leave) std::erase_if(doers, [&](auto n) { return n <= last_introducer; });
     if (by_rank && targets.empty()) return;
     for (const auto doer : doers)
-      for (auto n = occurrences(w.per_minute, to - from, random); n > 0; --n) {
-        add_one(w, {.at = from + random.below(to - from), .a = doer}, targets, random);
-      }
+      for (auto n = occurrences(w.per_minute, to - from, random); n > 0; --n)
+        out_.push_back(draw_domain_work(w, from + random.below(to - from), doer, targets, random));
   }
 
-  void add_one(const workload_rule& w, action a, const std::vector<std::uint32_t>& targets, random_source& random) {
+  /// The order of the draws is that of the fields, because they stand in braces.
+  action draw_domain_work(const workload_rule& w, time_ms at, std::uint32_t node,
+                          const std::vector<std::uint32_t>& targets, random_source& random) const {
     switch (w.what) {
     case work_kind::put:
-      a.what = action_kind::put;
-      a.x = random.below(registers_max);
-      break;
+      return {at, put_work{node, random.below(registers_max)}};
     case work_kind::promote:
-      a.what = action_kind::promote;
-      a.b = pick(targets, random);
-      a.x = level_first + random.below(level_count);
-      break;
+      return {at, promote_work{node, pick(targets, random), level_first + random.below(level_count)}};
     case work_kind::expel:
-      a.what = action_kind::expel;
-      a.b = pick(targets, random);
-      break;
+      return {at, expel_work{node, pick(targets, random)}};
     case work_kind::leave:
-      a.what = action_kind::leave;
-      a.y = in_range(random, w.away_ms);
-      break;
-    default: {
-      a.what = action_kind::publish;
-      const auto topic = std::find_if(scenario_.topics.begin(), scenario_.topics.end(),
-                                      [&](const topic_rule& t) { return t.name == w.topic; });
-      a.x = static_cast<std::uint64_t>(topic - scenario_.topics.begin());
-      a.y = in_range(random, w.body_bytes);
-      a.flag = random.below(1000) < w.reliable_permille;
-      break;
+      return {at, leave_work{node, in_range(random, w.away_ms)}};
+    default:
+      const auto topic = std::ranges::find(scenario_.topics, w.topic, &topic_rule::name) - scenario_.topics.begin();
+      return {at, publish_work{node, static_cast<topic_index>(topic), in_range(random, w.body_bytes),
+                               random.below(1000) < w.reliable_permille}};
     }
-    }
-    out_.push_back(a);
   }
 
   void add(const workload_rule& w, random_source& random) {
@@ -136,15 +123,9 @@ private:
         receivers.resize(w.destinations);
       }
       for (auto n = occurrences(w.per_minute, to - from, random); n > 0; --n) {
-        action a;
-        a.at = from + random.below(to - from);
-        a.a = sender;
-        a.b = pick(receivers, random);
-        a.x = in_range(random, w.body_bytes);
-        a.y = w.ttl_ms;
-        a.z = w.reply_permille;
-        a.flag = random.below(1000) < w.reliable_permille;
-        out_.push_back(a);
+        const auto at = from + random.below(to - from);
+        out_.emplace_back(at, send_work{sender, pick(receivers, random), in_range(random, w.body_bytes), w.ttl_ms,
+                                        w.reply_permille, random.below(1000) < w.reliable_permille});
       }
     }
   }
@@ -176,6 +157,39 @@ private:
 
 } // namespace
 
+std::string node_name(const scenario& s, std::uint32_t index) {
+  if (index == any_node) return "any";
+  for (const auto& g : s.groups) {
+    if (index < g.count) return g.count == 1 ? g.name : g.name + std::to_string(index + 1);
+    index -= g.count;
+  }
+  return "unknown";
+}
+
+std::vector<std::string> node_names(const scenario& s) {
+  std::vector<std::string> names;
+  for (std::uint32_t i = 0; i < s.node_count(); ++i) names.push_back(node_name(s, i));
+  return names;
+}
+
+bool in_group(const scenario& s, std::uint32_t index, std::string_view group) {
+  if (group == "*") return true;
+  if (std::ranges::count(s.groups, group, &node_group::name) == 0)
+    return index < s.node_count() && node_name(s, index) == group;
+  for (const auto& g : s.groups) {
+    if (index < g.count) return g.name == group;
+    index -= g.count;
+  }
+  return false;
+}
+
+std::vector<std::uint32_t> nodes_of(const scenario& s, std::string_view group) {
+  std::vector<std::uint32_t> out;
+  for (std::uint32_t i = 0; i < s.node_count(); ++i)
+    if (in_group(s, i, group)) out.push_back(i);
+  return out;
+}
+
 std::vector<std::uint32_t> domain_nodes(const scenario& s) {
   return s.domain ? nodes_of(s, s.domain->members) : std::vector<std::uint32_t>{};
 }
@@ -196,15 +210,6 @@ std::vector<std::uint32_t> contacts_of(const scenario& s, std::uint64_t seed, st
   }
   std::sort(out.begin(), out.end());
   return out;
-}
-
-std::vector<std::vector<action>> whole_faults(const std::vector<action>& schedule) {
-  std::vector<std::vector<action>> faults;
-  for (const auto& a : schedule) {
-    if (faults.empty() || !are_one_fault(faults.back().back(), a)) faults.emplace_back();
-    faults.back().push_back(a);
-  }
-  return faults;
 }
 
 std::vector<action> plan(const scenario& s, std::uint64_t seed) {

@@ -1,5 +1,6 @@
 #include "hanse/lab/plan/random_faults.hpp"
 
+#include "hanse/lab/faults/crash_faults.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 
 #include <algorithm>
@@ -59,8 +60,7 @@ public:
     for (auto count = chance(25) ? 1 + random_.below(3) : 0; count > 0; --count) {
       const auto at = period_.from_ms + random_.below(period_.to_ms - period_.from_ms + 1);
       for (std::uint32_t node = 0; node < scenario_.node_count(); ++node)
-        if (chance(85))
-          crashes.push_back({.at = at, .what = action_kind::crash, .a = node, .y = random_.below(lengths().max)});
+        if (chance(85)) crashes.emplace_back(at, crash_fault{node, random_.below(lengths().max)});
     }
     return crashes;
   }
@@ -82,9 +82,7 @@ private:
     const auto mode = one_of({one, one, one, asymmetric, majority, bridge, ring});
     if (chance(55) && scenario_.node_count() > 1) {
       rule.what = fault_kind::partition;
-      const auto nodes = scenario_.node_count();
-      const bool is_too_large = scenario_.fidelity == fidelity_level::engines && halves_have_too_many_pairs(nodes);
-      rule.mode = nodes >= nodes_needed(mode) && !is_too_large ? mode : one;
+      rule.mode = scenario_.node_count() >= nodes_needed(mode) ? mode : one;
     }
     return rule;
   }

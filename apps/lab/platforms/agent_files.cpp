@@ -1,5 +1,6 @@
 #include "hanse/lab/platforms/agent_files.hpp"
 
+#include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/text/json/json_document.hpp"
 #include "hanse/text/text_file.hpp"
 
@@ -9,27 +10,23 @@
 #include <sstream>
 
 namespace hanse::sim {
-namespace {
-
-auto members_of_action(auto& a) {
-  return std::tie(a.at, a.what, a.a, a.b, a.x, a.y, a.z, a.flag, a.protocol, a.handler, a.aim.nodes, a.aim.with_twin,
-                  a.aim.round, a.aim.rounds.min, a.aim.rounds.max, a.aim.pick, a.aim.where, a.aim.field,
-                  a.aim.value.hex, a.aim.value.words, a.aim.stays, a.aim.usual);
-}
-
-} // namespace
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(range, min, max)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(field_value, hex, words)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(field_test, field, numbers, value)
 
 void to_json(nlohmann::json& out, const action& a) {
-  out = members_of_action(a);
+  out = nlohmann::json::array({a.at, a.name()});
+  for (const auto& key : a.keys()) std::visit([&out](const auto* value) { out.emplace_back(*value); }, key.value);
 }
 
 void from_json(const nlohmann::json& in, action& a) {
-  std::size_t next = 0;
-  std::apply([&](auto&... members) { (in.at(next++).get_to(members), ...); }, members_of_action(a));
+  const auto* type = action_called(in.at(1).get<std::string>());
+  if (!type) throw nlohmann::json::other_error::create(501, "it has an unknown action", &in);
+  a = *type;
+  a.at = in.at(0);
+  for (std::size_t i = 0; i < a.keys().size(); ++i) // a value may bring further keys
+    std::visit([&](auto* value) { in.at(2 + i).get_to(*value); }, a.keys()[i].value);
 }
 
 } // namespace hanse::sim

@@ -4,13 +4,14 @@
 
 #include "hanse/crypto/keys.hpp"
 #include "hanse/lab/checks/testimony.hpp"
-#include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/plan/work.hpp"
 
 #include <filesystem>
 #include <nlohmann/json_fwd.hpp>
 
 namespace hanse::sim {
 
+/// This form is for the files between the processes of one run. It has the values of an action's keys in their order.
 void to_json(nlohmann::json& out, const action& a);
 void from_json(const nlohmann::json& in, action& a);
 

@@ -7,6 +7,9 @@
 
 namespace hanse::app {
 
+/// Paths from one node to another, by their names. Namespaces and nodes block single paths.
+using node_paths = std::set<std::pair<std::string, std::string>>;
+
 /// Thread-safe after `make`. The destructor removes the namespaces, unless `keep` was called.
 class cluster_network {
 public:

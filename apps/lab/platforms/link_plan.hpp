@@ -4,7 +4,7 @@
 
 #include "hanse/control/requests/lab.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
-#include "hanse/lab/platforms/platform.hpp"
+#include "hanse/lab/platforms/cluster_network.hpp"
 
 #include <mutex>
 

@@ -5,7 +5,9 @@
 #include "hanse/control/control_backend.hpp"
 #include "hanse/lab/network/sim_network.hpp"
 #include "hanse/lab/platforms/step_scope.hpp"
+#include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/record/verdict.hpp"
+#include "hanse/lab/simulation.hpp"
 
 #include <map>
 #include <nlohmann/json.hpp>
@@ -14,15 +16,6 @@ namespace hanse::app {
 
 /// The folder of a run from which its file_sender engines send.
 inline constexpr const char* sent_files_folder = "_sent";
-
-/// Paths from one node to another, by their names.
-using node_paths = std::set<std::pair<std::string, std::string>>;
-
-/// A partition whose sides cannot reach each other. It does not affect a node that is on no side.
-struct node_sides {
-  std::vector<std::vector<std::string>> groups = {};
-  bool one_way = false; ///< only what the first side sends is blocked
-};
 
 /// The configurations of all nodes, by their names.
 using node_configs = std::map<std::string, nlohmann::json>;
@@ -56,6 +49,21 @@ class platform {
 public:
   virtual ~platform() = default;
 
+  /// Tells `journal` of what the nodes report and, if it is traced, of messages and commits. Null ends that.
+  virtual void record_to(run_journal* journal) = 0;
+
+  /// Returns the source of keys.
+  virtual random_source& random() = 0;
+
+  /// Returns the identity of a node or of a bare node's engine if the platform has its key, and not a file.
+  virtual std::optional<identity> identity_of(const std::string& /*place*/) { return std::nullopt; }
+
+  /// Gives engines these `peers` from their next start on. `engines` has the names of their nodes and their own. They
+  /// share one list, whereas a list in each configuration would grow with the square of the nodes.
+  /// Precondition: `shares_memory`.
+  virtual void share_peers(const std::vector<std::pair<std::string, std::string>>& /*engines*/,
+                           std::map<std::string, identity> /*peers*/) {}
+
   /// Makes the network, and gives each node its configuration with an address in it. Fails with `bad_config` if
   /// something is `left_out` and the user has not accepted that.
   virtual expected<unit> prepare(node_configs configs, step_scope& scope) = 0;
@@ -87,23 +95,31 @@ public:
   /// Gives the links and disks that steps have changed their properties back.
   virtual expected<unit> undo_shapes() = 0;
 
-  /// Drops all packets on `paths`, and on no others. On those in `losing`, the unreliable messages of engines are lost,
-  /// too, and do not arrive afterwards. Packets that are already on their way may still arrive.
-  virtual expected<unit> block(const node_paths& paths, const node_paths& losing) = 0;
+  /// Drops all packets between the sides of these partitions, and no others. Packets that are already on their way may
+  /// still arrive.
+  virtual expected<unit> block(const std::vector<sim::blockage>& partitions) = 0;
+
+  /// See the functions of sim_network with these names. The reader refuses their steps for a platform without NATs.
+  virtual void set_nat(const std::string& /*node*/, bool /*is_behind*/) {}
+  virtual void forget_mappings(const std::string& /*node*/) {}
 
   /// Makes each commit of a node take this long from now on, also after restarts. A real disk adds its own time.
   virtual expected<unit> set_commit_time(const std::string& node, time_ms ms) = 0;
 
-  /// Makes a node's clock wrong from its next start on. A simulation does this in its own schedule.
-  virtual void set_clock(const std::string& /*node*/, std::int64_t /*ahead_ms*/) {}
-
-  /// Makes a node's next commit fail, and waits until the node has ended. Returns false if the node made no commit
-  /// before `until`. A simulation does this in its own schedule.
-  virtual expected<bool> fail_commit(const std::string& /*node*/, steady_time /*until*/, step_scope&) { return false; }
-
   /// Fails if a node or a program has ended by itself, or has violated an invariant. After a failure, `grace` is how
   /// long to wait for that. Once the machine has killed one of them, the verdict is `could_not_run`.
   virtual judged<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }
+
+  /// Returns the first failure of an engine, a Python program or a turn that the platform has seen itself.
+  /// `check_alive` has only its error.
+  virtual std::optional<check_verdict> engine_verdict() const { return std::nullopt; }
+
+  /// Returns what all nodes of a measured run have sent so far, if the platform counts that. The bytes include those of
+  /// adverts.
+  virtual std::optional<traffic_sample> sent() { return std::nullopt; }
+
+  /// Returns what the platform has judged while the nodes ran, unless it `has_agents`. It may be called once.
+  virtual std::optional<sim::run_result> result() { return std::nullopt; }
 
   /// Fails if the machine of a node is lost. That also sets the event that aborts the run.
   virtual expected<unit> check_hosts() { return ok(); }
@@ -121,6 +137,12 @@ public:
   virtual void stop_all() {}     ///< with SIGTERM, and with SIGKILL if a node hangs
   virtual void keep_running() {} ///< lets the nodes outlive this process
 
+  /// If set, it is called when a node is ready that the platform itself has restarted, after a fault.
+  std::function<expected<unit>(const std::string& node, step_scope&)> after_restart;
+
+  bool has_agents = false;      ///< each node gets orders, and writes down what it has seen
+  bool keeps_addresses = false; ///< a node has the same ticket after a restart
+  bool shares_memory = false;   ///< all nodes run in this process
   network_summary network;
   std::vector<std::string> left_out; ///< the parts of the scenario that this platform cannot apply
   std::size_t starts_at_once = 32;   ///< more: nodes compete for processors, and each is ready later

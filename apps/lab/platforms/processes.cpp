@@ -4,6 +4,7 @@
 #include "hanse/control/control_client.hpp"
 #include "hanse/control/requests/nodes.hpp"
 #include "hanse/lab/platforms/agent_files.hpp"
+#include "hanse/lab/platforms/judged_log.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/text/text_file.hpp"
@@ -54,6 +55,13 @@ local_processes::local_processes(const scenario_file& plan, fs::path program, fs
     : plan_(plan), program_(std::move(program)), directory_(std::move(directory)), keep_(keep),
       allows_incomplete_(allows_incomplete) {
   for (const auto& n : plan.nodes) nodes_.try_emplace(n.name);
+  has_agents = true;
+}
+
+void local_processes::record_to(run_journal* journal) {
+  journal_ = journal;
+  if (!journal) return;
+  for (const auto& [name, n] : nodes_) journal->watch(name, directory_ / name / "node.log");
 }
 
 /// Returns why the network cannot shape links, or an empty text.
@@ -111,6 +119,7 @@ expected<unit> local_processes::prepare(node_configs configs, step_scope&) {
 expected<unit> local_processes::write_config(const std::string& name, json config, const std::string& address) const {
   if (!address.empty() && config["listen"] == json::array({loopback_listen}))
     config["listen"] = json::array({"tls://" + address + ":0"});
+  remove_hiding_log_settings(config);
   config["control_socket"] = control_socket_of(directory_, name).string();
   return write_new_file(directory_ / name / "config.json", to_line(translated(std::move(config), name), 2) + "\n");
 }
@@ -257,6 +266,7 @@ expected<unit> local_processes::end(const std::string& name, int signal, step_sc
     if (!n.process) return error{errc::not_found, name + " is not running"};
     may_fail = !std::exchange(n.wanted, false) || may_fail; // it may be ending by itself already
     n.process->signal(SIGCONT);                             // a paused process must resume to end
+    if (signal == SIGKILL) journal_->may_have_lost_events(name);
     if (signal != 0) {
       n.process->signal(signal);
       n.programs.clear();
@@ -347,7 +357,15 @@ expected<unit> local_processes::tell_links(const std::string& name) {
 
 /// TCP would deliver everything afterwards, so the senders drop their unreliable messages. They begin before the
 /// network blocks a path, and stop after it has opened the path.
-expected<unit> local_processes::block(const node_paths& paths, const node_paths& losing) {
+expected<unit> local_processes::block(const std::vector<sim::blockage>& partitions) {
+  node_paths paths, losing;
+  for (const auto& [from, sender] : nodes_)
+    for (const auto& [to, receiver] : nodes_)
+      for (const auto& partition : partitions) {
+        if (!partition.paths->contains(from, to)) continue;
+        paths.emplace(from, to);
+        if (partition.loses_messages) losing.emplace(from, to);
+      }
   auto both = losing; // only this function changes `losing_`, and one caller at a time
   both.insert(losing_.begin(), losing_.end());
   cut(std::move(both));

@@ -14,6 +14,8 @@ public:
   local_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory, bool keep,
                   bool allows_incomplete);
 
+  void record_to(run_journal* journal) override;
+  random_source& random() override { return random_; }
   expected<unit> prepare(node_configs configs, step_scope& scope) override;
   control_result start(const std::string& name, const std::vector<program_launch>& programs,
                        step_scope& scope) override;
@@ -28,13 +30,18 @@ public:
   bool controls_network() const override { return namespaces_ || links_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> undo_shapes() override;
-  expected<unit> block(const node_paths& paths, const node_paths& losing) override;
+  expected<unit> block(const std::vector<sim::blockage>& partitions) override;
   expected<unit> set_commit_time(const std::string& name, time_ms ms) override;
-  void set_clock(const std::string& name, std::int64_t ahead_ms) override;
-  expected<bool> fail_commit(const std::string& name, steady_time until, step_scope& scope) override;
   judged<unit> check_alive(milliseconds grace, step_scope& scope) override;
   void stop_all() override;
   void keep_running() override;
+
+  /// Makes a node's clock wrong from its next start on.
+  void set_clock(const std::string& name, std::int64_t ahead_ms);
+
+  /// Makes a node's next commit fail, and waits until the node has ended. Returns false if the node made no commit
+  /// before `until`.
+  expected<bool> fail_commit(const std::string& name, steady_time until, step_scope& scope);
 
 protected:
   /// Writes the configuration of a node. It listens at `address` unless that is empty, or it names another place.
@@ -91,6 +98,8 @@ private:
   expected<unit> tell_commit_time(const std::string& name);
 
   const bool keep_, allows_incomplete_;
+  run_journal* journal_ = nullptr;
+  system_random random_;
   std::unique_ptr<cluster_network> namespaces_; ///< fixed after `prepare`
   std::map<std::string, node> nodes_;           ///< has all from the start
   std::unique_ptr<link_plan> links_;            ///< null unless the nodes shape their links; fixed after `prepare`

@@ -1,8 +1,8 @@
-// See fidelity_checks.hpp. The lists name what bare nodes can do, so that a new fault or step is refused until somebody
-// has thought about it.
+// See fidelity_checks.hpp. The lists name what bare nodes can do, so that a new step or setting is refused until
+// somebody has thought about it.
 #include "hanse/lab/reader/fidelity_checks.hpp"
 
-#include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/plan/fault_type.hpp"
 
 namespace hanse::app {
 namespace {
@@ -10,8 +10,6 @@ namespace {
 using nlohmann::json;
 using word_set = std::set<std::string, std::less<>>;
 
-const word_set faults_of_bare_nodes{"crash", "power_cut", "pause",      "partition",   "block", "clog",
-                                    "loss",  "reorder",   "clock_jump", "clock_drift", "churn"};
 const word_set steps_of_bare_nodes{
     "add",   "background", "call",   "heal",       "join", "kill", "load",           "parallel",      "partition",
     "pause", "restart",    "resume", "shape_link", "stop", "wait", "wait_for_event", "start_engines", "start_nodes"};
@@ -25,7 +23,7 @@ bool names_domain(const json& rules) {
 
 class fidelity_inspector {
 public:
-  fidelity_inspector(problem_list& problems, std::uint64_t nodes) : problems_(problems), nodes_(nodes) {}
+  explicit fidelity_inspector(problem_list& problems) : problems_(problems) {}
 
   void refuse(const std::string& path, const std::string& what) {
     problems_.add(path, what + R"( needs whole nodes; leave it out, or use "fidelity": "nodes")");
@@ -38,10 +36,15 @@ public:
       if ((*list)[i].is_object()) visit(prefix + key + '[' + std::to_string(i) + ']', (*list)[i]);
   }
 
-  void check_faults(const json& root, const char* key) {
-    each(root, "", key, [&](const std::string& path, const json& fault) {
-      if (const auto kind = fault.value("do", ""); !faults_of_bare_nodes.contains(kind))
-        refuse(path + ".do", "the fault \"" + kind + '"');
+  void check_faults(const json& root) {
+    each(root, "", "faults", [&](const std::string& path, const json& fault) {
+      const auto name = fault.value("do", "");
+      if (type_of(*sim::fault_called(name)).needs.whole_nodes) refuse(path + ".do", "the fault \"" + name + '"');
+    });
+    each(root, "", "schedule", [&](const std::string& path, const json& fault) {
+      const auto name = fault.value("do", "");
+      if (const auto* type = sim::action_called(name); type && type->needs().whole_nodes)
+        refuse(path + ".do", "the fault \"" + name + '"');
     });
   }
 
@@ -49,9 +52,6 @@ public:
     each(parent, prefix, "steps", [&](const std::string& path, const json& step) {
       if (const auto kind = step.value("do", ""); !steps_of_bare_nodes.contains(kind) && !kind.starts_with("check_"))
         refuse(path + ".do", "the step \"" + kind + '"');
-      if (step.value("do", "") == "partition" && step.value("mode", "") == "ring" &&
-          sim::halves_have_too_many_pairs(nodes_))
-        problems_.add(path + ".mode", "a ring blocks too many pairs of so many nodes; use another shape");
       check_steps(step, path + '.');
     });
   }
@@ -76,14 +76,13 @@ private:
   }
 
   problem_list& problems_;
-  std::uint64_t nodes_;
 };
 
 } // namespace
 
 void refuse_what_needs_nodes(problem_list& problems, const json& root, const scenario_file& f) {
   const auto& s = f.scenario;
-  fidelity_inspector inspector{problems, s.node_count()};
+  fidelity_inspector inspector{problems};
   const auto refuse_if = [&](bool applies, const std::string& key) {
     if (applies) inspector.refuse(key, "the setting \"" + key + '"');
   };
@@ -95,8 +94,7 @@ void refuse_what_needs_nodes(problem_list& problems, const json& root, const sce
   refuse_if(s.computing.has_value(), "computing");
   refuse_if(s.workers > 0, "workers");
   refuse_if(s.limits != sim::limit_sizes::usual, "limits");
-  inspector.check_faults(root, "faults");
-  inspector.check_faults(root, "schedule");
+  inspector.check_faults(root);
   inspector.check_steps(root, "");
   if (root.contains("defaults")) inspector.check_nodes("defaults", root["defaults"]);
   fidelity_inspector::each(root, "", "nodes", std::bind_front(&fidelity_inspector::check_nodes, &inspector));

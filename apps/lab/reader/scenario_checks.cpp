@@ -1,7 +1,8 @@
 #include "hanse/lab/reader/scenario_checks.hpp"
 
+#include "hanse/lab/faults/disk_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/platforms/judged_log.hpp"
 #include "hanse/lab/reader/peer_checks.hpp"
@@ -162,7 +163,7 @@ void check_rules(problem_list& problems, const json& root, const scenario_file& 
   for (std::size_t i = 0; i < s.faults.size(); ++i)
     if (type_of(s.faults[i].what).name == sim::restore_name && f.is_judged)
       problems.add(item_path("faults", i), why_no_restore);
-  if (f.schedule && f.is_judged && std::ranges::count(*f.schedule, sim::action_kind::restore, &sim::action::what) > 0)
+  if (f.schedule && f.is_judged && std::ranges::any_of(*f.schedule, &sim::action::is<sim::restore_fault>))
     problems.add("schedule", why_no_restore);
   if (f.schedule) return; // it replaces the other rules
   for (std::size_t i = 0; i < s.faults.size(); ++i)
@@ -211,8 +212,8 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     note(!key.empty(), "expect " + std::string{to_string(what)}, "nothing tries this invariant without \"" + key + '"');
   }
   for (const auto& a : f.actions)
-    if (f.is_judged && root.contains("schedule") && !is_work(a.what) && a.at >= s.duration_ms)
-      note(true, "schedule: " + std::string{to_string(a.what)} + " at " + std::to_string(a.at),
+    if (f.is_judged && root.contains("schedule") && !a.is_work() && a.at >= s.duration_ms)
+      note(true, "schedule: " + std::string{a.name()} + " at " + std::to_string(a.at),
            "with work or a domain, all faults end with \"duration_ms\"; raise that");
   if (f.nodes.empty()) {
     const std::string why = "a configuration in this file needs a real machine";

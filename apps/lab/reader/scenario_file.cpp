@@ -2,15 +2,16 @@
 // writes scenarios, to replay failures. keys/ has the keys of the rules, and steps/ the steps.
 #include "hanse/lab/files/scenario_file.hpp"
 
+#include "hanse/lab/faults/replica_faults.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/files/site_file.hpp"
 #include "hanse/lab/keys/scenario_keys.hpp"
 #include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/reader/fidelity_checks.hpp"
 #include "hanse/lab/reader/scenario_checks.hpp"
+#include "hanse/lab/reader/schedule_file.hpp"
 #include "hanse/lab/steps/steps.hpp"
 #include "hanse/node/config/node_config.hpp"
-#include "hanse/text/json/body_text.hpp"
 #include "hanse/text/text_file.hpp"
 #include "hanse/text/text_table.hpp"
 
@@ -225,12 +226,6 @@ std::vector<std::string> keys_of(const json& object) {
   return keys;
 }
 
-/// Returns a text that is the same after variables are filled in.
-std::string without_variables(std::string text) {
-  for (std::size_t at = 0; (at = text.find("${", at)) != text.npos; at += 4) text.replace(at, 1, "${$}");
-  return text;
-}
-
 constexpr std::size_t filled_bytes_max = 16 << 20; ///< of all uses of variables; a small file could fill any memory
 constexpr std::size_t suggestions_max = 10;        ///< for unknown variables; each compares all that are known
 
@@ -251,162 +246,6 @@ json read_variables(problem_list& problems, const json& root, const scenario_var
     set_variable(values, name, text);
   }
   return values;
-}
-
-/// Reads a list of nodes and groups, or one of them.
-std::vector<std::uint32_t> read_receivers(object_reader& in, const char* key, const sim::scenario& s) {
-  const auto* given = in.find(key);
-  const auto all = sim::node_names(s);
-  std::vector<std::uint32_t> nodes;
-  for (const auto& name : given && given->is_string() ? std::vector{in.text(key)} : in.texts(key)) {
-    const auto named = nodes_called(s, name);
-    if (named.empty()) in.problem(key, "no node is called \"" + name + "\"");
-    for (const auto& node : named)
-      nodes.push_back(static_cast<std::uint32_t>(std::ranges::find(all, node) - all.begin()));
-  }
-  return nodes;
-}
-
-sim::field_value read_field_value(object_reader& in, const std::string& key, const json& value) {
-  const auto body = body_from_text(to_line(json::array({value})));
-  if (!body) in.problem(key, body.error().detail);
-  return {body ? to_hex(byte_view{*body}.subspan(1)) : "", to_line(value)}; // without the head of the list
-}
-
-json json_of_field_value(const sim::field_value& value) {
-  const auto encoded = from_hex(value.hex);
-  const auto plain = encoded ? body_to_json(*encoded) : json{};
-  return plain ? *plain : json{};
-}
-
-/// Reads which messages an action hits. A field in "where" has a value, or two numbers [first, last].
-void read_position(object_reader& in, sim::action& a) {
-  a.handler = in.text("handler");
-  a.aim.stays = in.flag("stays");
-  const auto where = read_object(in, "where");
-  for (const auto& [field, value] : where.items()) {
-    const auto pair = value.is_array() ? value : json::array({value, value});
-    auto& test = a.aim.where.emplace_back(sim::field_test{field});
-    const auto is_number = [&value = value](const json& end) { // a single 2.0 may be meant for a field of that type
-      return value.is_array() ? whole_number_of(end).has_value() : end.is_number_unsigned();
-    };
-    if (pair.size() == 2 && is_number(pair[0]) && is_number(pair[1]))
-      test.numbers = {pair[0].get<std::uint64_t>(), pair[1].get<std::uint64_t>()};
-    else
-      test.value = read_field_value(in, "where", value);
-    if (test.numbers.min > test.numbers.max) in.problem("where", "expected [first, last] for \"" + field + "\"");
-  }
-}
-
-void read_misdeed(object_reader& in, const sim::scenario& s, sim::action& a) {
-  auto& aim = a.aim;
-  read_position(in, a);
-  aim.nodes = read_receivers(in, "nodes", s);
-  aim.with_twin = read_receivers(in, "with_twin", s);
-  aim.round = in.text("round");
-  key_reader{in}.range("rounds", aim.rounds.min, aim.rounds.max, 0, 0);
-  if (aim.round.empty() == in.has("rounds")) in.problem("", "\"round\" and \"rounds\" need each other");
-  aim.pick = in.number("pick", 0, wire_number_max, 0);
-}
-
-/// Reads the rest of a `drop`, `delay` or `set`. By default, it lasts as long as the faults of the scenario.
-void read_attack(object_reader& in, const sim::scenario& s, sim::action& a) {
-  read_position(in, a);
-  a.aim.nodes = read_receivers(in, "to", s);
-  a.y = in.number("until_ms", 0, wire_number_max, s.duration_ms);
-  if (a.what == sim::action_kind::drop) return;
-  a.z = in.number("late_ms", 0, sim::duration_max_ms, 0);
-  if (a.what == sim::action_kind::delay) {
-    a.flag = in.flag("held");
-    if (a.z == 0 && !a.flag) in.problem("", R"(expected "late_ms", or "held": true to keep messages until "until_ms")");
-    return;
-  }
-  a.x = static_cast<std::uint64_t>(sim::misdeed_kind::change);
-  a.aim.field = in.required_text("field");
-  if (const auto* value = in.require("value", "what the field gets"))
-    a.aim.value = read_field_value(in, "value", *value);
-}
-
-/// Reads the schedule, a list of actions. Each names its nodes, and its values as in action_forms.
-void read_schedule(object_reader& in, scenario_file& f) {
-  if (!in.has("schedule")) return;
-  std::map<std::string, std::uint32_t> numbers{{"any", sim::any_node}};
-  for (const auto& name : sim::node_names(f.scenario))
-    numbers.emplace(name, static_cast<std::uint32_t>(numbers.size() - 1));
-  auto& schedule = f.schedule.emplace();
-  auto kinds = all_words<sim::action_kind>();
-  kinds.emplace_back("set");
-  in.each("schedule", [&](object_reader& o) {
-    const auto node = [&](const char* key) {
-      const auto name = o.required_text(key);
-      if (const auto i = numbers.find(name); i != numbers.end()) return i->second;
-      o.problem(key, "no node is called \"" + name + "\"");
-      return sim::any_node;
-    };
-    const auto number = [&](std::string_view key) {
-      return key.empty() ? 0 : o.number(std::string{key}, 0, wire_number_max, 0);
-    };
-    sim::action a;
-    a.at = number("at_ms");
-    const auto kind = o.required_choice("do", kinds);
-    a.what = kind == "set" ? sim::action_kind::faulty : value_of<sim::action_kind>(kind);
-    const auto& form = sim::form_of(a.what);
-    a.a = may_hit_any_node(a.what) && !form.has_target && !o.has("node") ? sim::any_node : node("node");
-    if (intercepts(a.what) && kind != "faulty") {
-      read_attack(o, f.scenario, a);
-      return schedule.push_back(std::move(a));
-    }
-    if (form.has_target) a.b = node("to");
-    if (const auto names = sim::names_of_x(a.what, f.scenario); names.empty())
-      a.x = number(form.x);
-    else
-      a.x = static_cast<std::uint64_t>(std::ranges::find(names, o.required_choice(std::string{form.x}, names)) -
-                                       names.begin());
-    a.y = number(form.y);
-    a.z = number(form.z);
-    if (!form.flag.empty()) a.flag = o.flag(std::string{form.flag});
-    if (a.what != sim::action_kind::send && a.what <= sim::action_kind::reorder) {
-      a.protocol = o.text("protocol");
-      a.handler = o.text("handler");
-    }
-    if (a.what == sim::action_kind::faulty) read_misdeed(o, f.scenario, a);
-    if (a.what == sim::action_kind::adversary) a.aim = {.pick = number("pick"), .usual = o.texts("usual")};
-    if (hits_engines(a.what)) a.engine = o.text("engine");
-    if (a.what == sim::action_kind::clock_drift && a.x > sim::drift_max_permille)
-      o.problem("permille", "expected 0.." + std::to_string(sim::drift_max_permille));
-    schedule.push_back(std::move(a));
-  });
-  std::ranges::stable_sort(schedule, {}, &sim::action::at);
-}
-
-ordered_json json_of(const sim::action& a, const sim::scenario& s) {
-  ordered_json out{{"at_ms", a.at}, {"do", std::string{to_string(a.what)}}, {"node", sim::node_name(s, a.a)}};
-  const auto& form = sim::form_of(a.what);
-  if (form.has_target) out["to"] = sim::node_name(s, a.b);
-  const auto names = sim::names_of_x(a.what, s);
-  if (!a.aim.field.empty())
-    out.update({{"do", "set"}, {"field", without_variables(a.aim.field)}, {"value", json_of_field_value(a.aim.value)}});
-  else if (a.x < names.size())
-    out[std::string{form.x}] = names[a.x];
-  else if (!form.x.empty())
-    out[std::string{form.x}] = a.x;
-  if (!form.y.empty()) out[std::string{form.y}] = a.y;
-  if (shows_z(a)) out[std::string{form.z}] = a.z;
-  if (a.flag) out[std::string{form.flag}] = true;
-  if (!a.protocol.empty()) out["protocol"] = a.protocol;
-  if (!a.engine.empty()) out["engine"] = a.engine;
-  if (!a.handler.empty()) out["handler"] = without_variables(a.handler);
-  for (const auto& [field, numbers, value] : a.aim.where)
-    out["where"][field] = !value.hex.empty()           ? json_of_field_value(value)
-                          : numbers.min == numbers.max ? json(numbers.min)
-                                                       : json::array({numbers.min, numbers.max});
-  if (a.aim.stays) out["stays"] = true;
-  for (const auto& handler : a.aim.usual) out["usual"].push_back(without_variables(handler));
-  for (const auto node : a.aim.nodes) out[is_attack(a) ? "to" : "nodes"].push_back(sim::node_name(s, node));
-  for (const auto node : a.aim.with_twin) out["with_twin"].push_back(sim::node_name(s, node));
-  if (!a.aim.round.empty()) out.update({{"round", a.aim.round}, {"rounds", {a.aim.rounds.min, a.aim.rounds.max}}});
-  if (a.aim.pick != 0) out["pick"] = a.aim.pick;
-  return out;
 }
 
 /// Returns the configuration that all node processes share. It lets them use a free port on loopback.
@@ -603,6 +442,11 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
 
 } // namespace
 
+std::string without_variables(std::string text) {
+  for (std::size_t at = 0; (at = text.find("${", at)) != text.npos; at += 4) text.replace(at, 1, "${$}");
+  return text;
+}
+
 void set_variable(json& variables, const std::string& name, const std::string& text) {
   const auto parsed = parse_json(text);
   variables[name] =
@@ -672,6 +516,10 @@ json read_object(object_reader& in, const std::string& key) {
   return object ? *object : json::object();
 }
 
+void read_range(object_reader& in, const char* key, sim::range& value) {
+  key_reader{in}.range(key, value.min, value.max, 0, 0);
+}
+
 sim_path read_path(object_reader& in) {
   sim_path path{0, 0};
   key_reader keys{in};
@@ -720,7 +568,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     }
   };
   if (problems.empty()) check_ranges();
-  if (problems.empty()) read_schedule(in, f);
+  if (problems.empty() && in.has("schedule")) f.schedule = read_schedule(in, f.scenario);
   if (seed == f.seed) seed.reset(); // the file of a failure stays as it is
   if (seed) f.seed = seed;
   const bool is_script = f.schedule && !f.schedule->empty() && std::ranges::all_of(*f.schedule, sim::is_attack);
@@ -777,7 +625,7 @@ bool has_rules(const scenario_file& f) {
 }
 
 bool has_faults(const scenario_file& f) {
-  return std::ranges::any_of(f.actions, [](const sim::action& a) { return !is_work(a.what); }) ||
+  return std::ranges::any_of(f.actions, [](const sim::action& a) { return !a.is_work(); }) ||
          std::ranges::any_of(f.scenario.faults, &sim::fault_rule::follows_events);
 }
 
@@ -797,8 +645,7 @@ ordered_json to_json(const scenario_file& file) {
   auto out = key_writer::json_of(file.scenario);
   if (file.seed) out["seed"] = *file.seed;
   if (!file.schedule) return out;
-  out["schedule"] = ordered_json::array();
-  for (const auto& a : *file.schedule) out["schedule"].push_back(json_of(a, file.scenario));
+  out["schedule"] = json_of_schedule(*file.schedule, file.scenario);
   return out;
 }
 

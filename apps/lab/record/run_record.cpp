@@ -1,6 +1,8 @@
 #include "hanse/lab/record/run_record.hpp"
 
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/crash_faults.hpp"
+#include "hanse/lab/faults/disk_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -8,6 +10,16 @@
 #include <sstream>
 
 namespace hanse::app {
+namespace {
+
+/// Returns the action with its times counted from the start of the run. A schedule counts from its own start.
+sim::action on_clock_of_run(sim::action a, std::int64_t work_began_us) {
+  const auto began_ms = static_cast<time_ms>(work_began_us / 1000);
+  a.set_period(a.at + began_ms, a.end() + began_ms);
+  return a;
+}
+
+} // namespace
 
 nlohmann::json record_of(const run_history& history, const sim::scenario& s, const std::vector<sim::action>& actions,
                          std::uint64_t seed) {
@@ -27,11 +39,19 @@ nlohmann::json record_of(const run_history& history, const sim::scenario& s, con
   return record;
 }
 
-sim::action on_clock_of_run(sim::action a, std::int64_t work_began_us) {
-  const auto began_ms = static_cast<time_ms>(work_began_us / 1000);
-  a.at += began_ms;
-  if (sim::form_of(a.what).y == "until_ms") a.y += began_ms;
-  return a;
+void note_fault(run_journal& journal, const sim::scenario& s, const sim::action& fault, bool begins) {
+  auto [kind, place, detail] = fault.label(s);
+  if (kind.empty()) kind = fault.name();
+  if (place.empty()) {
+    place = '#' + std::to_string(fault.at) + '-' + std::to_string(fault.over_ms(s));
+    if (fault.node() != sim::any_node) place += '-' + sim::node_name(s, fault.node());
+  }
+  if (!begins) return journal.fault_ends(kind, place);
+  if (detail.empty()) { // its description without its time and its name
+    const auto line = describe(on_clock_of_run(fault, journal.work_began_us()), s);
+    detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
+  }
+  journal.fault_begins(kind, place, detail);
 }
 
 std::vector<std::string> actions_in_words(std::vector<sim::action> schedule, const sim::scenario& s,
@@ -42,15 +62,15 @@ std::vector<std::string> actions_in_words(std::vector<sim::action> schedule, con
   for (const auto& fault : history.faults) {
     const auto at = static_cast<time_ms>(fault.from_us / 1000);
     const auto cause = std::ranges::find_if(schedule.rbegin(), schedule.rend(), [&](const sim::action& a) {
-      return a.at <= at && sim::form_of(a.what).y == "down_ms" && to_string(a.what) == fault.kind &&
-             sim::node_name(s, a.a) == fault.place;
+      return a.at <= at && (a.is<sim::crash_fault>() || a.is<sim::disk_error_fault>()) && a.name() == fault.kind &&
+             sim::node_name(s, a.node()) == fault.place;
     });
     if (cause != schedule.rend() && placed.insert(&*cause).second) cause->at = at;
   }
   std::ranges::stable_sort(schedule, {}, &sim::action::at);
   std::vector<std::string> lines;
   lines.reserve(schedule.size());
-  for (const auto& a : schedule) lines.push_back(sim::describe(a, s));
+  for (const auto& a : schedule) lines.push_back(describe(a, s));
   return lines;
 }
 

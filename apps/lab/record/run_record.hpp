@@ -16,8 +16,8 @@ nlohmann::json record_of(const run_history& history, const sim::scenario& s, con
 /// one.
 std::string problem_in_lines(std::string_view problem, std::size_t width = std::string_view::npos);
 
-/// Returns the action with its times counted from the start of the run. A schedule counts from its own start.
-sim::action on_clock_of_run(sim::action a, std::int64_t work_began_us);
+/// Opens or closes a fault that lasts in the journal.
+void note_fault(run_journal& journal, const sim::scenario& s, const sim::action& fault, bool begins);
 
 /// Returns a line for each action, with the time at which the record and the picture of the run have it.
 std::vector<std::string> actions_in_words(std::vector<sim::action> schedule, const sim::scenario& s,

@@ -39,7 +39,7 @@ bool is_at(const std::vector<sim::field_test>& where, const message_fields& fiel
   });
 }
 
-void attack_hits::add(const sim::action& a, const std::string& handler, std::uint32_t receiver,
+void attack_hits::add(const sim::interception& a, const std::string& handler, std::uint32_t receiver,
                       const message_fields& fields, const changed_message* change) {
   ++count_;
   is_too_varied_ |= handler.empty() || receiver == sim::any_node || !a.aim.where.empty() ||
@@ -48,15 +48,17 @@ void attack_hits::add(const sim::action& a, const std::string& handler, std::uin
   const auto where = position_of(fields);
   const auto value = change ? sim::field_value{to_hex(change->value), change->value_in_words} : sim::field_value{};
   const auto field = change ? change->field : "";
-  auto part = std::ranges::find_if(parts_, [&](const sim::action& known) {
-    return known.handler == handler && known.aim.field == field && known.aim.value == value &&
+  auto part = std::ranges::find_if(parts_, [&](const sim::interception& known) {
+    return known.aim.handler == handler && known.field == field && known.value == value &&
            (!change || known.aim.where == where);
   });
   if (part == parts_.end()) {
     part = parts_.insert(part, a);
-    part->handler = handler;
-    if (a.what == sim::action_kind::faulty) part->flag = false;
-    part->aim = {.where = where, .field = field, .value = value, .stays = a.aim.stays};
+    if (!field.empty()) part->kind = sim::interception_kind::set;
+    part->aim = {.handler = handler, .where = where};
+    part->pick = 0;
+    part->field = field;
+    part->value = value;
   }
   widen_position(part->aim.where, where);
   if (std::ranges::count(part->aim.nodes, receiver) == 0) part->aim.nodes.push_back(receiver);
@@ -64,8 +66,8 @@ void attack_hits::add(const sim::action& a, const std::string& handler, std::uin
   is_too_varied_ = parts_.size() > restated_parts_max;
 }
 
-std::vector<sim::action> attack_hits::restate(const sim::action& a) const {
-  return is_too_varied_ || a.aim.stays || parts_.empty() ? std::vector{a} : parts_;
+std::vector<sim::interception> attack_hits::restate(const sim::interception& a) const {
+  return is_too_varied_ || a.stays || parts_.empty() ? std::vector{a} : parts_;
 }
 
 } // namespace hanse::test

@@ -4,8 +4,8 @@
 #include "hanse/actors/engine/bodies/type_names.hpp"
 #include "hanse/actors/engine/handles/local_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/plan/internal/adversary.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
 #include "hanse/lab/replicas/internal/attack_hits.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
@@ -24,6 +24,7 @@
 
 namespace hanse::test {
 
+using sim::interception_kind;
 using sim::misdeed_kind;
 
 /// A node or a twin, over all its incarnations.
@@ -41,14 +42,15 @@ struct replica_state {
 
 /// A Byzantine action of a replica, or an attack of the network.
 struct faulty_replicas::misdeed {
-  sim::action what;
+  time_ms at = 0;
+  sim::interception what;
   std::optional<time_ms> until_ms = {}; ///< empty until it begins
   bool is_applied = false;
   std::map<bytes, std::optional<changed_message>> changes = {};             ///< so that all receivers get the same
   std::shared_ptr<time_ms> release = std::make_shared<time_ms>(UINT64_MAX); ///< of what an attack holds back
   attack_hits hits = {};
 
-  bool is(misdeed_kind way) const { return what.what == sim::action_kind::faulty && misdeed_of(what) == way; }
+  sim::action action() const { return {at, what}; }
 };
 
 /// A message of an engine to another node.
@@ -138,34 +140,36 @@ void faulty_replicas::prepare(const std::vector<std::string>& names, const std::
   names_ = names;
   misdeeds_.clear();
   is_calm_ = false;
-  has_adversary_ = std::ranges::count(schedule, sim::action_kind::adversary, &sim::action::what) > 0;
+  has_adversary_ = std::ranges::any_of(schedule, &sim::action::is<sim::adversary_fault>);
   is_used_ |= has_adversary_;
   for (const auto& a : schedule) {
-    if (!intercepts(a.what) || (a.a >= names.size() && !may_hit_any_node(a.what))) continue;
+    const auto* hit = a.as<sim::interception>();
+    if (!hit || (hit->is_by_replica() && hit->node >= names.size())) continue;
     is_used_ = true;
-    misdeeds_.push_back({a});
+    misdeeds_.push_back({a.at, *hit});
     if (a.at == 0) misdeeds_.back().until_ms = UINT64_MAX;
-    if (!a.aim.round.empty()) add_round_field(a.aim.round);
-    if (a.what != sim::action_kind::faulty) continue;
-    auto& state = state_of(names[a.a]);
+    if (!hit->aim.round.empty()) add_round_field(hit->aim.round);
+    if (!hit->is_by_replica()) continue;
+    auto& state = state_of(names[hit->node]);
     state.is_faulty = true;
-    state.changes_fields |= misdeed_of(a) == misdeed_kind::change;
-    if (misdeed_of(a) != misdeed_kind::twins) continue;
-    auto& twin = state_of(twin_name(names[a.a]));
+    state.changes_fields |= hit->way == misdeed_kind::change;
+    if (hit->way != misdeed_kind::twins) continue;
+    auto& twin = state_of(twin_name(names[hit->node]));
     state.has_twin = twin.is_faulty = true;
-    twin.original = names[a.a];
+    twin.original = names[hit->node];
   }
 }
 
 void faulty_replicas::apply(const sim::action& a, std::function<void()> reboot, time_ms past_ms) {
-  const auto m = std::ranges::find_if(misdeeds_, [&a](const misdeed& x) { return !x.is_applied && x.what == a; });
-  if (m == misdeeds_.end() || (is_calm_ && !a.aim.stays)) return;
-  const auto length = std::max(a.y, a.at) - a.at;
+  const auto is_it = [&a](const misdeed& x) { return !x.is_applied && x.at == a.at && x.action() == a; };
+  const auto m = std::ranges::find_if(misdeeds_, is_it);
+  if (m == misdeeds_.end() || (is_calm_ && !m->what.stays)) return;
+  const auto length = a.length();
   m->is_applied = true;
-  m->until_ms = a.aim.stays ? UINT64_MAX : stage_.now_ms() + length - std::min(length, past_ms);
-  *m->release = *m->until_ms + aftermath_of(a);
-  if (!m->is(misdeed_kind::forget)) return;
-  const auto& node = names_[a.a];
+  m->until_ms = m->what.stays ? UINT64_MAX : stage_.now_ms() + length - std::min(length, past_ms);
+  *m->release = *m->until_ms + m->what.aftermath_ms();
+  if (!m->what.is_misdeed(misdeed_kind::forget)) return;
+  const auto& node = names_[a.node()];
   const auto put_back = stage_.save_table(node, std::string{hanse::internal::state_table});
   stage_.after(length, [this, node, length, put_back, reboot] {
     if (is_calm_ || !stage_.has_power(node)) return;
@@ -180,7 +184,7 @@ void faulty_replicas::calm() {
   is_calm_ = true;
   if (adversary_) held_->release_all();
   for (auto& m : misdeeds_) {
-    if (m.what.aim.stays) continue;
+    if (m.what.stays) continue;
     m.until_ms.reset();
     *m.release = 0;
   }
@@ -193,13 +197,14 @@ void faulty_replicas::stop_paths_again() {
 sim::counts faulty_replicas::attack_counts() const {
   sim::counts all;
   for (std::size_t i = 0; i < misdeeds_.size(); ++i)
-    if (names_messages(misdeeds_[i].what)) all['#' + std::to_string(i)] = misdeeds_[i].hits.count();
+    if (names_messages(misdeeds_[i].action())) all['#' + std::to_string(i)] = misdeeds_[i].hits.count();
   return all;
 }
 
 std::vector<sim::action> faulty_replicas::restated() const {
   std::vector<sim::action> all;
-  for (const auto& m : misdeeds_) std::ranges::move(m.hits.restate(m.what), std::back_inserter(all));
+  for (const auto& m : misdeeds_)
+    for (auto& part : m.hits.restate(m.what)) all.emplace_back(m.at, std::move(part));
   return all;
 }
 
@@ -294,7 +299,7 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
   }
 
   for (auto& m : misdeeds_)
-    if (m.what.what == sim::action_kind::faulty && names_[m.what.a] == s.node) misbehave(m, s);
+    if (m.what.is_by_replica() && names_[m.what.node] == s.node) misbehave(m, s);
   for (const auto& how : replica.strategies) how(s);
   if (s.copies.empty()) return give_up(p);
   cross_network(s);
@@ -322,7 +327,7 @@ bool faulty_replicas::is_in_force(const misdeed& m, replica_state& sender, const
 /// Returns the latest split that is in force for a message, or null.
 const faulty_replicas::misdeed* faulty_replicas::split_for(replica_state& sender, const field_reader& fields) const {
   const auto split = std::find_if(misdeeds_.rbegin(), misdeeds_.rend(), [&](const misdeed& m) {
-    return m.is(misdeed_kind::twins) && is_in_force(m, sender, fields);
+    return m.what.is_misdeed(misdeed_kind::twins) && is_in_force(m, sender, fields);
   });
   return split == misdeeds_.rend() ? nullptr : &*split;
 }
@@ -349,7 +354,7 @@ faulty_replicas::sides faulty_replicas::hearing_sides(sending& s) {
   }
   if (s.sender.is_faulty || has_twin(s.to)) return 0;
   const auto now = stage_.now_ms();
-  const auto late_ms = split->what.z > 0 ? split->what.z : split->what.y - split->what.at;
+  const auto late_ms = split->what.late_ms > 0 ? split->what.late_ms : split->what.until_ms - split->at;
   if (s.original.reliable) stage_.clog(s.node, s.to, std::min(std::max(*split->until_ms, now) - now, late_ms));
   note(to_string(misdeed_kind::twins), s, s.original.reliable ? "held by the split" : "lost in the split");
   return 0;
@@ -362,19 +367,19 @@ std::uint32_t faulty_replicas::index_of(const std::string& node) const {
 
 bool faulty_replicas::is_aimed_at(const misdeed& m, sending& s, const std::string& handler) const {
   const auto& a = m.what;
-  return is_in_force(m, s.sender, s.reader()) && (a.handler.empty() || a.handler == handler) &&
+  return is_in_force(m, s.sender, s.reader()) && (a.aim.handler.empty() || a.aim.handler == handler) &&
          (a.aim.nodes.empty() || std::ranges::count(a.aim.nodes, index_of(s.to)) > 0);
 }
 
 void faulty_replicas::misbehave(misdeed& m, sending& s) {
   const auto& a = m.what;
-  const auto way = misdeed_of(a);
-  const bool is_named_reply = a.handler == sim::reply_handler && s.original.message.kind == message_kind::reply;
-  const auto& handler = is_named_reply ? a.handler : s.handler;
+  const auto way = a.way;
+  const bool is_named_reply = a.aim.handler == sim::reply_handler && s.original.message.kind == message_kind::reply;
+  const auto& handler = is_named_reply ? a.aim.handler : s.handler;
   if (way == misdeed_kind::twins || way == misdeed_kind::forget || !is_aimed_at(m, s, handler) || s.copies.empty())
     return;
-  if (a.handler.empty() && a.flag && !picks_handler(a.aim.pick, s.handler)) return;
-  const auto later = std::to_string(a.z) + " ms later";
+  if (a.aim.handler.empty() && a.aim.some_handlers && !picks_handler(a.pick, s.handler)) return;
+  const auto later = std::to_string(a.late_ms) + " ms later";
   const auto hit = [&](const std::string& text, const changed_message* change = nullptr) {
     m.hits.add(a, handler, index_of(s.to), s.fields(), change);
     note(to_string(way), s, text);
@@ -384,26 +389,27 @@ void faulty_replicas::misbehave(misdeed& m, sending& s) {
     s.copies.clear();
     hit("left out");
   } else if (way == misdeed_kind::delay) {
-    for (auto& copy : s.copies) copy.late_ms += a.z;
+    for (auto& copy : s.copies) copy.late_ms += a.late_ms;
     hit("sent " + later);
   } else if (way == misdeed_kind::repeat) {
-    s.copies.push_back({first.arguments, first.late_ms + a.z});
+    s.copies.push_back({first.arguments, first.late_ms + a.late_ms});
     hit("sent again " + later);
   } else {
     const auto [known, is_new] = m.changes.try_emplace(first.arguments);
     auto& changed = known->second;
-    seeded_random random{a.aim.pick};
+    seeded_random random{a.pick};
     const auto& replica = state_of(s.node);
     if (is_new) {
       const auto fields = s.fields_of(first.arguments);
-      const auto value = from_hex(a.aim.value.hex);
-      changed = a.aim.field.empty() || !value ? fields.change(s.key, replica.earlier, random, replica.program_keys)
-                                              : fields.set(a.aim.field, *value, s.key, replica.program_keys);
+      const auto value = from_hex(a.value.hex);
+      changed = a.field.empty() || !value ? fields.change(s.key, replica.earlier, random, replica.program_keys)
+                                          : fields.set(a.field, *value, s.key, replica.program_keys);
     }
     if (!changed || changed->arguments == first.arguments) return;
-    if (a.z == 0) s.copies.erase(s.copies.begin());
-    s.copies.insert(a.z == 0 ? s.copies.begin() : s.copies.end(), {changed->arguments, first.late_ms + a.z});
-    hit((a.z == 0 ? "with " : "sent again " + later + " with ") + changed->in_words, &*changed);
+    if (a.late_ms == 0) s.copies.erase(s.copies.begin());
+    s.copies.insert(a.late_ms == 0 ? s.copies.begin() : s.copies.end(),
+                    {changed->arguments, first.late_ms + a.late_ms});
+    hit((a.late_ms == 0 ? "with " : "sent again " + later + " with ") + changed->in_words, &*changed);
   }
 }
 
@@ -413,15 +419,14 @@ sim::message_fate faulty_replicas::scripted_fate(sending& s, const std::string& 
   sim::message_fate fate;
   for (auto& m : misdeeds_) {
     const auto& a = m.what;
-    if (a.what == sim::action_kind::faulty || (a.a != sim::any_node && a.a != sender) || !is_aimed_at(m, s, handler))
-      continue;
+    if (a.is_by_replica() || (a.node != sim::any_node && a.node != sender) || !is_aimed_at(m, s, handler)) continue;
     m.hits.add(a, handler, index_of(s.to), s.fields());
-    if (a.what == sim::action_kind::drop && !s.original.reliable)
+    if (a.kind == interception_kind::drop && !s.original.reliable)
       fate.is_lost = true;
-    else if (a.what == sim::action_kind::drop || a.flag)
+    else if (a.kind == interception_kind::drop || a.is_held)
       fate.held_until = m.release;
     else
-      fate.late_ms = a.z;
+      fate.late_ms = a.late_ms;
     if (!fate.is_normal()) break;
   }
   return fate;
@@ -444,9 +449,9 @@ void faulty_replicas::cross_network(sending& s) {
   }
   if (fate.is_normal() || (is_reliable && (fate.is_lost || to == sim::any_node))) return;
   const bool is_dropped = fate.is_lost || std::ranges::any_of(misdeeds_, [&](const misdeed& m) {
-                            return m.what.what == sim::action_kind::drop && m.release == fate.held_until;
+                            return m.what.kind == interception_kind::drop && m.release == fate.held_until;
                           });
-  note(to_string(is_dropped ? sim::action_kind::drop : sim::action_kind::delay), s,
+  note(to_string(is_dropped ? interception_kind::drop : interception_kind::delay), s,
        fate.is_lost      ? "lost"
        : fate.held_until ? "held back"
                          : std::to_string(fate.late_ms) + " ms late");

@@ -2,11 +2,13 @@
 #include "hanse/lab/runner/cluster_run.hpp"
 
 #include "hanse/lab/cluster/agents.hpp"
-#include "hanse/lab/plan/fault_type.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/engine_faults.hpp"
+#include "hanse/lab/faults/message_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/platforms/plugin_statics.hpp"
 #include "hanse/lab/reader/peer_checks.hpp"
 #include "hanse/lab/runner/traffic_meter.hpp"
+#include "hanse/lab/steps/process_work.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -70,14 +72,15 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
 void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_report& report) {
   std::size_t number = 0;
   for (const auto& a : plan.actions) {
-    if (!intercepts(a.what)) continue;
+    const auto* attack = a.as<sim::interception>();
+    if (!attack) continue;
     const auto found = hits.find('#' + std::to_string(number++));
     const bool has_hit = found != hits.end() && found->second > 0;
     if (has_hit) report.hit_aims.insert(aim_name(a));
     if (has_hit || !plan.schedule || !names_messages(a)) continue;
     report.idle_attacks.insert(describe(a, plan.scenario));
     const auto text = "this attack has hit no message: " + printable(describe(a, plan.scenario));
-    if (!report.ok || plan.attacks_may_miss || (!is_attack(a) && a.aim.where.empty())) {
+    if (!report.ok || plan.attacks_may_miss || (!is_attack(a) && attack->aim.where.empty())) {
       report.notes.push_back(text);
       continue;
     }
@@ -89,7 +92,7 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
 /// Processes count the hits of faults of messages only by their kinds.
 void assume_hit_aims(const scenario_file& plan, run_report& report) {
   for (const auto& a : plan.actions)
-    if (hits_messages(a.what) && report.history.hit_payloads.contains(std::string{to_string(a.what)}))
+    if (a.is<sim::message_fault>() && report.history.hit_payloads.contains(std::string{a.name()}))
       report.hit_aims.insert(aim_name(a));
 }
 
@@ -105,12 +108,15 @@ void note_idle_rules(const scenario_file& plan, run_report& report) {
 void note_idle_actions(const scenario_file& plan, run_report& report) {
   if (!plan.schedule || report.interrupted) return;
   for (const auto& a : *plan.schedule) {
-    const bool is_aimed = hits_messages(a.what) ? !(a.handler + a.protocol).empty() : !a.engine.empty();
-    const auto hits = report.faults.find(std::string{to_string(a.what)});
+    const bool is_aimed = !a.is<sim::interception>() && !aim_name(a).empty();
+    const auto hits = report.faults.find(std::string{a.name()});
     if (is_aimed && (hits == report.faults.end() || hits->second == 0 || !report.hit_aims.contains(aim_name(a))))
       report.notes.push_back("this action has hit nothing: " + printable(describe(a, plan.scenario)));
   }
-  const auto drops_for_ever = [](const sim::action& a) { return a.what == sim::action_kind::drop && a.aim.stays; };
+  const auto drops_for_ever = [](const sim::action& a) {
+    const auto* attack = a.as<sim::interception>();
+    return attack && attack->kind == sim::interception_kind::drop && attack->stays;
+  };
   if (!report.ok && std::ranges::any_of(*plan.schedule, drops_for_ever))
     report.notes.emplace_back("a \"drop\" stops the path of reliable messages, and causal order then holds up those of "
                               "other senders, too; to leave messages out, let a faulty replica \"omit\" them");
@@ -213,8 +219,7 @@ void judge_processes(cluster& nodes, const stop_event& abort, run_report& report
 /// Returns whether the run makes a node lie, or makes its disk fail. Its engines then promise nothing.
 bool is_excused(const scenario_file& plan, const run_history& history, const std::string& node) {
   const auto lies = [&](const sim::action& a) {
-    return (a.what == sim::action_kind::faulty || a.what == sim::action_kind::byzantine) &&
-           sim::node_name(plan.scenario, a.a) == node;
+    return (as_misdeed(a) || a.is<sim::liar_fault>()) && sim::node_name(plan.scenario, a.node()) == node;
   };
   const auto breaks_disk = [&](const fault_span& f) { return f.place == node && f.kind.starts_with("disk_"); };
   return std::ranges::any_of(plan.actions, lies) || std::ranges::any_of(history.faults, breaks_disk);
@@ -240,12 +245,10 @@ void judge_engines(cluster& nodes, run_report& report) {
   if (report.interrupted) return;
   std::optional<std::string> problem;
   auto kind = verdict_kind::failed;
-  if (const auto* simulation = nodes.simulation()) {
-    if (const auto& found = simulation->engine_verdict(); report.ok && found) {
-      problem = found->detail;
-      kind = found->kind;
-    }
-  } else if (!nodes.plan().engines_may_fail) {
+  if (const auto found = nodes.platform().engine_verdict(); found && report.ok) {
+    problem = found->detail;
+    kind = found->kind;
+  } else if (nodes.platform().has_agents && !nodes.plan().engines_may_fail) {
     for (const auto& n : report.nodes)
       if (!problem && !is_excused(nodes.plan(), report.history, n.name))
         problem = failed_engine_in_log(n.name, nodes.directory() / n.name / "node.log");
@@ -285,6 +288,14 @@ void blame_lost_host(platform& machines, run_report& report) {
   report.logs.clear();
 }
 
+/// Returns null for a simulation.
+std::unique_ptr<local_processes> make_processes(const scenario_file& plan, const cluster_options& o) {
+  if (o.simulation) return nullptr;
+  if (o.hosts.machines.empty())
+    return std::make_unique<local_processes>(plan, o.program, o.directory, o.keep, o.allows_incomplete);
+  return std::make_unique<remote_processes>(plan, o.program, o.directory, o.hosts, o.allows_incomplete);
+}
+
 } // namespace
 
 std::string undone_turns_in_words(const sim::counts& by_reason) {
@@ -312,9 +323,14 @@ struct cluster_run::background {
   std::optional<task> worker;
 };
 
-cluster_run::cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort)
+/// This is the one place that chooses between a simulation and processes.
+cluster_run::cluster_run(const scenario_file& plan, const cluster_options& options, timeline& shown, stop_event& abort)
     : plan_(plan), keep_(options.keep), measure_every_(options.measure_every), shown_(shown), abort_(abort),
-      cluster_(plan, std::move(options)) {}
+      processes_(make_processes(plan, options)),
+      cluster_(plan, options, processes_ ? static_cast<platform&>(*processes_) : *options.simulation),
+      process_work_(processes_ ? std::make_unique<process_work>(cluster_, *processes_) : nullptr) {
+  cluster_.work = process_work_ ? static_cast<scenario_work*>(process_work_.get()) : options.simulation;
+}
 
 cluster_run::~cluster_run() {
   abort_.set();
@@ -340,7 +356,7 @@ run_report cluster_run::run() {
   traffic_meter meter{cluster_, measure_every_, abort_};
   if (measure_every_ > 0ms) cluster_.journal.before_work = [&] { meter.sample(); };
   std::optional<plugin_statics> statics;
-  if (cluster_.simulation()) statics.emplace();
+  if (cluster_.platform().shares_memory) statics.emplace();
   auto end = bring_up();
   if (end) {
     stop_event ended;
@@ -375,8 +391,8 @@ void cluster_run::conclude(run_report& report) {
   }
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
-  if (auto* simulation = cluster_.simulation()) {
-    report.simulated = simulation->result();
+  report.simulated = cluster_.platform().result();
+  if (report.simulated) {
     report.hit_aims = report.simulated->hit_aims;
     doubt_missing_rounds(report.simulated->round_fields, report);
     doubt_idle_attacks(plan_, report.simulated->attack_hits, report);
@@ -447,8 +463,7 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
     record.status = step_record::state::failed;
     record.problem = to_string(outcome.error());
     record.why = outcome.error();
-    if (const auto* simulation = cluster_.simulation(); simulation && simulation->engine_verdict())
-      record.why = *simulation->engine_verdict(); // it is the cause, whichever step has noticed it
+    if (const auto cause = cluster_.platform().engine_verdict()) record.why = *cause; // whichever step has noticed it
     cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
   }
   shown_.step_ended(record);

@@ -7,6 +7,8 @@
 
 namespace hanse::app {
 
+class local_processes;
+
 /// The last lines of a node's log, which are shown after a failure.
 struct log_excerpt {
   std::string node;
@@ -67,7 +69,7 @@ std::string to_junit(const run_report& report, std::uint64_t now_ms);
 /// One run. `abort` ends it early, after Ctrl-C or a failure.
 class cluster_run {
 public:
-  cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort);
+  cluster_run(const scenario_file& plan, const cluster_options& options, timeline& shown, stop_event& abort);
   ~cluster_run();
 
   /// Blocks until the run and all its processes have ended, unless the nodes are kept.
@@ -94,7 +96,9 @@ private:
   const milliseconds measure_every_;
   timeline& shown_;
   stop_event& abort_;
+  const std::unique_ptr<local_processes> processes_; ///< null in a simulation, as is `process_work_`
   cluster cluster_;
+  const std::unique_ptr<scenario_work> process_work_;
   steady_time deadline_;
   std::set<std::string> early_checks_;
   std::atomic<std::int64_t> steps_ended_us_ = -1; ///< see run_report; negative before that

@@ -15,8 +15,8 @@ void traffic_meter::sample_until(const stop_event& ended) {
 void traffic_meter::sample() {
   const std::lock_guard lock{mutex_};
   const auto now_us = nodes_.journal.now_us();
-  if (auto* simulation = nodes_.simulation())
-    note_growth(simulated_, simulation->sent());
+  if (const auto counted = nodes_.platform().sent())
+    note_growth(simulated_, *counted);
   else
     for (const auto& node : nodes_.nodes()) sample_process(node);
   sampled_us_ = now_us;

@@ -9,7 +9,7 @@ std::uint32_t between(random_source& random, std::uint32_t min, std::uint32_t ma
   return min + static_cast<std::uint32_t>(random.below(max - min + 1));
 }
 
-fault_rule message_fault(fault_kind what, std::uint32_t permille, time_ms late_ms) {
+fault_rule message_rule(fault_kind what, std::uint32_t permille, time_ms late_ms) {
   return {.what = what, .permille = permille, .length_ms = {0, late_ms}};
 }
 
@@ -152,10 +152,10 @@ scenario random_scenario(std::uint64_t seed) {
   w.reply_permille = between(random, 0, 600);
   s.workload = {w};
 
-  if (chance(500)) s.faults.push_back(message_fault(fault_kind::loss, between(random, 1, 300), 0));
-  if (chance(300)) s.faults.push_back(message_fault(fault_kind::duplicate, between(random, 1, 500), 0));
-  if (chance(300)) s.faults.push_back(message_fault(fault_kind::replay, between(random, 1, 500), 120'000));
-  if (chance(300)) s.faults.push_back(message_fault(fault_kind::reorder, between(random, 1, 500), 2'000));
+  if (chance(500)) s.faults.push_back(message_rule(fault_kind::loss, between(random, 1, 300), 0));
+  if (chance(300)) s.faults.push_back(message_rule(fault_kind::duplicate, between(random, 1, 500), 0));
+  if (chance(300)) s.faults.push_back(message_rule(fault_kind::replay, between(random, 1, 500), 120'000));
+  if (chance(300)) s.faults.push_back(message_rule(fault_kind::reorder, between(random, 1, 500), 2'000));
   if (chance(300)) s.faults.push_back(occurring(fault_kind::clog, between(random, 2, 20), {200, 5'000}));
   for (const auto mode : {partition_mode::symmetric, partition_mode::asymmetric, partition_mode::flapping})
     if (chance(200)) {

@@ -20,7 +20,7 @@ inline constexpr time_ms sleep_max_ms = 400 * 24 * 3'600'000ULL;
 inline constexpr std::size_t rules_max = 256;            ///< entries of each list of groups, workloads and faults
 inline constexpr std::size_t link_rules_max = 65'536;    ///< one for each pair of groups
 inline constexpr std::size_t actions_max = 10'000'000;   ///< of one schedule
-inline constexpr std::size_t bare_pairs_max = 1'000'000; ///< of nodes in one fault, with fidelity_level::engines
+inline constexpr std::size_t bare_pairs_max = 1'000'000; ///< of nodes in a fault of messages, with bare nodes
 inline constexpr std::uint64_t registers_max = 8;        ///< how many registers workloads write
 
 /// The names of an enumeration's values, in its order, as files and messages spell them.

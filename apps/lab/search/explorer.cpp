@@ -1,6 +1,7 @@
 #include "hanse/lab/search/explorer.hpp"
 
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/asynchrony_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 
 #include <algorithm>
 
@@ -15,6 +16,10 @@ constexpr std::uint64_t shallow_attempts = 1000; // fewer: simple bugs are found
 /// so that a long one keeps any number of processors busy.
 std::uint64_t results_before(std::uint64_t attempt) {
   return attempt - std::min(attempt, 7 + attempt / 16);
+}
+
+bool is_adversary(const action& a) {
+  return a.is<adversary_fault>();
 }
 
 bool has_liars(const scenario& s) {
@@ -40,14 +45,14 @@ std::optional<attempt> explorer::next() {
   const auto* from = ++attempts_ % varied_every != 0 || places_.empty() ? nullptr : &rare_place();
   auto next = from ? attempt{from->run->seed, {vary(*from), {}}} : attempt{seed, fresh_faults(seed)};
   if (scenario_.fidelity == fidelity_level::engines)
-    std::erase_if(next.faults.schedule, [](const action& a) { return !works_without_nodes(a.what); });
+    std::erase_if(next.faults.schedule, [](const action& a) { return a.needs().whole_nodes; });
   return next;
 }
 
 fault_plan explorer::fresh_faults(std::uint64_t seed) {
   auto plan = chosen_faults(seed);
   auto& schedule = plan.schedule;
-  const bool has_adversary = std::ranges::count(schedule, action_kind::adversary, &action::what) > 0;
+  const bool has_adversary = std::ranges::any_of(schedule, is_adversary);
   if (seed != first_seed_ && chance(has_adversary ? 20 : 60))
     storms_.add_rare_faults(schedule, calm_from(scenario_), known_.has_programs);
   schedule.insert(schedule.begin(), known_.script.begin(), known_.script.end());
@@ -64,10 +69,10 @@ fault_plan explorer::chosen_faults(std::uint64_t seed) {
   if (seed == first_seed_) return listed;
   if (known_.has_engine_messages && chance(adversary_percent())) {
     if (const auto lies = random_.below(20); lies < 9)
-      std::erase_if(listed.schedule, [](const action& a) { return a.what == action_kind::faulty; });
+      std::erase_if(listed.schedule, as_misdeed);
     else if (lies < 18)
       storms_.add_lies(listed.schedule, calm_from(scenario_));
-    std::erase_if(listed.schedule, [](const action& a) { return a.what == action_kind::adversary; });
+    std::erase_if(listed.schedule, is_adversary);
     listed.schedule.push_back(adversary_from(0));
     return listed;
   }
@@ -87,25 +92,22 @@ std::uint64_t explorer::adversary_percent() const {
 }
 
 action explorer::adversary_from(time_ms at) {
-  return {.at = at,
-          .what = action_kind::adversary,
-          .a = any_node,
-          .y = calm_from(scenario_),
-          .aim = {.pick = random_.below(UINT32_MAX), .usual = known_.usual_handlers}};
+  return {at, adversary_fault{
+                  .until_ms = calm_from(scenario_), .pick = random_.below(UINT32_MAX), .usual = known_.usual_handlers}};
 }
 
 /// An adversary repeats its moves up to the coverage point, and makes other ones from there on.
 std::vector<action> explorer::vary(const place& from) {
   auto schedule = from.run->faults.schedule;
   const auto at = from.where.at;
-  const auto is_adversary = [](const action& a) { return a.what == action_kind::adversary; };
   if (!known_.has_engine_messages || !chance(std::ranges::any_of(schedule, is_adversary) ? 60 : 10))
     return variation_.vary(std::move(schedule), from.where);
   std::erase_if(schedule, [&](const action& a) {
-    return is_disturbance(a) && a.what != action_kind::faulty && a.at >= at && !a.aim.stays;
+    const auto* hit = a.as<interception>();
+    return is_disturbance(a) && !as_misdeed(a) && a.at >= at && !(hit && hit->stays);
   });
   for (auto& a : schedule)
-    if (is_disturbance(a) && a.what != action_kind::faulty && !is_adversary(a) && a.at < at && end_of(a) > at)
+    if (is_disturbance(a) && !as_misdeed(a) && !is_adversary(a) && a.at < at && a.end() > at)
       set_period(a, a.at, at + 1);
   schedule.push_back(adversary_from(at));
   std::ranges::stable_sort(schedule, {}, &action::at);
@@ -115,11 +117,10 @@ std::vector<action> explorer::vary(const place& from) {
 void explorer::keep(attempt_result result) {
   std::ranges::stable_sort(result.schedule, {}, &action::at);
   std::vector<time_ms> begins;
-  for (const auto& fault : whole_faults(result.schedule))
-    if (is_disturbance(fault.front())) begins.push_back(fault.front().at);
-  if (const auto a = std::ranges::find(result.schedule, action_kind::adversary, &action::what);
-      a != result.schedule.end())
-    for (auto at = a->at; at < a->y; at += 1 + scenario_.duration_ms / adversary_faults) begins.push_back(at);
+  for (const auto& a : result.schedule)
+    if (is_disturbance(a)) begins.push_back(a.at);
+  if (const auto a = std::ranges::find_if(result.schedule, is_adversary); a != result.schedule.end())
+    for (auto at = a->at; at < a->end(); at += 1 + scenario_.duration_ms / adversary_faults) begins.push_back(at);
   std::ranges::sort(begins);
   begins.erase(std::unique(begins.begin(), begins.end()), begins.end());
   const auto run = std::make_shared<const attempt>(attempt{result.seed, {std::move(result.schedule), {}}});

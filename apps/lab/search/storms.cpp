@@ -1,7 +1,8 @@
 #include "hanse/lab/search/storms.hpp"
 
-#include "hanse/lab/plan/fault_type.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/crash_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
+#include "hanse/lab/faults/pause_faults.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -16,6 +17,11 @@ constexpr std::uint64_t storm_phases_max = 50;  // of one fault that goes on and
 constexpr std::uint32_t meeting_nodes_max = 10; // silencing more nodes takes too many actions
 constexpr std::uint32_t drift_permille = 20;    // with more, a search blames leases that real clocks keep
 
+bool is_passing_misdeed(const action& a) {
+  const auto* misdeed = as_misdeed(a);
+  return misdeed && !misdeed->stays;
+}
+
 } // namespace
 
 time_ms any_length(const scenario& s, random_source& random) {
@@ -24,21 +30,21 @@ time_ms any_length(const scenario& s, random_source& random) {
   return least + random.below(least);
 }
 
-action loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms begin, time_ms end) {
-  return {.at = begin, .what = action_kind::loss, .a = from, .b = to, .x = 1000, .y = end};
+message_fault loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms end) {
+  return {.kind = fault_kind::loss, .node = from, .to = to, .permille = 1000, .until_ms = end};
 }
 
-action as_delay(action loss) {
-  loss.what = action_kind::reorder;
-  loss.flag = true;
+message_fault as_delay(message_fault loss) {
+  loss.kind = fault_kind::reorder;
+  loss.is_held = true;
   return loss;
 }
 
 std::vector<action> crash_and_meet(const scenario& s, std::uint32_t node, std::uint32_t partner, time_ms at,
                                    time_ms end) {
-  std::vector<action> faults{{.at = at, .what = action_kind::crash, .a = node}};
+  std::vector<action> faults{{at, crash_fault{node}}};
   for (std::uint32_t third = 0; third < std::min(s.node_count(), meeting_nodes_max) && at < end; ++third)
-    if (third != node && third != partner) faults.push_back(loss_of_messages(third, any_node, at, end));
+    if (third != node && third != partner) faults.emplace_back(at, loss_of_messages(third, any_node, end));
   return faults;
 }
 
@@ -61,16 +67,15 @@ void storms::add(std::vector<action>& schedule, time_ms begin, time_ms end) {
   const bool lies = !faulty.empty() && chance(80), is_deaf = lies && chance(55);
   if (lies) {
     const auto handler = chance(50) ? any_route().handler : "";
-    if (chance(80))
-      std::erase_if(schedule,
-                    [&](const action& a) { return a.what == action_kind::faulty && a.at >= begin && !a.aim.stays; });
+    if (chance(80)) std::erase_if(schedule, [&](const action& a) { return a.at >= begin && is_passing_misdeed(a); });
     const auto liar = faulty[random_.below(faulty.size())];
     faults_ = misdeeds_in_a_row(scenario_, liar, handler, begin, end, random_);
     // Many lies work only in an unusual round, and only if all correct replicas hear them. A liar that ignores one kind
     // of message brings such rounds about, and leaves the others in touch.
     if (is_deaf) {
-      faults_.push_back(loss_of_messages(any_node, liar, begin, end));
-      faults_.back().handler = any_route().handler;
+      auto loss = loss_of_messages(any_node, liar, end);
+      loss.handler = any_route().handler;
+      faults_.emplace_back(begin, loss);
     }
   }
   if (chance(lies ? 20 : 70)) add_crashes();
@@ -85,7 +90,7 @@ void storms::add_lies(std::vector<action>& schedule, time_ms end) {
   const auto faulty = faulty_nodes(schedule);
   if (faulty.empty()) return;
   const auto handler = chance(20) ? "" : any_route().handler;
-  std::erase_if(schedule, [](const action& a) { return a.what == action_kind::faulty && !a.aim.stays; });
+  std::erase_if(schedule, is_passing_misdeed);
   std::ranges::move(misdeeds_in_a_row(scenario_, faulty[random_.below(faulty.size())], handler, 0, end, random_),
                     std::back_inserter(schedule));
 }
@@ -151,14 +156,15 @@ void storms::add_by_rule(const fault_rule& rule) {
 void storms::add_late_messages() {
   for (auto count = 1 + random_.below(6); count > 0; --count) {
     const auto route = any_route();
-    action late{.at = random_time() * 2 / 3, .what = action_kind::delay, .a = some_like(route.node).front()};
-    late.y = std::min(end_, late.at + 1 + std::min(any_length(scenario_, random_), end_ / 4));
-    const auto latest_ms = end_ - late.y;
-    late.z = chance(30) ? latest_ms : latest_ms / 4 + random_.below(1 + latest_ms - latest_ms / 4);
-    if (chance(70)) late.handler = route.handler;
-    if (chance(30)) late.a = any_node;
+    const auto at = random_time() * 2 / 3;
+    interception late{.kind = interception_kind::delay, .node = some_like(route.node).front()};
+    late.until_ms = std::min(end_, at + 1 + std::min(any_length(scenario_, random_), end_ / 4));
+    const auto latest_ms = end_ - late.until_ms;
+    late.late_ms = chance(30) ? latest_ms : latest_ms / 4 + random_.below(1 + latest_ms - latest_ms / 4);
+    if (chance(70)) late.aim.handler = route.handler;
+    if (chance(30)) late.node = any_node;
     if (chance(50)) late.aim.nodes = {some_like(route.peer == any_node ? route.node : route.peer).front()};
-    if (late.z > 0) faults_.push_back(late);
+    if (late.late_ms > 0) faults_.emplace_back(at, late);
   }
 }
 
@@ -205,9 +211,8 @@ void storms::add_crashes() {
 void storms::add_pauses() {
   const auto length = std::max({any_length(scenario_, random_), any_length(scenario_, random_)});
   for (auto count = share(2 + random_.below(6)); count > 0; --count) {
-    action pause{.at = random_time(), .what = action_kind::pause, .a = random_node()};
-    pause.y = std::min(end_, pause.at + length / 2 + random_.below(length));
-    faults_.push_back(pause);
+    const auto at = random_time();
+    faults_.emplace_back(at, pause_fault{random_node(), std::min(end_, at + length / 2 + random_.below(length))});
   }
 }
 
@@ -216,7 +221,8 @@ void storms::hinder_messages() {
   if (losses.empty()) return;
   if (chance(40)) { // all the time, but only at some of the nodes
     losses.resize(1 + random_.below(1 + losses.size() / 2));
-    return void(faults_.insert(faults_.end(), losses.begin(), losses.end()));
+    for (const auto& loss : losses) faults_.emplace_back(begin_, loss);
+    return;
   }
   const auto on_ms = std::max(any_length(scenario_, random_), scenario_.duration_ms / storm_phases_max);
   const auto off_ms = on_ms << random_.below(3);
@@ -225,16 +231,16 @@ void storms::hinder_messages() {
 }
 
 /// Returns losses for the whole storm, in a random order: one for each sender, each receiver, or each of some links.
-std::vector<action> storms::losses_along(const coverage_point& route) {
+std::vector<message_fault> storms::losses_along(const coverage_point& route) {
   const auto senders = some_like(route.node), receivers = some_like(route.peer);
   const auto how = random_.below(5);
   const bool by_sender = how < 2 && senders.size() > 1, by_receiver = how >= 2 && how < 4 && receivers.size() > 1;
   const auto handler = chance(75) ? route.handler : "";
-  std::vector<action> losses;
+  std::vector<message_fault> losses;
   for (const auto from : by_receiver ? std::vector{any_node} : senders)
     for (const auto to : by_sender ? std::vector{any_node} : receivers) {
       if (from == to) continue;
-      losses.push_back(loss_of_messages(from, to, begin_, end_));
+      losses.push_back(loss_of_messages(from, to, end_));
       losses.back().handler = handler;
       std::swap(losses.back(), losses[random_.below(losses.size())]);
     }
@@ -243,10 +249,10 @@ std::vector<action> storms::losses_along(const coverage_point& route) {
 }
 
 /// The arguments are mean lengths.
-void storms::switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms) {
-  for (fault.at = begin_ + random_.below(off_ms); fault.at < end_; fault.at = fault.y + 1 + random_.below(2 * off_ms)) {
-    fault.y = std::min(end_, fault.at + on_ms / 2 + random_.below(on_ms));
-    faults_.push_back(fault);
+void storms::switch_on_and_off(message_fault fault, time_ms on_ms, time_ms off_ms) {
+  for (auto at = begin_ + random_.below(off_ms); at < end_; at = fault.until_ms + 1 + random_.below(2 * off_ms)) {
+    fault.until_ms = std::min(end_, at + on_ms / 2 + random_.below(on_ms));
+    faults_.emplace_back(at, fault);
   }
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hanse/crypto/random.hpp"
+#include "hanse/lab/faults/message_faults.hpp"
 #include "hanse/lab/search/coverage_points.hpp"
 
 #include <map>
@@ -16,10 +17,10 @@ inline constexpr time_ms rejoining_ms = 150; ///< a restarted node has its links
 /// next.
 time_ms any_length(const scenario& s, random_source& random);
 
-action loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms begin, time_ms end);
+message_fault loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms end);
 
 /// Returns a fault that holds the messages of a loss back until its end.
-action as_delay(action loss);
+message_fault as_delay(message_fault loss);
 
 /// Returns a crash of `node`, after which it and `partner` hear nobody but each other until `end`. If the node has
 /// failed to store something, no third node can then remind it, or tell the partner in its place.
@@ -65,8 +66,8 @@ private:
   void add_by_rule(const fault_rule& rule);
   void add_late_messages();
   void hinder_messages();
-  std::vector<action> losses_along(const coverage_point& route);
-  void switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms);
+  std::vector<message_fault> losses_along(const coverage_point& route);
+  void switch_on_and_off(message_fault fault, time_ms on_ms, time_ms off_ms);
 
   const scenario& scenario_;
   const std::uint32_t nodes_;

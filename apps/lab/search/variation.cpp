@@ -1,6 +1,10 @@
 #include "hanse/lab/search/variation.hpp"
 
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
+#include "hanse/lab/faults/crash_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
+#include "hanse/lab/faults/path_faults.hpp"
+#include "hanse/lab/faults/pause_faults.hpp"
 
 namespace hanse::sim {
 namespace {
@@ -10,20 +14,11 @@ constexpr time_ms before_a_turn_ms = 10; // a crash this long before a step also
 } // namespace
 
 bool is_disturbance(const action& a) {
-  return !is_work(a.what) && a.what != action_kind::byzantine;
-}
-
-time_ms end_of(const action& a) {
-  const auto meaning = form_of(a.what).y;
-  return meaning == "until_ms" ? std::max(a.at, a.y) : meaning == "down_ms" ? a.at + a.y : a.at;
+  return !a.is_work() && !a.is<liar_fault>();
 }
 
 void set_period(action& a, time_ms begin, time_ms end) {
-  if (!a.aim.round.empty()) return; // rounds decide when it acts
-  const auto meaning = form_of(a.what).y;
-  a.at = begin;
-  if (meaning == "until_ms") a.y = end;
-  if (meaning == "down_ms") a.y = end - begin;
+  if (const auto* hit = a.as<interception>(); !hit || hit->aim.round.empty()) a.set_period(begin, end);
 }
 
 std::vector<action> variation::vary(std::vector<action> schedule, const coverage_point& where) {
@@ -68,10 +63,9 @@ bool variation::vary_listed_faults(const coverage_point& where) {
     schedule_.push_back(*std::move(aimed));
     return true;
   }
-  std::erase_if(schedule_, [&](const action& a) { return is_disturbance(a) && end_of(a) > where.at && chance(20); });
-  for (const auto& fault : whole_faults(plan(scenario_, random_.below(UINT32_MAX))))
-    if (is_disturbance(fault.front()) && end_of(fault.front()) > where.at && chance(30))
-      schedule_.insert(schedule_.end(), fault.begin(), fault.end());
+  std::erase_if(schedule_, [&](const action& a) { return is_disturbance(a) && a.end() > where.at && chance(20); });
+  for (auto& fault : plan(scenario_, random_.below(UINT32_MAX)))
+    if (is_disturbance(fault) && fault.end() > where.at && chance(30)) schedule_.push_back(std::move(fault));
   limit_faulty_nodes(scenario_, schedule_);
   return schedule_ != before;
 }
@@ -90,10 +84,10 @@ void variation::add_faults(coverage_point where) {
 /// Restarts the node just before its step, and keeps the message that caused the step away until the node is back.
 void variation::crash_before(coverage_point where) {
   where.at -= before_a_turn_ms;
-  schedule_.push_back({.at = where.at, .what = action_kind::crash, .a = where.node});
+  schedule_.emplace_back(where.at, crash_fault{where.node});
   const auto back = end_after(where.at, rejoining_ms + random_.below(rejoining_ms));
   if (!end_lasting_faults(where.at, back) || chance(30))
-    schedule_.push_back({.at = where.at, .what = action_kind::pause, .a = where.peer, .y = back});
+    schedule_.emplace_back(where.at, pause_fault{where.peer, back});
 }
 
 /// A crash shows what a node forgets only if others have missed its last messages, or if it then hears from a node that
@@ -103,7 +97,7 @@ void variation::crash_after(const coverage_point& where) {
   if (chance(50)) end_lasting_faults(where.at, end_after(back, random_.below(rejoining_ms)));
   const auto company = random_.below(10);
   if (company < 4) { // without a peer, it has crashed between its commit and its messages
-    schedule_.push_back(loss_of_messages(where.node, company == 0 ? any_node : where.peer, where.at, where.at + 1));
+    schedule_.emplace_back(where.at, loss_of_messages(where.node, company == 0 ? any_node : where.peer, where.at + 1));
   } else if (company < 7) {
     const auto bystander = bystander_of(where);
     disturb(bystander, end_after(back, any_length()));
@@ -125,7 +119,7 @@ void variation::meet_after_crash(const coverage_point& where) {
 /// Returns when the node restarts.
 time_ms variation::crash(std::uint32_t node, time_ms at) {
   const auto restart = end_after(at, chance(70) ? 0 : any_length());
-  schedule_.push_back({.at = at, .what = action_kind::crash, .a = node, .y = restart - at});
+  schedule_.emplace_back(at, crash_fault{node, restart - at});
   return restart;
 }
 
@@ -133,27 +127,24 @@ time_ms variation::crash(std::uint32_t node, time_ms at) {
 void variation::disturb(const coverage_point& where, time_ms end) {
   const auto node = where.node, peer = where.peer;
   const auto begin = where.at + random_.below(2); // just before the step, or just after it
-  const auto cut = [&](bool one_way, const auto& is_cut) {
-    for (std::uint32_t from = 0; from < nodes_; ++from)
-      for (std::uint32_t to = one_way ? 0 : from + 1; to < nodes_; ++to)
-        if (from != to && (is_cut(from, to) || (!one_way && is_cut(to, from))))
-          schedule_.push_back({.at = begin, .what = action_kind::block, .a = from, .b = to, .y = end, .flag = one_way});
+  const auto cut = [&](node_sides sides, bool one_way) {
+    sides.one_way = one_way;
+    if (partition_fault fault{std::move(sides), end}; fault.separates_any()) schedule_.emplace_back(begin, fault);
   };
-  const auto is_in_pair = [&](std::uint32_t n) { return n == node || n == peer; };
   switch (random_.below(10)) {
   case 0:
-    return schedule_.push_back({.at = begin, .what = action_kind::pause, .a = node, .y = end});
+    return schedule_.push_back({begin, pause_fault{node, end}});
   case 1:
-    return schedule_.push_back({.at = begin, .what = action_kind::pause, .a = peer, .y = end});
+    return schedule_.push_back({begin, pause_fault{peer, end}});
   case 2:
   case 3:
-    return cut(chance(30), [&](auto from, auto) { return from == node; });
+    return cut(apart_from_rest({node}, nodes_), chance(30));
   case 4:
-    return cut(chance(30), [&](auto, auto to) { return to == peer; });
+    return cut({{apart_from_rest({peer}, nodes_).groups.back(), {peer}}}, chance(30));
   case 5:
-    return cut(chance(30), [&](auto from, auto to) { return from == node && to == peer; });
+    return cut({{{node}, {peer}}}, chance(30));
   case 6:
-    return cut(false, [&](auto from, auto to) { return is_in_pair(from) && !is_in_pair(to); });
+    return cut(apart_from_rest({std::min(node, peer), std::max(node, peer)}, nodes_), false);
   default:
     return hinder_messages(where, end);
   }
@@ -161,20 +152,20 @@ void variation::disturb(const coverage_point& where, time_ms end) {
 
 /// Delays or loses the message of the step and those like it, on one link or on all but one.
 void variation::hinder_messages(const coverage_point& where, time_ms end) {
-  auto a = loss_of_messages(where.node, where.peer, where.at, end);
-  if (chance(70)) a.handler = where.handler;
-  if (chance(60)) a = as_delay(a);
-  if (chance(60)) return schedule_.push_back(a);
+  auto fault = loss_of_messages(where.node, where.peer, end);
+  if (chance(70)) fault.handler = where.handler;
+  if (chance(60)) fault = as_delay(fault);
+  if (chance(60)) return schedule_.push_back({where.at, fault});
   const auto spared = chance(50) ? where.peer : any_node;
-  for (a.b = 0; a.b < nodes_; ++a.b)
-    if (a.b != a.a && a.b != spared) schedule_.push_back(a);
+  for (fault.to = 0; fault.to < nodes_; ++fault.to)
+    if (fault.to != fault.node && fault.to != spared) schedule_.emplace_back(where.at, fault);
 }
 
 /// Lets the faults that began before `now` and still last end at `end`. Returns whether there are any.
 bool variation::end_lasting_faults(time_ms now, time_ms end) {
   bool has_changed = false;
   for (auto& a : schedule_) {
-    if (!is_disturbance(a) || a.at >= now || end_of(a) <= now) continue;
+    if (!is_disturbance(a) || a.at >= now || a.end() <= now) continue;
     set_period(a, a.at, end);
     has_changed = true;
   }
@@ -184,27 +175,21 @@ bool variation::end_lasting_faults(time_ms now, time_ms end) {
 /// Works for every kind of fault, because it changes only times. Returns false if there is no fault.
 bool variation::change_a_fault(const coverage_point& where) {
   if (chance(25) && end_lasting_faults(where.at, where.at)) return true;
-  auto faults = whole_faults(schedule_);
-  std::vector<std::vector<action>*> choices;
-  for (auto& fault : faults)
-    if (is_disturbance(fault.front())) choices.push_back(&fault);
+  std::vector<std::vector<action>::iterator> choices;
+  for (auto a = schedule_.begin(); a != schedule_.end(); ++a)
+    if (is_disturbance(*a)) choices.push_back(a);
   if (choices.empty()) return false;
-  auto& chosen = *choices[random_.below(choices.size())];
-  const auto move = [](std::vector<action>& fault, time_ms begin, time_ms end) {
-    for (auto& a : fault) set_period(a, begin, end);
-  };
-  const auto begin = chosen.front().at, length = end_of(chosen.front()) - begin;
+  const auto chosen = choices[random_.below(choices.size())];
   if (const auto how = random_.below(4); how == 0) {
-    chosen.clear();
+    schedule_.erase(chosen);
   } else if (how == 1) {
-    move(chosen, begin, end_after(begin, long_length()));
+    set_period(*chosen, chosen->at, end_after(chosen->at, long_length()));
   } else {
-    auto copy = how == 2 ? chosen : std::exchange(chosen, {});
-    move(copy, where.at, end_after(where.at, length));
-    faults.push_back(std::move(copy));
+    auto copy = *chosen;
+    if (how == 3) schedule_.erase(chosen);
+    set_period(copy, where.at, end_after(where.at, copy.length()));
+    schedule_.push_back(std::move(copy));
   }
-  schedule_.clear();
-  for (const auto& fault : faults) schedule_.insert(schedule_.end(), fault.begin(), fault.end());
   return true;
 }
 

@@ -12,10 +12,7 @@ namespace hanse::sim {
 /// Returns whether an action disturbs a run, and may be moved or left out without changing its work or its liars.
 bool is_disturbance(const action& a);
 
-/// Returns when an action ends. That is its own time if it has no length.
-time_ms end_of(const action& a);
-
-/// Moves the begin and the end of an action, as far as it has one. Precondition: begin <= end.
+/// Moves an action, unless rounds decide when it acts. Precondition: begin <= end.
 void set_period(action& a, time_ms begin, time_ms end);
 
 /// Changes schedules of one scenario. Its arguments must outlive it.

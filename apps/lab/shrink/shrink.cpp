@@ -1,8 +1,11 @@
 #include "hanse/lab/shrink/shrink.hpp"
 
+#include "hanse/lab/faults/path_faults.hpp"
+
 #include <algorithm>
 #include <iterator>
 #include <numeric>
+#include <ranges>
 
 namespace hanse::sim {
 namespace {
@@ -77,24 +80,34 @@ private:
   std::vector<part_numbers> passing_; ///< the candidates without the failure
 };
 
-/// Returns the actions of the parts that the failure needs.
-std::vector<action> minimize_parts(const std::vector<std::vector<action>>& parts,
-                                   const std::vector<part_numbers>& guesses, shrink_trials<std::vector<action>>& trials,
-                                   shrink_passes passes) {
-  const auto schedule_of = [&](const part_numbers& kept) {
-    std::vector<action> schedule;
-    for (const auto i : kept) schedule.insert(schedule.end(), parts[i].begin(), parts[i].end());
-    return schedule;
-  };
+/// Returns the schedule with those of `count` parts that the failure needs.
+std::vector<action> minimize_parts(std::size_t count, const std::vector<part_numbers>& guesses,
+                                   const std::function<std::vector<action>(const part_numbers&)>& schedule_of,
+                                   shrink_trials<std::vector<action>>& trials, shrink_passes passes) {
   const auto first_failing = [&](const std::vector<part_numbers>& candidates) {
     std::vector<std::vector<action>> schedules;
     std::ranges::transform(candidates, std::back_inserter(schedules), schedule_of);
     return trials.first_failing(schedules);
   };
   shrink_trials<part_numbers> by_number{first_failing, trials.runs_left, trials.at_once};
-  const auto kept = needed_parts(parts.size(), guesses, by_number, passes);
+  const auto kept = needed_parts(count, guesses, by_number, passes);
   trials.runs_left = by_number.runs_left;
   return schedule_of(kept);
+}
+
+/// Numbers the actions of a schedule, and in place of a partition, each of its nodes. Returns the schedule with only
+/// the numbers for which `keeps` returns true.
+std::vector<action> with_single_nodes(std::vector<action> schedule, const std::function<bool(std::size_t)>& keeps) {
+  std::vector<action> kept;
+  std::size_t number = 0;
+  for (auto& a : schedule) {
+    auto* partition = a.as<partition_fault>();
+    for (std::size_t side = 0; partition && side < partition->sides.groups.size(); ++side)
+      for (auto& group = partition->sides.groups[side]; const auto node : std::exchange(group, {}))
+        if (keeps(number++)) group.push_back(node);
+    if (partition ? partition->separates_any() : keeps(number++)) kept.push_back(std::move(a));
+  }
+  return kept;
 }
 
 } // namespace
@@ -110,20 +123,27 @@ part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& gu
 
 std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials,
                              shrink_passes passes) {
-  const auto faults = whole_faults(schedule);
-  std::map<std::pair<bool, std::uint32_t>, part_numbers> alike; // by kind, and then by node
-  for (std::size_t i = 0; i < faults.size(); ++i) {
-    const auto& a = faults[i].front();
-    alike[{false, static_cast<std::uint32_t>(a.what)}].push_back(i);
-    if (a.a != any_node) alike[{true, a.a}].push_back(i);
+  std::map<std::pair<bool, std::string_view>, part_numbers> by_kind; // work first, because runs without it are quick
+  std::map<std::uint32_t, part_numbers> by_node;
+  for (std::size_t i = 0; i < schedule.size(); ++i) {
+    by_kind[{!schedule[i].is_work(), schedule[i].name()}].push_back(i);
+    if (schedule[i].node() != any_node) by_node[schedule[i].node()].push_back(i);
   }
   std::vector<part_numbers> guesses;
-  for (auto& [key, parts] : alike) guesses.push_back(std::move(parts));
-  schedule = minimize_parts(faults, guesses, trials, passes);
-  if (whole_faults(schedule).size() == schedule.size()) return schedule;
-  std::vector<std::vector<action>> singles;
-  for (auto& a : schedule) singles.push_back({std::move(a)});
-  return minimize_parts(singles, {}, trials, passes);
+  guesses.append_range(by_kind | std::views::values);
+  guesses.append_range(by_node | std::views::values);
+  const auto with_actions = [&schedule](const part_numbers& kept) {
+    return kept | std::views::transform([&](std::size_t i) { return schedule[i]; }) | std::ranges::to<std::vector>();
+  };
+  schedule = minimize_parts(schedule.size(), guesses, with_actions, trials, passes);
+
+  std::size_t parts = 0;
+  with_single_nodes(schedule, [&parts](std::size_t) { return ++parts > 0; });
+  if (parts == schedule.size()) return schedule;
+  const auto with_parts = [&schedule](const part_numbers& kept) {
+    return with_single_nodes(schedule, [&kept](std::size_t i) { return std::ranges::binary_search(kept, i); });
+  };
+  return minimize_parts(parts, {}, with_parts, trials, passes);
 }
 
 std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,

@@ -45,8 +45,8 @@ enum class shrink_passes : std::uint8_t {
 part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& guesses,
                           shrink_trials<part_numbers>& trials, shrink_passes passes = shrink_passes::all);
 
-/// Returns a part of `schedule` that still fails. Leaves out all actions of one kind, those of one node, whole faults,
-/// and then single paths of partitions. Precondition: the schedule fails.
+/// Returns a part of `schedule` that still fails. Leaves out all actions of one kind, those of one node, single ones,
+/// and then single nodes of partitions. Precondition: the schedule fails.
 std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials,
                              shrink_passes passes = shrink_passes::all);
 

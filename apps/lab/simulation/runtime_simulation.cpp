@@ -10,9 +10,9 @@
 #include "hanse/lab/agent/sent_meter.hpp"
 #include "hanse/lab/agent/tls_meter.hpp"
 #include "hanse/lab/cluster/agents.hpp"
-#include "hanse/lab/cluster/overlapping_faults.hpp"
+#include "hanse/lab/faults/asynchrony_faults.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 #include "hanse/lab/files/engine_program.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/platforms/crash_site.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
@@ -105,6 +105,7 @@ public:
         run_(plan.scenario, plan.seed.value_or(1), plan.actions,
              {switches(), plan.is_judged, plan.steps_begin_with_faults}) {
     network.kind = "simulated";
+    keeps_addresses = shares_memory = true;
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
     if (plan.has_bare_nodes)
       bare_.emplace(world_, directory_);
@@ -121,25 +122,28 @@ public:
     controls_.attach({&world_, std::bind_front(&simulation::note_event, this, ""), [this](const std::string& why) {
                         fail_for_engine(failed_at("a control", {errc::engine_error, why}));
                       }});
-    if (!hosts_.empty()) driver_.start_ms = node_start_ms;
-    run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
+    if (!hosts_.empty()) stage_.start_ms = node_start_ms;
+    run_.on_caused_fault = [this](const sim::action& fault) { journal_->add(fault); };
+    stage_.on_fault = [this](const sim::action& fault, bool begins) {
+      if (journal_) note_fault(*journal_, plan_.scenario, fault, begins);
+    };
     world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
       if (journal_) journal_->add(trace_moment{journal_->now_us(), "misdeed", node, text, peer});
     };
-    driver_.on_change = [this](sim::fault_kind what, std::uint32_t node, bool begins) {
+    stage_.on_node_fault = [this](std::string_view what, std::uint32_t node, bool begins) {
       const auto& name = names_[node];
-      const std::string kind{to_string(what)};
+      const std::string kind{what};
       if (journal_ && begins) journal_->fault_begins(kind, name);
       if (journal_ && !begins && (kind != "crash" || hosts_.empty() || hosts_.at(name).is_wanted))
         journal_->fault_ends(kind, name);
     };
-    driver_.has_program = [this](std::uint32_t node) {
+    stage_.has_program = [this](std::uint32_t node) {
       return !hosts_.empty() && !hosts_.at(names_[node]).programs.empty();
     };
-    driver_.on_unconfirmed_commit = [this](std::uint32_t node) {
+    stage_.on_unconfirmed_commit = [this](std::uint32_t node) {
       if (journal_) journal_->may_have_lost_events(names_[node]);
     };
-    driver_.report = [this, judges = driver_.report](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
+    stage_.report = [this, judges = stage_.report](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
       if (what == sim::trace_kind::commit && journal_ && journal_->is_traced)
         note("commit", names_[node], "commit of " + std::to_string(records));
       judges(what, node, records);
@@ -149,14 +153,14 @@ public:
   ~simulation() override {
     is_closing_ = true;
     controls_.detach();
-    driver_.stop();
+    stage_.stop();
     switches_.clear();
     for (auto& [name, h] : hosts_) switch_off(name, true);
     current_crash_witness = nullptr;
     internal::skips_syncs = false;
   }
 
-  identity identity_of(const std::string& name) override {
+  std::optional<identity> identity_of(const std::string& name) override {
     note_progress();
     return world_.key(name).identity();
   }
@@ -179,7 +183,7 @@ public:
     const auto start_ms = node_start_ms.min + random().below(node_start_ms.max - node_start_ms.min + 1);
     // The first starts all count from the beginning, so that they take the same time for any number of nodes.
     wait([] { return false; }, (h.starts == 0 ? steady_time{} : now()) + milliseconds{start_ms});
-    if (!wait([&] { return !driver_.will_restart(h.index) && have_switched(); }, scope.deadline))
+    if (!wait([&] { return !stage_.runner.will_restart(h.index) && have_switched(); }, scope.deadline))
       return error{errc::timed_out, name + " is down for a fault"};
     {
       std::lock_guard lock{h.changing};
@@ -217,7 +221,7 @@ public:
     return ok();
   }
 
-  void pause(const std::string& name, bool paused) override { driver_.hold(hosts_.at(name).index, paused); }
+  void pause(const std::string& name, bool paused) override { stage_.hold(hosts_.at(name).index, paused); }
 
   node_state state_of(const std::string& name) override {
     const auto& h = hosts_.at(name);
@@ -234,7 +238,7 @@ public:
     return programs_work();
   }
 
-  const std::optional<check_verdict>& engine_verdict() const override { return engine_verdict_; }
+  std::optional<check_verdict> engine_verdict() const override { return engine_verdict_; }
 
   control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope&) override {
@@ -268,13 +272,9 @@ public:
 
   bool controls_network() const override { return true; }
 
-  expected<unit> block(const node_paths& paths, const node_paths& losing) override {
-    driver_.block(paths, losing);
+  expected<unit> block(const std::vector<sim::blockage>& partitions) override {
+    stage_.hold_paths(partitions);
     return ok();
-  }
-
-  void split(const std::string& name, const node_sides& sides) override {
-    bare_->network.split(name, sides.groups, sides.one_way);
   }
 
   void set_nat(const std::string& name, bool is_behind) override { world_.network().set_nat(name, is_behind); }
@@ -302,7 +302,7 @@ public:
     world_.observe(observer);
     if (bare_) bare_->network.observer = observer;
     std::map<identity, std::string> nodes;
-    for (const auto& [name, h] : hosts_) nodes.emplace(identity_of(name), name);
+    for (const auto& [name, h] : hosts_) nodes.emplace(*identity_of(name), name);
     if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes), picture_.get());
   }
 
@@ -321,16 +321,16 @@ public:
     for (const auto& [node, engine] : engines) hosts_.at(node).engines.peers[engine] = shared;
   }
 
-  traffic_sample sent() override {
-    if (bare_) return {0, 0, meter_.other_messages(), bytes_of_bare_, 0, meter_.own_messages()};
+  std::optional<traffic_sample> sent() override {
+    if (bare_) return traffic_sample{0, 0, meter_.other_messages(), bytes_of_bare_, 0, meter_.own_messages()};
     auto bytes = bytes_of_ended_ + bytes_of_tls_;
     for (const auto& [name, h] : hosts_) bytes += h.backend ? bytes_sent_by(*h.backend) : 0;
     const auto& wires = world_.wires().counts();
     bytes -= std::min(bytes, wires.free_bytes + wires.free_writes * tls_meter::record_overhead);
-    return {0, 0, meter_.other_messages(), bytes, meter_.advert_bytes(), meter_.own_messages()};
+    return traffic_sample{0, 0, meter_.other_messages(), bytes, meter_.advert_bytes(), meter_.own_messages()};
   }
 
-  expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
+  expected<judged_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
     auto& d = *run_.state().domain;
     d.seal(run_.state());
     const auto agree = [&]() -> expected<unit> {
@@ -339,21 +339,20 @@ public:
       return ok();
     };
     for (const auto member : members) { // introducers that enter at the same time would each found an instance
-      run_.node(member).act({.what = sim::action_kind::enter});
+      run_.node(member).act({0, sim::enter_work{member}});
       if (d.introduces(member)) HANSE_CHECK(agree());
     }
     HANSE_CHECK(agree());
-    simulated_domain made{d.owner, d.advert, d.keys, d.wrong_keys, {}};
+    judged_domain made{d.owner, d.advert, d.keys, d.wrong_keys, {}};
     for (const auto& topic : d.topics) made.topics.push_back(topic.value.topic);
     return made;
   }
 
-  void foresee(sim::action_kind what, const std::string& node, const std::string& member) override {
-    if (run_.is_dismissed()) return;
-    run_.node(hosts_.at(node).index).foresee({.what = what, .b = member.empty() ? 0 : hosts_.at(member).index});
+  void foresee(const sim::action& a) override {
+    if (!run_.is_dismissed()) run_.node(a.node()).foresee(a);
   }
 
-  expected<unit> perform_schedule(step_scope& scope) override {
+  step_result perform_schedule(const std::vector<scenario_step>&, step_scope& scope) override {
     run_.begin();
     const auto is_cut_short = [&] { return run_.verdict() || !restarted_ || scope.abort.is_set(); };
     const auto is_in_time = wait([&] { return !run_.has_faults_left() || is_cut_short(); }, scope.deadline);
@@ -362,7 +361,9 @@ public:
     if (scope.abort.is_set()) return errc::cancelled;
     HANSE_CHECK(verdict());
     HANSE_CHECK(programs_work());
-    return is_in_time ? restarted_ : errc::timed_out;
+    if (!is_in_time) return errc::timed_out;
+    HANSE_CHECK(restarted_);
+    return step_outcome{plan_.actions.size(), ""};
   }
 
   expected<sim::counts> conclude_work(step_scope& scope) override {
@@ -381,16 +382,16 @@ public:
     return checked;
   }
 
-  sim::run_result result() override {
+  std::optional<sim::run_result> result() override {
     for (const auto& scheme : memory_ ? memory_->stand_ins() : std::set<std::string>{})
       network.note += (network.note.empty() ? "" : "; ") + ("the simulator stood in for " + scheme) +
                       "://, whose code needs a machine and did not run";
     auto ran = run_.result();
     ran.round_fields = world_.faulty().round_fields();
     ran.attack_hits = world_.faulty().attack_counts();
-    ran.hit_aims = driver_.hit_aims();
+    ran.hit_aims = stage_.hit_aims();
     ran.undone_turns = undone_turns_;
-    ran.adversary_deeds = driver_.adversary_deeds();
+    ran.adversary_deeds = stage_.adversary_deeds();
     ran.restated = world_.faulty().restated();
     for (auto& [name, h] : hosts_)
       for (auto& program : h.programs) program.kill(); // its notes would come too late for the report
@@ -444,8 +445,8 @@ private:
     auto& h = hosts_.at(name);
     h.is_wanted = false;
     std::lock_guard lock{h.changing};
-    if (!crashes) return driver_.spare_during(h.index, [&] { shut_down(name, h, false); });
-    if (!is_twin(name)) driver_.forget(h.index);
+    if (!crashes) return stage_.spare_during(h.index, [&] { shut_down(name, h, false); });
+    if (!is_twin(name)) stage_.runner.forget(h.index);
     shut_down(name, h, true);
   }
 
@@ -597,7 +598,7 @@ private:
   /// The first field names the engine, and the second the reason. A node stops its durable engines if its disk fails.
   void note_failed_engine(const std::string& node, const log_fields& fields) {
     if (plan_.engines_may_fail || is_closing_ || is_twin(node) || world_.faulty().is_faulty(node) ||
-        driver_.has_failed_disk(hosts_.at(node).index))
+        stage_.has_failed_disk(hosts_.at(node).index))
       return;
     const auto& engine = fields[0].second;
     const auto reason = fields[1].second + " (at " + std::to_string(world_.now_ms()) + " ms)";
@@ -607,10 +608,10 @@ private:
 
   program_place place_of_programs(const std::string& name, const host& h) {
     const auto reads_fields = [](const sim::action& a) {
-      return intercepts(a.what) || a.what == sim::action_kind::adversary;
+      return a.is<sim::interception>() || a.is<sim::adversary_fault>();
     };
     const auto on_failure = [this, index = h.index](const check_verdict& why) {
-      if (!driver_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
+      if (!stage_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
     };
     return {.world = world_,
             .backend = *h.backend,
@@ -628,8 +629,8 @@ private:
                   if (journal_) journal_->note_unjudged(text);
                 },
             .draw = [this, name](std::string text) { note("misdeed", name, std::move(text)); },
-            .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : driver_.writes_left(index); },
-            .count_writes = std::bind_front(&test::fault_driver::count_writes, &driver_, h.index)};
+            .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : stage_.writes_left(index); },
+            .count_writes = std::bind_front(&test::world_stage::count_writes, &stage_, h.index)};
   }
 
   /// Waits until the programs of a node host their engines, or a fault has ended them.
@@ -665,7 +666,7 @@ private:
     lose_power();
   }
 
-  /// Ends or starts a node for the driver. That takes a task, because the driver calls while the world runs.
+  /// Ends or starts a node for the stage. That takes a task, because the stage calls while the world runs.
   void switch_node(const std::string& name, bool is_on) {
     if (is_closing_) return;
     switches_.emplace_back([this, name, is_on] {
@@ -694,36 +695,6 @@ private:
 
   void note(const char* what, const std::string& node, std::string text) {
     if (journal_) journal_->add(trace_moment{journal_->now_us(), what, node, std::move(text)});
-  }
-
-  /// Notes a fault of paths or of messages. The driver tells of those of nodes, which may begin later.
-  void note_fault(const std::vector<sim::action>& fault, bool is_caused) {
-    using enum sim::action_kind;
-    if (is_caused)
-      for (const auto& a : fault) journal_->add(a);
-    const auto& a = fault.front();
-    const std::string kind{a.what == block ? "partition" : to_string(a.what)};
-    const auto end = a.y + aftermath_of(a);
-    auto name = "#" + std::to_string(a.at) + "-" + std::to_string(end);
-    std::string detail;
-    const bool is_of_node = hits_engines(a.what) || a.what == clock_drift;
-    if (is_of_node) name += "-" + names_[a.a];
-    if (intercepts(a.what) || a.what == sim::action_kind::adversary || is_of_node) {
-      const auto line = describe(on_clock_of_run(a, journal_->work_began_us()), plan_.scenario);
-      detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
-    } else if (a.what == block || a.what == clog) {
-      detail = paths_in_words(paths_of(fault, names_));
-    } else if (hits_messages(a.what)) {
-      name = detail = link_in_words(a, names_);
-      for (const auto& only : {a.protocol, a.handler}) detail += only.empty() ? "" : ", only " + only;
-    } else {
-      return;
-    }
-    journal_->fault_begins(kind, name, detail);
-    const auto until = plan_.is_judged ? std::min(end, plan_.scenario.duration_ms) : end;
-    world_.after(std::max(until, a.at) - a.at, [this, kind, name] {
-      if (journal_) journal_->fault_ends(kind, name);
-    });
   }
 
   /// The first field names the engine, and the second the event.
@@ -821,7 +792,7 @@ private:
   plugin_controls controls_{names_, plan_.seed.value_or(1)};
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
-  test::fault_driver& driver_ = run_.state().faults;
+  test::world_stage& stage_ = run_.state().stage;
   std::optional<bare_nodes> bare_; ///< with "fidelity": "engines"
   std::list<task> switches_;
   std::size_t calls_after_restart_ = 0; ///< under way

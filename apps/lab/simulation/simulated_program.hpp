@@ -33,7 +33,7 @@ struct program_place {
   std::function<void(const check_verdict&)> on_failure;
   std::function<void(const std::string&)> note;    ///< for the report
   std::function<void(std::string)> draw;           ///< a row of the picture
-  std::function<std::uint64_t()> writes_left;      ///< see fault_driver
+  std::function<std::uint64_t()> writes_left;      ///< see world_stage
   std::function<void(std::uint64_t)> count_writes; ///< the same
 };
 

@@ -68,7 +68,7 @@ step_action domain_create(step_reader& r) {
   if (instances.empty()) r.in.problem("", "one of the keys \"introducers\" and \"instances\" is missing");
   r.names.domains.push_back(name);
   return [=](step_work& w) -> step_result {
-    auto& random = w.nodes.random();
+    auto& random = w.nodes.platform().random();
     cluster_domain d;
     if (publisher.empty()) {
       d.owner = std::make_shared<const key_pair>(key_pair::generate(random));
@@ -129,7 +129,7 @@ step_action domain_join(step_reader& r) {
       HANSE_TRY(request.key_file,
                 w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
     }
-    if (domain.is_judged && expect_error.empty()) w.nodes.simulation()->foresee(sim::action_kind::enter, node, "");
+    if (domain.is_judged && expect_error.empty()) w.nodes.work->foresee({0, sim::enter_work{w.nodes.number_of(node)}});
     HANSE_CHECK(w.nodes.ask(node, request, w.scope));
     return wait_until(w, [&]() -> expected<std::string> {
       HANSE_TRY(const auto status, status_of(w, node, domain));
@@ -193,9 +193,11 @@ step_action domain_do(step_reader& r) {
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
     HANSE_TRY(auto request, request_in(w, domain.identity));
-    using kind = sim::action_kind;
-    const auto change = action == "leave" ? kind::leave : action == "expel" ? kind::expel : kind::promote;
-    if (domain.is_judged && action != "put") w.nodes.simulation()->foresee(change, node, member);
+    if (const auto doer = w.nodes.number_of(node); domain.is_judged) {
+      if (action == "leave") w.nodes.work->foresee({0, sim::leave_work{doer}});
+      if (action == "expel") w.nodes.work->foresee({0, sim::expel_work{doer, w.nodes.number_of(member)}});
+      if (action == "promote") w.nodes.work->foresee({0, sim::promote_work{doer, w.nodes.number_of(member), level}});
+    }
     // A node that has just started writes once others have confirmed its newest block.
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
       auto done = w.nodes.ask(node, request, w.scope);
@@ -240,7 +242,7 @@ scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> me
   scenario_step step{"open the domain", "domain_create"};
   step.timeout *= patience_for(s.node_count());
   step.run = [s, members = std::move(members)](step_work& w) -> step_result {
-    HANSE_TRY(const auto made, w.nodes.simulation()->open_domain(members, w.scope));
+    HANSE_TRY(const auto made, w.nodes.work->open_domain(members, w.scope));
     const auto& name = s.domain->name;
     cluster_domain d;
     d.owner = std::make_shared<const key_pair>(made.owner);

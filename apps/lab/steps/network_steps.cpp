@@ -3,7 +3,6 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/plan/partitions.hpp"
-#include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/text/text_table.hpp"
 
 #include <algorithm>
@@ -14,7 +13,7 @@ namespace {
 
 using node_groups = std::vector<std::vector<std::string>>;
 
-/// Begins a partition. `name` identifies the partition, so that overlapping_faults::block can end it later.
+/// Begins a partition. `name` identifies the partition, so that overlapping_faults::split can end it later.
 using partition_maker = std::function<step_result(const std::string& name, step_work&)>;
 
 void check_network(step_reader& r) {
@@ -89,13 +88,6 @@ void add_remaining_nodes(node_groups& groups, std::vector<std::string> all) {
   if (groups.back().empty()) groups.pop_back();
 }
 
-/// Waits, and then ends the fault with this name.
-expected<unit> end_after(milliseconds length, const std::string& name, const std::string& kind, step_work& w) {
-  auto waited = wait_for(length, w);
-  HANSE_CHECK(w.nodes.faults.block(name, {}, kind));
-  return waited;
-}
-
 /// Reads a partition with "mode". Without "node", the subject is a seeded node.
 partition_maker read_shape(step_reader& r) {
   const auto word = r.in.choice("mode", {"one", "majority", "bridge", "ring"});
@@ -106,9 +98,7 @@ partition_maker read_shape(step_reader& r) {
   const auto place = r.in.has("node") ? r.place_to_choose("node") : endpoint{"*"};
   return [=](const std::string& name, step_work& w) -> step_result {
     HANSE_TRY(const auto subject, w.nodes.choose(place, w.scope));
-    HANSE_CHECK(mode == sim::partition_mode::ring
-                    ? w.nodes.faults.block(name, w.nodes.ring_around(subject.node))
-                    : w.nodes.faults.split(name, w.nodes.sides_around(subject.node, mode)));
+    HANSE_CHECK(w.nodes.faults.split(name, w.nodes.partition_around(subject.node, mode)));
     step_outcome outcome;
     outcome.detail = word + " around " + subject.node;
     return outcome;
@@ -120,13 +110,13 @@ partition_maker read_sides(step_reader& r) {
   check_groups(r, named);
   const auto one_way = r.in.flag("one_way");
   return [=, all = r.names.nodes](const std::string& name, step_work& w) -> step_result {
-    node_sides sides{{}, one_way};
+    sim::named_sides sides{.one_way = one_way};
     for (const auto& group : named) {
       HANSE_TRY(sides.groups.emplace_back(), choose_nodes(group, w));
     }
     add_remaining_nodes(sides.groups, all);
     HANSE_CHECK(w.nodes.faults.split(name, sides));
-    return step_outcome{one_way ? 1 : sides.groups.size(), sides_in_words(sides)};
+    return step_outcome{one_way ? 1 : sides.groups.size(), in_words(sides)};
   };
 }
 
@@ -139,7 +129,10 @@ step_action partition(step_reader& r) {
     if (length.count() == 0) return begin(steps_partition, w);
     const auto name = w.nodes.faults.new_name();
     auto outcome = begin(name, w);
-    if (outcome) HANSE_CHECK(end_after(length, name, "partition", w));
+    if (!outcome) return outcome;
+    const auto waited = wait_for(length, w);
+    HANSE_CHECK(w.nodes.faults.split(name, {}));
+    HANSE_CHECK(waited);
     return outcome;
   });
 }
@@ -147,7 +140,7 @@ step_action partition(step_reader& r) {
 step_action heal(step_reader& r) {
   check_network(r);
   return on_network([](step_work& w) -> step_result {
-    HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
+    HANSE_CHECK(w.nodes.faults.split(steps_partition, {}));
     return step_outcome{1, "all reach all"};
   });
 }
@@ -165,24 +158,18 @@ step_action at_nats(step_reader& r, F act) {
 
 step_action set_nat(step_reader& r) {
   const auto is_behind = r.in.flag("behind", true);
-  return at_nats(r, [is_behind](cluster& all, const std::string& node) { all.simulation()->set_nat(node, is_behind); });
+  return at_nats(r, [is_behind](cluster& all, const std::string& node) { all.platform().set_nat(node, is_behind); });
 }
 
 step_action forget_mappings(step_reader& r) {
   return at_nats(r, [](cluster& all, const std::string& node) {
-    all.simulation()->forget_mappings(node);
+    all.platform().forget_mappings(node);
     all.journal.fault_begins("forget_mappings", node);
     all.journal.fault_ends("forget_mappings", node);
   });
 }
 
 } // namespace
-
-expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w, const std::string& kind) {
-  const auto name = w.nodes.faults.new_name();
-  HANSE_CHECK(w.nodes.faults.block(name, paths, kind));
-  return end_after(length, name, kind, w);
-}
 
 step_kinds network_steps() {
   return {

@@ -42,22 +42,27 @@ expected<unit> settle_messages(step_work& w) {
 std::uint64_t deliveries_owed(step_work& w) {
   const auto& plan = w.nodes.plan();
   if (has_faults(plan) || !w.nodes.journal.faults().empty()) return 0;
-  return static_cast<std::uint64_t>(std::ranges::count_if(
-      plan.actions, [](const auto& a) { return a.what == sim::action_kind::send && a.y >= ample_ttl_ms; }));
+  return static_cast<std::uint64_t>(std::ranges::count_if(plan.actions, [](const sim::action& a) {
+    const auto* send = a.as<sim::send_work>();
+    return send && send->ttl_ms >= ample_ttl_ms;
+  }));
 }
 
 } // namespace
 
-process_work::process_work(const scenario_file& plan)
-    : judge_(checker_for(plan)), members_(judge_, plan.scenario.node_count()) {
-  for (const auto node : domain_nodes(plan.scenario)) members_.entering(node);
-  for (const auto& a : plan.actions) {
-    if (a.what == sim::action_kind::leave) members_.leaving(a.a);
-    if (a.what == sim::action_kind::expel) members_.expelling(a.b);
+process_work::process_work(cluster& nodes, local_processes& processes)
+    : nodes_(nodes), processes_(processes), judge_(checker_for(nodes.plan())),
+      members_(judge_, nodes.plan().scenario.node_count()) {
+  for (const auto node : domain_nodes(nodes.plan().scenario)) members_.entering(node);
+  for (const auto& a : nodes.plan().actions) {
+    if (a.is<sim::leave_work>()) members_.leaving(a.node());
+    if (const auto* expulsion = a.as<sim::expel_work>()) members_.expelling(expulsion->member);
   }
 }
 
-step_result process_work::put(std::uint32_t node, std::uint64_t key, step_work& w) {
+step_result process_work::put(const sim::put_work& work, step_scope& scope) {
+  const auto [node, key] = work;
+  step_work w{nodes_, scope};
   const auto name = node_name(w.nodes.plan().scenario, node);
   HANSE_TRY(const auto domain, w.nodes.domains.get(w.nodes.plan().scenario.domain->name));
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
@@ -95,7 +100,8 @@ expected<unit> process_work::check_values(step_work& w) {
   return verdict_of(judge_);
 }
 
-step_result process_work::conclude(step_work& w) {
+expected<sim::counts> process_work::conclude_work(step_scope& scope) {
+  step_work w{nodes_, scope};
   const std::lock_guard lock{mutex_};
   if (writes_ > 0) HANSE_CHECK(check_values(w));
   const auto must_converge = judge_.checks(sim::invariant::converges);
@@ -114,8 +120,7 @@ step_result process_work::conclude(step_work& w) {
   }));
   if (w.nodes.plan().has_own_echo) checked.erase("calls"); // its answers have been counted
   std::erase_if(checked, [](const auto& entry) { return entry.second == 0; });
-  for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
-  return step_outcome{1, sim::counts_text(checked)};
+  return checked;
 }
 
 } // namespace hanse::app

@@ -1,26 +1,28 @@
-// Judges the work of processes, with the checkers that a simulation uses.
+// Performs the work of processes, and judges it with the checkers that a simulation uses.
 #pragma once
 
 #include "hanse/lab/checks/domain_invariants.hpp"
+#include "hanse/lab/platforms/processes.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
 namespace hanse::app {
 
 /// Belongs to one run. Thread-safe.
-class process_work {
+class process_work final : public scenario_work {
 public:
-  explicit process_work(const scenario_file& plan);
+  process_work(cluster& nodes, local_processes& processes);
 
-  /// Makes a node write a register of the scenario's domain.
-  step_result put(std::uint32_t node, std::uint64_t key, step_work& w);
+  step_result perform_schedule(const std::vector<scenario_step>& steps, step_scope& scope) override;
+  step_result put(const sim::put_work& work, step_scope& scope) override;
 
-  /// Waits until the messages have settled, and checks the invariants of messages, adverts and values.
-  /// Precondition: all nodes run, and the members agree.
-  step_result conclude(step_work& w);
+  /// Checks the invariants of messages, adverts and values. Precondition: the members agree.
+  expected<sim::counts> conclude_work(step_scope& scope) override;
 
 private:
   expected<unit> check_values(step_work& w);
 
+  cluster& nodes_;
+  local_processes& processes_;
   std::mutex mutex_; ///< guards the members below
   sim::checker judge_;
   sim::domain_checker members_;

@@ -5,7 +5,9 @@
 
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/lab/cluster/agents.hpp"
-#include "hanse/lab/steps/process_work.hpp"
+#include "hanse/lab/faults/clock_faults.hpp"
+#include "hanse/lab/faults/path_faults.hpp"
+#include "hanse/lab/faults/pause_faults.hpp"
 
 #include <algorithm>
 
@@ -30,7 +32,7 @@ bool has_step(const json& steps, const std::string& kind) {
 milliseconds clock_ahead_in(const scenario_file& f) {
   time_ms most = 0;
   for (const auto& a : f.actions)
-    if (a.what == sim::action_kind::clock_jump && !a.flag) most = std::max(most, a.x);
+    if (const auto* jump = a.as<sim::clock_jump_fault>(); jump && !jump->is_behind) most = std::max(most, jump->by_ms);
   for (const auto& rule : f.scenario.faults)
     if (rule.what == sim::fault_kind::clock_jump && rule.follows_events()) most = std::max(most, rule.length_ms.max);
   return milliseconds{std::min(most, sim::clock_jump_max_ms)};
@@ -44,16 +46,15 @@ step_result recover(step_work& w) {
     HANSE_CHECK(w.nodes.start(node.name, w.scope));
     w.nodes.renew_tickets(node.name, w.scope);
   }
-  if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
+  if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.faults.split(steps_partition, {}));
   HANSE_CHECK(w.nodes.platform().undo_shapes());
   return step_outcome{1, ""};
 }
 
 /// Waits for the verdict of the invariants.
 step_result judge_work(step_work& w) {
-  if (!w.nodes.simulation()) return w.nodes.work->conclude(w);
-  HANSE_CHECK(recover(w));
-  HANSE_TRY(const auto checked, w.nodes.simulation()->conclude_work(w.scope));
+  if (w.nodes.plan().is_judged) HANSE_CHECK(recover(w)); // otherwise, a step of its own has done so
+  HANSE_TRY(const auto checked, w.nodes.work->conclude_work(w.scope));
   for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
   return step_outcome{1, sim::counts_text(checked)};
 }
@@ -80,9 +81,7 @@ bool expects_silence(const json& steps) {
 /// Returns whether the file itself pauses or cuts off a node. A schedule beside `faults` was drawn from them, and does
 /// not count, because it must be replayed with the same links.
 bool silences_nodes(const json& steps, const scenario_file& f) {
-  const auto is_silence = [](const sim::action& a) {
-    return a.what == sim::action_kind::pause || a.what == sim::action_kind::block || a.what == sim::action_kind::clog;
-  };
+  const auto is_silence = [](const sim::action& a) { return a.is<sim::pause_fault>() || a.needs().network; };
   return has_step(steps, "pause") || has_step(steps, "partition") ||
          (f.scenario.faults.empty() && f.schedule && std::ranges::any_of(*f.schedule, is_silence));
 }
@@ -116,7 +115,7 @@ public:
   void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
     file_.is_judged = names_.is_simulated && (file_.is_plain || has_work());
     for (std::size_t i = 0; i < rules_.faults.size(); ++i)
-      if (const auto what = rules_.faults[i].what; what == sim::fault_kind::partition || what == sim::fault_kind::clog)
+      if (const auto what = rules_.faults[i].what; type_of(what).needs.network)
         require_network("faults[" + std::to_string(i) + "].do", to_string(what));
     if (!in_.problems().empty()) return;
     if (!file_.nodes.empty() && !has_own_links()) link_first(in_, file_, names_);
@@ -156,9 +155,7 @@ private:
   bool has_default_timeout() const { return !in_.has("timeout_s") || file_.is_plain; }
 
   bool has_work() const {
-    const auto needs_work = [](const sim::action& a) {
-      return is_work(a.what) || a.what == sim::action_kind::byzantine;
-    };
+    const auto needs_work = [](const sim::action& a) { return a.is_work() || a.is<sim::liar_fault>(); };
     return !rules_.workload.empty() || rules_.domain ||
            std::ranges::count(rules_.faults, sim::fault_kind::byzantine, &sim::fault_rule::what) > 0 ||
            (file_.schedule && std::ranges::any_of(*file_.schedule, needs_work));
@@ -167,15 +164,15 @@ private:
   /// Lets steps and programs use the simulation's domain. They can rely on its members unless the file says when these
   /// enter. A liar enters by the schedule, because it may lack the key.
   void share_domain() {
-    const auto is_planned = [this](sim::action_kind what, std::uint32_t node) {
-      return std::ranges::any_of(file_.actions, [&](const sim::action& a) { return a.what == what && a.a == node; });
+    const auto is_planned = [this](std::string_view name, std::uint32_t node) {
+      return std::ranges::any_of(file_.actions,
+                                 [&](const sim::action& a) { return a.node() == node && a.name() == name; });
     };
     const auto are_needed =
         (file_.steps_begin_with_faults || runs_programs(file_)) && !in_.find("domain")->contains("enter_ms");
     auto members = domain_nodes(rules_);
     std::erase_if(members, [&](std::uint32_t node) {
-      return is_planned(sim::action_kind::byzantine, node) ||
-             (!are_needed && is_planned(sim::action_kind::enter, node));
+      return is_planned(sim::liar_fault::name(), node) || (!are_needed && is_planned(sim::enter_work::name(), node));
     });
     file_.steps.push_back(offer_domain(rules_, std::move(members)));
     names_.domains.emplace_back(rules_.domain->name);
@@ -212,7 +209,7 @@ private:
       if (!has_schedule) return;
       time_ms ttl_ms = 0; // a process may learn only then that a message has failed
       for (const auto& a : file_.actions)
-        if (a.what == sim::action_kind::send) ttl_ms = std::max(ttl_ms, a.y);
+        if (const auto* send = a.as<sim::send_work>()) ttl_ms = std::max(ttl_ms, send->ttl_ms);
       timeout += milliseconds{ttl_ms} + scenario_step{}.timeout;
     }
     if (has_default_timeout()) file_.timeout += timeout;
@@ -264,19 +261,21 @@ private:
 
   /// Notes who goes, and leaves out the work that has no effect in a simulation either. All have entered at the start.
   void follow_members() {
-    using enum sim::action_kind;
     std::map<std::uint32_t, time_ms> away_until;
-    std::erase_if(file_.actions, [&](const sim::action& a) {
-      if (a.what == byzantine) // nothing is expected of it
-        for (auto* members : {&unsteady_, &gone_}) members->insert(node_name(rules_, a.a));
-      if (a.what != leave && a.what != expel && a.what != promote) return a.what == enter;
-      const auto member = a.what == leave ? a.a : a.b;
-      if (a.what != expel && a.at < away_until[member]) return true;
-      if (a.what == promote) return false;
-      const auto is_for_good = a.what == expel || a.y == 0;
-      away_until[member] = is_for_good ? UINT64_MAX : a.at + a.y;
+    const auto go = [&](std::uint32_t member, time_ms until) {
+      away_until[member] = until;
       unsteady_.insert(node_name(rules_, member));
-      if (is_for_good) gone_.insert(node_name(rules_, member));
+      if (until == UINT64_MAX) gone_.insert(node_name(rules_, member));
+    };
+    std::erase_if(file_.actions, [&](const sim::action& a) {
+      if (a.is<sim::liar_fault>()) // nothing is expected of it
+        for (auto* members : {&unsteady_, &gone_}) members->insert(node_name(rules_, a.node()));
+      if (const auto* promotion = a.as<sim::promote_work>()) return a.at < away_until[promotion->member];
+      if (const auto* expulsion = a.as<sim::expel_work>()) go(expulsion->member, UINT64_MAX);
+      const auto* leaving = a.as<sim::leave_work>();
+      if (!leaving) return a.is<sim::enter_work>();
+      if (a.at < away_until[leaving->node]) return true;
+      go(leaving->node, leaving->away_ms == 0 ? UINT64_MAX : a.at + leaving->away_ms);
       return false;
     });
   }
@@ -306,11 +305,9 @@ private:
     std::vector<scenario_step> work;
     for (const auto& a : file_.actions) {
       if (!in_.problems().empty()) return std::nullopt;
-      const auto needs_nodes = !may_hit_any_node(a.what) && (!names_.is_simulated || a.what != sim::action_kind::send);
-      if (needs_nodes && (a.a == sim::any_node || a.b == sim::any_node))
-        in_.problem("schedule", "\"" + std::string{to_string(a.what)} + "\" needs a node, found \"any\"");
-      else if (a.what == sim::action_kind::clog || (a.what == sim::action_kind::block && a.flag))
-        require_network("schedule", to_string(a.what));
+      const auto* partition = a.as<sim::partition_fault>();
+      if (a.is<sim::clog_fault>() || (partition && partition->sides.one_way))
+        require_network("schedule", a.name());
       else if (is_work_of_step(a, file_))
         work.push_back(work_step(a));
     }
@@ -332,21 +329,24 @@ private:
   }
 
   scenario_step work_step(const sim::action& a) {
-    if (a.what == sim::action_kind::put)
-      return {.name = "put", .kind = "put", .run = [a](step_work& w) { return w.nodes.work->put(a.a, a.x, w); }};
-    const auto node = sim::node_name(rules_, a.a);
+    if (const auto* put = a.as<sim::put_work>())
+      return {.name = "put", .kind = "put", .run = [work = *put](step_work& w) {
+                return w.nodes.work->put(work, w.scope);
+              }};
+    const auto node = sim::node_name(rules_, a.node());
     auto step = read(step_for(a));
-    if (a.what == sim::action_kind::leave && !gone_.contains(node)) {
-      const milliseconds away{a.y};
+    const auto* event = a.as<sim::publish_work>();
+    if (const auto* leaving = a.as<sim::leave_work>(); leaving && !gone_.contains(node)) {
+      const milliseconds away{leaving->away_ms};
       step.timeout += away;
       step.run = [leave = step.run, away, back = come_back(node).run](step_work& w) -> step_result {
         HANSE_CHECK(leave(w));
         HANSE_CHECK(wait_for(away, w));
         return back(w);
       };
-    } else if (a.what == sim::action_kind::publish && unsteady_.contains(node)) { // no subscriber has to get this
-      topic_publish_request request{.topic = rules_.topics[a.x].name};
-      request.body.emplace(json::array({std::string(a.y, 'x')}));
+    } else if (event && unsteady_.contains(node)) { // no subscriber has to get this
+      topic_publish_request request{.topic = topic_of(*event)};
+      request.body.emplace(json::array({std::string(event->size, 'x')}));
       step.run = [node, request](step_work& w) -> step_result {
         HANSE_CHECK(w.nodes.ask(node, request, w.scope));
         return step_outcome{1, node};
@@ -355,18 +355,29 @@ private:
     return step;
   }
 
+  const std::string& topic_of(const sim::publish_work& event) const {
+    return rules_.topics[std::to_underlying(event.topic)].name;
+  }
+
   json step_for(const sim::action& a) const {
-    const auto node = sim::node_name(rules_, a.a), to = sim::node_name(rules_, a.b);
-    if (a.what == sim::action_kind::publish)
-      return {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}};
-    if (a.what == sim::action_kind::send) {
-      const auto body = json::array({std::string(a.x, 'x')});
-      return {{"do", "call"}, {"from", node},   {"to", to + "/echo"}, {"protocol", "echo/1.0"},
-              {"body", body}, {"expect", body}, {"reliable", a.flag}, {"timeout_s", 1 + a.y / 1000}};
+    const auto node = sim::node_name(rules_, a.node());
+    if (const auto* event = a.as<sim::publish_work>())
+      return {{"do", "topic_publish"}, {"topic", topic_of(*event)}, {"node", node}, {"bytes", event->size}};
+    if (const auto* send = a.as<sim::send_work>()) {
+      const auto body = json::array({std::string(send->size, 'x')});
+      return {{"do", "call"},
+              {"from", node},
+              {"to", sim::node_name(rules_, send->to) + "/echo"},
+              {"protocol", "echo/1.0"},
+              {"body", body},
+              {"expect", body},
+              {"reliable", send->is_reliable},
+              {"timeout_s", 1 + send->ttl_ms / 1000}};
     }
-    json step{{"do", "domain_do"}, {"domain", rules_.domain->name}, {"node", node}, {"action", to_string(a.what)}};
-    if (form_of(a.what).has_target) step["member"] = to;
-    if (a.what == sim::action_kind::promote) step["level"] = a.x;
+    json step{{"do", "domain_do"}, {"domain", rules_.domain->name}, {"node", node}, {"action", a.name()}};
+    if (const auto* expulsion = a.as<sim::expel_work>()) step["member"] = sim::node_name(rules_, expulsion->member);
+    if (const auto* promotion = a.as<sim::promote_work>())
+      step.update({{"member", sim::node_name(rules_, promotion->member)}, {"level", promotion->level}});
     return step;
   }
 

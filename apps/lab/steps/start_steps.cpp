@@ -92,7 +92,7 @@ step_action start_engines(step_reader& r) {
       started += *given ? 1 : 0;
       return ok();
     }));
-    if (const auto late_us = last_us - first_us; late_us > 0 && w.nodes.simulation())
+    if (const auto late_us = last_us - first_us; late_us > 0 && virtual_time::current()) // real time always passes
       w.nodes.journal.note_unjudged("the last engine \"" + engine + "\" has started " +
                                     duration_text(static_cast<std::uint64_t>(late_us)) +
                                     " after the first; let its handler answer at once");

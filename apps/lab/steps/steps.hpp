@@ -133,10 +133,8 @@ inline constexpr const char* steps_partition = "step";
 /// `actions`, unless the simulation or an agent does it.
 scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work);
 
-/// These begin a fault, wait, and end it.
+/// Begins an outage, waits, and ends it.
 expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);
-expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w,
-                             const std::string& kind = "partition");
 
 /// Waits for a fixed time. Errors: `cancelled`, `timed_out`.
 expected<unit> wait_for(milliseconds duration, step_work& w);

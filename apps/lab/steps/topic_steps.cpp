@@ -5,6 +5,7 @@
 #include "hanse/control/requests/topics.hpp"
 #include "hanse/lab/checks/event_invariants.hpp"
 #include "hanse/lab/checks/kept_history.hpp"
+#include "hanse/lab/faults/byzantine_faults.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/topics/topic_cursor.hpp"
@@ -56,7 +57,7 @@ step_action topic_create(step_reader& r) {
   for (const auto& name : publishers) r.check("publishers", "node", r.names.nodes, name);
   r.names.topics.push_back(topic);
   return [=, names = r.names.nodes](step_work& w) -> step_result {
-    const auto key = key_pair::generate(w.nodes.random());
+    const auto key = key_pair::generate(w.nodes.platform().random());
     topic_advert a;
     a.topic = key.identity();
     a.version = 1;
@@ -71,8 +72,8 @@ step_action topic_create(step_reader& r) {
     HANSE_CHECK(check(a));
     HANSE_CHECK(w.nodes.ask(node, topic_add_request{sign(a, key).wire}, w.scope));
     auto checked = std::make_shared<checked_topic>(to_string(a.topic), names);
-    const auto is_lie = [](const sim::action& planned) { return planned.what == sim::action_kind::byzantine; };
-    checked->has_liars = !w.nodes.simulation() && std::ranges::any_of(w.nodes.plan().actions, is_lie);
+    const auto& plan = w.nodes.plan();
+    checked->has_liars = !plan.is_judged && std::ranges::any_of(plan.actions, &sim::action::is<sim::liar_fault>);
     w.nodes.topics.put(topic, std::move(checked));
     return step_outcome{1, topic + " in " + domain};
   };

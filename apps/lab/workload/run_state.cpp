@@ -16,8 +16,8 @@ constexpr std::string_view counted =
 
 } // namespace
 
-run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_stage& stage)
-    : run_stage(stage), what(s), seed(seed_of_run), judge(s.node_count()) {
+run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_place& place)
+    : run_place(place), what(s), seed(seed_of_run), judge(s.node_count()) {
   for (std::size_t at = 0, end = 0; end != counted.npos; at = end + 1) {
     end = counted.find(' ', at);
     counters[counted.substr(at, end - at)] = 0;
@@ -63,7 +63,7 @@ bool run_state::has_only_hindered_engines() const {
   };
   return what.limits == limit_sizes::usual && what.workers != 1 && !what.computing && what.contacts == 0 &&
          !what.sites && std::ranges::all_of(what.links, is_quick) &&
-         std::ranges::all_of(faults.happened(), is_of_engines) &&
+         std::ranges::all_of(stage.happened(), is_of_engines) &&
          std::ranges::all_of(nodes, [](const auto& n) { return n->honest(); });
 }
 

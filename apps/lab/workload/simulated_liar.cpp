@@ -25,7 +25,7 @@ private:
   std::vector<topic_snapshot> own_topics() const override { return topics_in(*node_.topics_); }
   std::string address_of(std::uint32_t node) const override { return "mem://" + run_.hosts[node]; }
   bool has_domain() const override { return run_.domain != nullptr; }
-  void reboot() override { run_.faults.reboot(node_.index(), 0); }
+  void reboot() override { run_.stage.runner.reboot(node_.index(), 0); }
 
   std::vector<std::uint32_t> linked() const override {
     std::vector<std::uint32_t> peers;

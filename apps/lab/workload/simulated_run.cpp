@@ -1,7 +1,7 @@
 // See internal/simulated_run.hpp.
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 
-#include "hanse/lab/plan/fault_type.hpp"
+#include "hanse/lab/faults/clock_faults.hpp"
 #include "hanse/lab/plan/links.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
@@ -31,7 +31,7 @@ std::vector<std::string> host_names(const scenario& s, const run_setup& setup) {
 bool is_undisturbed(const run_state& run) {
   const auto is_lossy = [](const link_rule& l) { return l.path.loss_permille > 0 || l.path.spike_ms > 1000; };
   const auto is_honest = [](const auto& n) { return n->honest(); };
-  return !run.is_guest && run.faults.happened().empty() && std::ranges::none_of(run.what.links, is_lossy) &&
+  return !run.is_guest && run.stage.happened().empty() && std::ranges::none_of(run.what.links, is_lossy) &&
          std::ranges::all_of(run.nodes, is_honest);
 }
 
@@ -51,27 +51,28 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
       waits_for_steps_(setup.waits_for_steps),
       signatures_(has_real_signatures_ ? nullptr : std::make_shared<stand_in_signatures>()),
       world_(setup.switches.crash ? seed : run_stream(seed, 1), path_for_all(s)),
-      faults_(world_, host_names(s, setup),
-              setup.switches.crash ? setup.switches
-                                   : test::node_switches{[this](std::uint32_t i) { node(i).destroy(); },
-                                                         [this](std::uint32_t i) { node(i).start(); }}),
-      run_(s, seed, {world_, faults_, host_names(s, setup), setup.switches.crash != nullptr, setup.has_work}),
+      stage_(world_, host_names(s, setup),
+             setup.switches.crash ? setup.switches
+                                  : test::node_switches{[this](std::uint32_t i) { node(i).destroy(); },
+                                                        [this](std::uint32_t i) { node(i).start(); }}),
+      run_(s, seed, {world_, stage_, host_names(s, setup), setup.switches.crash != nullptr, setup.has_work}),
       schedule_(std::move(schedule)) {
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);
   world_.set_workers(s.workers);
   if ((run_.is_guest && s.fidelity == fidelity_level::nodes) ||
-      std::ranges::count(schedule_, action_kind::clock_drift, &action::what) > 0)
+      std::ranges::any_of(schedule_, &action::is<drift_fault>))
     world_.use_own_clocks();
   if (s.limits == limit_sizes::tiny) world_.use_tiny_limits(run_.nodes.size());
   for (const auto& a : schedule_) {
-    if (!hits_engines(a.what) || a.a >= run_.nodes.size()) continue;
-    hindered_.insert(a.a);
+    if (!a.is<engine_fault>() || a.node() >= run_.nodes.size()) continue;
+    hindered_.insert(a.node());
     ++engine_faults_;
   }
   run_.has_idle_engines = !hindered_.empty() && run_.has_work && !run_.is_guest;
   world_.faulty().prepare(run_.hosts, schedule_);
-  faults_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
+  stage_.make_liar = [this](std::uint32_t i, byzantine_behaviour behaviour) { node(i).turn(behaviour); };
+  stage_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
   world_.after(check_every_ms, [this] { check(); });
 }
 
@@ -84,10 +85,10 @@ void simulated_run::begin() {
   if (run_.domain && !verdict()) run_.domain->seal(run_);
   if (!run_.is_guest)
     for (const auto& n : run_.nodes) n->meet();
-  faults_.run(run_.what, run_.seed, std::move(schedule_), [this](const auto& actions, bool is_caused) {
+  stage_.run(run_.what, run_.seed, std::move(schedule_), [this](const action& a, bool is_caused) {
     if (verdict()) return;
-    for (const auto& a : actions) perform(a);
-    if (!is_work(actions.front().what)) on_fault(actions, is_caused);
+    perform(a);
+    if (is_caused) on_caused_fault(a);
   });
 }
 
@@ -116,7 +117,7 @@ run_result simulated_run::result() {
   r.real_signatures = has_real_signatures_;
   r.checked = checked();
   for (std::uint32_t i = 0; i < run_.nodes.size(); ++i) r.held_messages += node(i).held_messages();
-  r.faults = faults_.happened();
+  r.faults = stage_.happened();
   if (const auto liars = std::ranges::count_if(run_.nodes, [](const auto& n) { return !n->honest(); }))
     r.faults["byzantine"] = static_cast<std::uint64_t>(liars);
   for (const auto& f : run_.what.faults) r.faults.try_emplace(std::string{type_of(f.what).counted_as}, 0);
@@ -146,38 +147,38 @@ run_result simulated_run::result() {
 
 void simulated_run::dismiss() {
   is_dismissed_ = true;
-  faults_.stop();
+  stage_.stop();
   world_.wires().rewrite = {};
   for (const auto& n : run_.nodes) n->destroy();
 }
 
 void simulated_run::perform(const action& a) {
-  if (a.a >= run_.nodes.size() && (a.a != any_node || !may_hit_any_node(a.what))) return;
-  if (is_work(a.what)) {
-    if (run_.has_work && a.what == action_kind::send) return send(a);
-    if (run_.domain) node(a.a).act(a);
-    return;
+  if (!a.is_work()) {
+    run_.record(trace_kind::fault, a.node(), 0, 0, run_.log ? describe(a, run_.what) : std::string{});
+    return stage_.runner.strike(a);
   }
-  run_.record(trace_kind::fault, a.a, static_cast<std::uint64_t>(a.what), a.b,
-              run_.log ? describe(a, run_.what) : std::string{});
-  if (a.what == action_kind::byzantine)
-    run_.nodes[a.a]->turn(static_cast<byzantine_behaviour>(a.x));
-  else
-    faults_.apply(a);
+  if (a.node() >= run_.nodes.size()) return;
+  if (const auto* work = a.as<send_work>()) return run_.has_work ? send(*work) : void();
+  if (run_.domain) node(a.node()).act(a);
 }
 
-void simulated_run::send(const action& a) {
-  if (a.b >= run_.nodes.size() || a.a == a.b || !run_.nodes[a.a]->alive()) return;
-  message_info m{a.a, a.b, static_cast<std::uint32_t>(a.z), static_cast<std::uint32_t>(a.y), a.flag, false, true};
-  m.size = a.x;
-  m.is_request = run_.has_idle_engines && a.a % 2 == 0;
-  run_.nodes[a.a]->post(run_.number(m), a.x);
+void simulated_run::send(const send_work& work) {
+  if (work.to >= run_.nodes.size() || work.node == work.to || !node(work.node).alive()) return;
+  node(work.node).post(run_.number({.from = work.node,
+                                    .to = work.to,
+                                    .reply_permille = static_cast<std::uint32_t>(work.reply_permille),
+                                    .ttl_ms = static_cast<std::uint32_t>(work.ttl_ms),
+                                    .reliable = work.is_reliable,
+                                    .is_planned = true,
+                                    .size = work.size,
+                                    .is_request = run_.has_idle_engines && work.node % 2 == 0}),
+                       work.size);
 }
 
 void simulated_run::heal() {
   run_.healed = true;
   run_.record(trace_kind::heal, any_node);
-  faults_.heal();
+  stage_.runner.heal();
   if (run_.has_work && !waits_for_steps_) settle();
 }
 

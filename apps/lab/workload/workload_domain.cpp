@@ -72,18 +72,18 @@ void workload_node::operate() {
 
 void workload_node::foresee(const action& a) {
   auto& d = *run_.domain;
-  if (a.what == action_kind::enter) {
+  if (a.is<enter_work>()) {
     enters_ = true;
     d.members.entering(index_);
-  } else if (a.what == action_kind::leave) {
+  } else if (a.is<leave_work>()) {
     enters_ = false;
     d.members.leaving(index_);
     d.events.removed(index_);
-  } else if (a.what == action_kind::expel) {
-    d.members.expelling(a.b);
-    d.events.removed(a.b);
-  } else if (!d.members.wants_in(a.b)) { // a promotion admits it
-    d.members.named(a.b);
+  } else if (const auto* expulsion = a.as<expel_work>()) {
+    d.members.expelling(expulsion->member);
+    d.events.removed(expulsion->member);
+  } else if (const auto* promotion = a.as<promote_work>(); promotion && !d.members.wants_in(promotion->member)) {
+    d.members.named(promotion->member); // a promotion admits it
   }
 }
 
@@ -91,46 +91,47 @@ void workload_node::come_back_after(time_ms away_ms) {
   ++run_.domain->returning;
   run_.world.after(away_ms, [this] {
     --run_.domain->returning;
-    act({.what = action_kind::enter});
+    act({0, enter_work{index_}});
   });
 }
 
 void workload_node::act(const action& a) {
-  if (a.what == action_kind::enter || a.what == action_kind::leave) {
-    if (a.what == action_kind::leave && !enters_) return;
+  const auto* leaving = a.as<leave_work>();
+  if (a.is<enter_work>() || (leaving && enters_)) {
     foresee(a);
     later(0, [this] { operate(); });
-    if (a.what == action_kind::leave) run_.count("removals");
-    if (a.what == action_kind::leave && a.y > 0) come_back_after(a.y);
-  } else if (a.what == action_kind::put) {
-    later(0, [this, key = a.x] { put(key); });
-  } else if (a.what == action_kind::publish) {
-    if (a.x < run_.domain->topics.size()) later(0, [this, a] { publish(a.x, a.y, a.flag); });
-  } else if (a.b < run_.nodes.size()) {
-    later(0, [this, a] { rule(a); });
+    if (leaving) run_.count("removals");
+    if (leaving && leaving->away_ms > 0) come_back_after(leaving->away_ms);
   }
+  if (const auto* work = a.as<put_work>()) later(0, [this, key = work->key] { put(key); });
+  if (const auto* work = a.as<publish_work>(); work && std::to_underlying(work->topic) < run_.domain->topics.size())
+    later(0, [this, event = *work] { publish(std::to_underlying(event.topic), event.size, event.is_ordered); });
+  if (const auto* work = a.as<promote_work>(); work && work->member < run_.nodes.size())
+    later(0, [this, promotion = *work] { promote(promotion); });
+  if (const auto* work = a.as<expel_work>(); work && work->member < run_.nodes.size())
+    later(0, [this, expulsion = *work] { expel(expulsion); });
 }
 
-/// Promotes or expels a member.
-void workload_node::rule(const action& a) {
+/// Promoting a node also admits it. The judge expects a node that has left, or never joined, to stay outside.
+void workload_node::promote(const promote_work& work) {
   auto& d = *run_.domain;
-  const auto& target = run_.nodes[a.b]->node_id();
-  // Promoting a node also admits it. The judge expects a node that has left, or never joined, to stay outside.
-  if (a.what == action_kind::promote && !d.members.wants_in(a.b)) return run_.count("operations_refused");
-  if (a.what == action_kind::promote)
-    return count_operation(parts_.domains->promote(d.domain(), target, static_cast<member_level>(a.x)), "promotions",
-                           a.what, 0);
-  const auto done = parts_.domains->expel(d.domain(), target);
-  // A crash breaks the promise of an answer, and may come after the commit.
-  if (done || done.code() == errc::engine_error) foresee(a);
-  count_operation(done, "removals", a.what, 0);
+  if (!d.members.wants_in(work.member)) return run_.count("operations_refused");
+  const auto done = parts_.domains->promote(d.domain(), node_id_of(work.member), static_cast<member_level>(work.level));
+  count_operation(done, "promotions", promote_work::name(), 0);
 }
 
-void workload_node::count_operation(const expected<unit>& done, std::string_view counter, action_kind what,
+void workload_node::expel(const expel_work& work) {
+  const auto done = parts_.domains->expel(run_.domain->domain(), node_id_of(work.member));
+  // A crash breaks the promise of an answer, and may come after the commit.
+  if (done || done.code() == errc::engine_error) foresee({0, work});
+  count_operation(done, "removals", expel_work::name(), 0);
+}
+
+void workload_node::count_operation(const expected<unit>& done, std::string_view counter, std::string_view what,
                                     std::uint64_t number) {
   run_.count(done ? counter : "operations_refused");
   run_.record(trace_kind::written, index_, done ? number : 0, 0,
-              std::string{to_string(what)} + (done ? "" : ", refused: " + hanse::to_string(done.error())));
+              std::string{what} + (done ? "" : ", refused: " + hanse::to_string(done.error())));
 }
 
 /// Writes the number of the next write into a register. The node's answer says that it is durable.
@@ -139,7 +140,7 @@ void workload_node::put(std::uint64_t key) {
   const auto& id = run_.domain->domain();
   const auto* membership = domains_->membership(id);
   if (!membership || !membership->may_write()) // the write would wait, and the judge could not tell what it replaces
-    return count_operation(membership ? errc::in_doubt : errc::not_found, "writes", action_kind::put, 0);
+    return count_operation(membership ? errc::in_doubt : errc::not_found, "writes", put_work::name(), 0);
   const auto before = write_shown(*membership, key).value_or(0), number = judge.next();
   const auto refusal = std::make_shared<error>(errc::internal, "the register does not show the write");
   const value_change change{register_name(key), std::string{as_text(body_of(number, 8))}};
@@ -155,8 +156,8 @@ void workload_node::put(std::uint64_t key) {
   run_.world.run_for(0);
   membership = alive() ? domains_->membership(id) : nullptr;
   if (!membership || write_shown(*membership, key) != number)
-    return count_operation(*refusal, "writes", action_kind::put, 0);
-  count_operation(ok(), "writes", action_kind::put, judge.put(index_, key, before));
+    return count_operation(*refusal, "writes", put_work::name(), 0);
+  count_operation(ok(), "writes", put_work::name(), judge.put(index_, key, before));
 }
 
 void workload_node::publish(std::size_t topic, std::size_t size, bool ordered) {

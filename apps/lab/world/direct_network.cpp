@@ -122,15 +122,6 @@ caf::strong_actor_ptr direct_network::attach(const std::string& node, node_core&
   return router;
 }
 
-void direct_network::split(const std::string& name, const std::vector<std::vector<std::string>>& sides, bool one_way) {
-  partitions_.erase(name);
-  if (sides.empty()) return;
-  auto& p = partitions_[name];
-  p.one_way = one_way;
-  for (std::size_t side = 0; side < sides.size(); ++side)
-    for (const auto& node : sides[side]) p.sides.emplace(&station_of(node), side);
-}
-
 void direct_network::later(time_ms delay_ms, std::function<void()> action) {
   world_.network().at_us(world_.now_us() + 1000 * delay_ms, std::move(action));
 }
@@ -324,11 +315,10 @@ std::optional<time_ms> direct_network::try_first(path& p) {
   const bool is_same_receiver = to.core && to.incarnation == f.to_incarnation;
   if (!is_same_receiver && (!f.to || (!is_reliable && f.to_incarnation != 0))) return lose(when_lost);
   if (&from != &to) {
-    const bool is_apart = are_apart(from, to);
-    if (!is_reliable && (is_apart || world_.wires().is_cut(from.name, to.name))) return lose(when_lost);
+    if (!is_reliable && world_.wires().is_cut(from.name, to.name)) return lose(when_lost);
     if (!to.core) return wait();
     // As in a stream, what a blocked path holds goes on when the path opens. A step may open it at any time.
-    const auto blocked_ms = is_apart ? left_ms : world_.network().blocked_for_ms(from.name, to.name);
+    const auto blocked_ms = world_.network().blocked_for_ms(from.name, to.name);
     if (blocked_ms > 0) return p.pause_ms = std::min({blocked_ms, attempt_pause_min_ms, left_ms});
     const auto late_ms = f.end ? std::optional<time_ms>{0} : world_.wires().draw_delay(from.name, to.name, f.message);
     if (!late_ms) return is_reliable ? std::optional{wait()} : lose(when_lost);
@@ -340,14 +330,6 @@ std::optional<time_ms> direct_network::try_first(path& p) {
   }
   arrive(from, to, f);
   return std::nullopt;
-}
-
-bool direct_network::are_apart(const station& from, const station& to) const {
-  return std::ranges::any_of(partitions_, [&](const auto& named) {
-    const auto& [sides, one_way] = named.second;
-    const auto a = sides.find(&from), b = sides.find(&to);
-    return a != sides.end() && b != sides.end() && a->second != b->second && (!one_way || a->second == 0);
-  });
 }
 
 void direct_network::show(sighting::kind what, const station& at, const station& peer, const flight& f) const {

@@ -38,10 +38,6 @@ public:
   /// Returns the stand-in for the router of a node that starts; see node_tuning::stand_in_router.
   caf::strong_actor_ptr attach(const std::string& node, node_core& core);
 
-  /// Begins a partition in place of the one that had this name. Without sides, it only ends that one. The world's
-  /// partitions apply, too, but they list each pair of nodes, of which a large run has billions.
-  void split(const std::string& name, const std::vector<std::vector<std::string>>& sides, bool one_way);
-
   std::function<void(const post&)> on_send;      ///< sees each message that leaves its node, if it is set
   std::function<void(const sighting&)> observer; ///< as in world::observe
 
@@ -102,11 +98,6 @@ private:
     time_ms pause_ms = 0; ///< before the next attempt of the first; 0: it has had none
   };
 
-  struct partition {
-    std::unordered_map<const station*, std::size_t> sides = {};
-    bool one_way = false; ///< only what side 0 sends is blocked
-  };
-
   station& station_of(const std::string& node);
   void later(time_ms delay_ms, std::function<void()> action);
 
@@ -124,7 +115,6 @@ private:
   void launch(station& from, station& to, flight&& f);
   void land(std::uint64_t key);
   std::optional<time_ms> try_first(path& p);
-  bool are_apart(const station& from, const station& to) const;
   void show(sighting::kind what, const station& at, const station& peer, const flight& f) const;
 
   // --- to a node ---
@@ -138,8 +128,7 @@ private:
   std::unordered_map<std::string, std::uint32_t> numbers_; ///< of the stations, by name
   std::unordered_map<identity, address> addresses_;        ///< none is ever erased
   std::unordered_map<std::uint64_t, path> paths_;
-  std::map<std::string, partition> partitions_; ///< by name
-  std::vector<inbound> arriving_;               ///< empty between two deliveries, each of which saves an allocation
+  std::vector<inbound> arriving_; ///< empty between two deliveries, each of which saves an allocation
   message_id last_id_ = 0;
 };
 

@@ -1,9 +1,10 @@
 #include "hanse/lab/world/faults.hpp"
 
-#include "hanse/lab/plan/fault_type.hpp"
+#include "hanse/lab/faults/crash_faults.hpp"
+#include "hanse/lab/faults/path_faults.hpp"
 #include "hanse/lab/plan/random_faults.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
-#include "hanse/lab/world/fault_driver.hpp"
+#include "hanse/lab/world/world_stage.hpp"
 
 #include <algorithm>
 
@@ -19,32 +20,28 @@ sim::scenario scenario_of(const world& w, time_ms duration) {
 }
 
 /// Gives a fault its number, and returns whether the search keeps it in this run.
-bool is_kept(world& w, const sim::scenario& s, const std::vector<sim::action>& fault) {
-  std::string text = fault.front().what == sim::action_kind::block ? "partition" : "";
-  for (const auto& a : fault) {
-    const auto line = sim::describe(a, s);
-    text += (text.empty() ? "" : &a == &fault.front() ? " " : "; ") + line.substr(line.find(' ') + 1);
-  }
-  return w.number_fault(text + " at " + std::to_string(fault.front().at) + " ms");
+bool is_kept(world& w, const sim::scenario& s, const sim::action& fault) {
+  const auto line = describe(fault, s);
+  return w.number_fault(line.substr(line.find(' ') + 1) + " at " + std::to_string(fault.at) + " ms");
 }
 
 void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan) {
   s.faults = plan.event_rules;
   std::vector<sim::action> kept;
-  for (const auto& fault : sim::whole_faults(plan.schedule))
-    if (is_kept(w, s, fault)) kept.insert(kept.end(), fault.begin(), fault.end());
+  for (const auto& fault : plan.schedule)
+    if (is_kept(w, s, fault)) kept.push_back(fault);
   w.faulty().prepare(w.node_names(), kept);
   for (const auto& name : w.node_names()) w.start_twin(name);
-  fault_driver driver{w, w.node_names()};
-  driver.run(s, w.random().below(UINT32_MAX), std::move(kept), [&](const auto& fault, bool is_caused) {
+  world_stage stage{w, w.node_names()};
+  stage.run(s, w.random().below(UINT32_MAX), std::move(kept), [&](const sim::action& fault, bool is_caused) {
     if (is_caused && !is_kept(w, s, fault)) return;
-    const auto& first = fault.front();
-    w.note("fault " + sim::describe(first, s));
-    if (is_caused && first.what == sim::action_kind::crash) return driver.reboot(first.a, first.y); // before a commit
-    for (const auto& a : fault) driver.apply(a);
+    w.note("fault " + describe(fault, s));
+    if (is_caused && fault.is<sim::crash_fault>()) // before a commit
+      return stage.runner.reboot(fault.node(), fault.length());
+    stage.runner.strike(fault);
   });
   w.run_for(s.duration_ms);
-  driver.heal();
+  stage.runner.heal();
 }
 
 } // namespace
@@ -67,17 +64,17 @@ void world::run_with(const faults& f, time_ms duration) {
     if (!number_fault((is_crash ? "crash " : "partition ") + sim::node_name(s, node) + " at " +
                       std::to_string(now_ms() + at) + " ms for " + std::to_string(length) + " ms"))
       continue;
-    if (is_crash) schedule.push_back({.at = at, .what = sim::action_kind::crash, .a = node, .y = length});
-    for (std::uint32_t other = 0; other < nodes && !is_crash; ++other)
-      if (other != node) schedule.push_back({at, sim::action_kind::block, node, other, 0, at + length});
+    schedule.push_back(is_crash
+                           ? sim::action{at, sim::crash_fault{node, length}}
+                           : sim::action{at, sim::partition_fault{sim::apart_from_rest({node}, nodes), at + length}});
   }
   std::ranges::stable_sort(schedule, {}, &sim::action::at);
-  fault_driver driver{*this, node_names()};
-  driver.loses_messages = false; // tests rely on that
-  driver.run(s, 0, std::move(schedule), [&](const auto& fault, bool) {
-    note((fault.front().what == sim::action_kind::crash ? "crash " : "partition ") +
-         sim::node_name(s, fault.front().a));
-    for (const auto& a : fault) driver.apply(a);
+  world_stage stage{*this, node_names()};
+  stage.loses_messages = false; // tests rely on that
+  stage.run(s, 0, std::move(schedule), [&](const sim::action& fault, bool) {
+    const auto* partition = fault.as<sim::partition_fault>();
+    note(std::string{fault.name()} + ' ' + sim::node_name(s, partition ? partition->sides.groups[0][0] : fault.node()));
+    stage.runner.strike(fault);
   });
   run_for(duration + 1);
   heal();

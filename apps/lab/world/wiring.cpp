@@ -16,26 +16,26 @@ constexpr time_ms duplicate_within_ms = 50; ///< a duplicate comes soon, as in r
 
 constexpr std::string_view workload_protocol_name = "hanse.unicast.test";
 
-bool is_aimed_at(const message_fault& f, const envelope& m) {
+bool is_aimed_at(const wire_fault& f, const envelope& m) {
   return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
          (f.handler.empty() || f.handler == f.name_of_handler(m));
 }
 
 /// Returns whether a payload has a message with the fault's protocol and handler.
-bool is_aimed_at(const message_fault& f, byte_view payload) {
+bool is_aimed_at(const wire_fault& f, byte_view payload) {
   if (f.protocol.empty() && f.handler.empty()) return true;
   return std::ranges::any_of(messages_in(payload), [&](const envelope& m) { return is_aimed_at(f, m); });
 }
 
 /// `target` is a payload or a message.
-bool strike_at(const message_fault& f, const auto& target, time_ms now, random_source& random,
+bool strike_at(const wire_fault& f, const auto& target, time_ms now, random_source& random,
                std::vector<time_ms>& delays) {
   if (delays.empty() || random.below(1000) >= f.permille || !is_aimed_at(f, target)) return false;
-  if (f.what == sim::action_kind::loss)
+  if (f.what == sim::fault_kind::loss)
     delays.clear();
-  else if (f.what == sim::action_kind::duplicate)
+  else if (f.what == sim::fault_kind::duplicate)
     delays.push_back(random.below(duplicate_within_ms));
-  else if (f.what == sim::action_kind::replay)
+  else if (f.what == sim::fault_kind::replay)
     delays.push_back(random.below(f.late_ms + 1));
   else
     delays.front() += f.is_held ? f.until_ms - now : random.below(f.late_ms + 1);
@@ -69,32 +69,36 @@ std::vector<envelope> messages_in(byte_view payload) {
   return messages;
 }
 
-bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
-            std::vector<time_ms>& delays) {
+bool strike(const wire_fault& f, byte_view payload, time_ms now, random_source& random, std::vector<time_ms>& delays) {
   return strike_at(f, payload, now, random, delays);
 }
 
-void cut_paths::set(const host_paths& paths, time_ms wall_ms) {
-  for (auto& [path, until] : until_) until = std::min(until, wall_ms);
-  for (const auto& path : paths) until_[path] = UINT64_MAX;
+void cut_paths::set(std::vector<sim::shared_paths> paths, time_ms wall_ms) {
+  for (auto& c : all_)
+    if (!std::ranges::contains(paths, c.paths)) c.until = std::min(c.until, wall_ms);
+  for (const auto& added : paths)
+    if (!std::ranges::contains(present_, added)) all_.push_back({added});
+  present_ = std::move(paths);
 }
 
 bool cut_paths::contains(const std::string& from, const std::string& to) const {
-  const auto cut = until_.empty() ? until_.end() : until_.find({from, to});
-  return cut != until_.end() && cut->second == UINT64_MAX;
+  return std::ranges::any_of(present_, [&](const sim::shared_paths& paths) { return paths->contains(from, to); });
 }
 
 bool cut_paths::loses(const std::string& from, const std::string& to, byte_view payload) {
-  const auto cut = until_.find({from, to});
-  if (cut == until_.end()) return false;
-  bool has_newer = false;
-  for (const auto& m : messages_in(payload)) {
+  if (all_.empty()) return false;
+  auto& passed = passed_[{from, to}];
+  time_ms until = 0;
+  for (const auto& c : std::span{all_}.subspan(passed))
+    if (c.paths->contains(from, to)) until = std::max(until, c.until);
+  bool has_newer = until == 0;
+  for (const auto& m : until == 0 ? std::vector<envelope>{} : messages_in(payload)) {
     const auto is_from_engine = !m.protocol.name.starts_with("hanse.") || m.protocol.name == workload_protocol_name;
     if (m.stream || !is_from_engine) continue;
-    if (m.sent_ms < cut->second) return true;
+    if (m.sent_ms < until) return true;
     has_newer = true;
   }
-  if (has_newer) until_.erase(cut); // the node has sent all that it kept
+  if (has_newer) passed = all_.size(); // the node has sent all that it kept
   return false;
 }
 
@@ -236,7 +240,7 @@ void wiring::crash(const std::string& node) {
 
 template <class Target>
 std::vector<time_ms> wiring::draw_delays(const std::string& from, const std::string& to, const Target& target) {
-  std::erase_if(faults_, [this](const message_fault& f) { return f.until_ms <= now_; });
+  std::erase_if(faults_, [this](const wire_fault& f) { return f.until_ms <= now_; });
   std::vector<time_ms> delays{0};
   for (const auto& f : faults_) {
     if ((!f.from.empty() && f.from != from) || (!f.to.empty() && f.to != to)) continue;

@@ -5,8 +5,8 @@
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/mem_network.hpp"
 #include "hanse/lab/network/sim_network.hpp"
-#include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/replicas/handler_name.hpp"
+#include "hanse/lab/scenario/scenario.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/transport/link/framing.hpp"
 
@@ -15,10 +15,10 @@
 
 namespace hanse::test {
 
-/// A fault of single signed payloads. The streams below them stay reliable.
-struct message_fault {
-  sim::action_kind what = sim::action_kind::loss; ///< or duplicate, replay, reorder
-  std::string from = {}, to = {};                 ///< names of nodes; empty: all
+/// A sim::message_fault as wires apply it, with the names of nodes and an end on their own clock.
+struct wire_fault {
+  sim::fault_kind what = sim::fault_kind::loss; ///< or duplicate, replay, reorder
+  std::string from = {}, to = {};               ///< names of nodes; empty: all
   std::uint64_t permille = 0;
   time_ms until_ms = UINT64_MAX;
   time_ms late_ms = 0;                     ///< the longest delay, for replay and reorder
@@ -32,32 +32,35 @@ std::vector<envelope> messages_in(byte_view payload);
 
 /// Applies a fault to a payload at random, and returns whether it hit. `delays` has one entry for each copy that will
 /// be sent, so a loss empties it.
-bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
-            std::vector<time_ms>& delays);
-
-/// Paths from one node to another, by their names.
-using host_paths = std::set<std::pair<std::string, std::string>>;
+bool strike(const wire_fault& f, byte_view payload, time_ms now, random_source& random, std::vector<time_ms>& delays);
 
 /// The paths on which a partition loses the unreliable messages of engines. Those that a node has sent before a path
 /// opens again stay lost, even if the node kept them for a new link.
 class cut_paths {
 public:
   /// Cuts these paths, and opens all others. `wall_ms` is the time of the senders.
-  void set(const host_paths& paths, time_ms wall_ms);
+  void set(std::vector<sim::shared_paths> paths, time_ms wall_ms);
 
   bool loses(const std::string& from, const std::string& to, byte_view payload);
   bool contains(const std::string& from, const std::string& to) const; ///< whether that path is cut now
-  bool empty() const noexcept { return until_.empty(); }
+  bool empty() const noexcept { return all_.empty(); }
 
 private:
-  std::map<host_paths::value_type, time_ms> until_;
+  struct cut {
+    sim::shared_paths paths;
+    time_ms until = UINT64_MAX;
+  };
+
+  std::vector<sim::shared_paths> present_;
+  std::vector<cut> all_;                                              ///< so far, in their order
+  std::map<std::pair<std::string, std::string>, std::size_t> passed_; ///< how many of these a path has left behind
 };
 
 struct wire_counts {
   std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
-  std::map<sim::action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
-  std::set<std::string> hit_aims = {};            ///< see sim::aim_name
-  std::uint64_t free_bytes = 0, free_writes = 0;  ///< of the hellos and first pings of free links
+  std::map<sim::fault_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
+  std::set<std::string> hit_aims = {};           ///< see sim::aim_name
+  std::uint64_t free_bytes = 0, free_writes = 0; ///< of the hellos and first pings of free links
 };
 
 class wiring final : public mem_wires {
@@ -65,10 +68,11 @@ public:
   /// `network` and `memory` must outlive this object.
   wiring(std::uint64_t seed, sim_network& network, mem_network& memory);
 
-  void disturb(message_fault fault) { faults_.push_back(std::move(fault)); }
+  void disturb(wire_fault fault) { faults_.push_back(std::move(fault)); }
   void calm() { faults_.clear(); } ///< ends all faults of messages
 
-  void cut(const host_paths& paths, time_ms wall_ms) { cut_.set(paths, wall_ms); } ///< see cut_paths
+  /// See cut_paths.
+  void cut(std::vector<sim::shared_paths> paths, time_ms wall_ms) { cut_.set(std::move(paths), wall_ms); }
 
   /// Sends a frame on the newest link between two nodes, as if `from` had. Does nothing if they have no link.
   void inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload);
@@ -143,7 +147,7 @@ private:
   std::unordered_map<endpoint_id, stream_end> ends_;
   std::set<std::tuple<std::string, std::string, endpoint_id>> open_; ///< ends between their hello and their bye
   std::map<std::string, std::uint64_t> crashes_;                     ///< by node; a crash ends its late payloads
-  std::vector<message_fault> faults_;
+  std::vector<wire_fault> faults_;
   cut_paths cut_;
   sim::agenda late_;
   wire_counts counts_;

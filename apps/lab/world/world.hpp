@@ -230,8 +230,8 @@ public:
   /// stand still, as a machine's steady clock does.
   void sleep(time_ms duration) { slept_ms_ += duration; }
 
-  /// These are for faults of streams, of single messages (wiring.hpp) and of commits (disk.hpp). fault_driver.hpp
-  /// performs those of a schedule.
+  /// These are for faults of streams, of single messages (wiring.hpp) and of commits (disk.hpp). world_stage.hpp
+  /// offers them to the faults of a schedule.
   sim_network& network() noexcept { return net_; }
   wiring& wires() noexcept { return *wires_; }
   disk& disk_of(const std::string& name);

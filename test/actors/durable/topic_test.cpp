@@ -555,7 +555,7 @@ TEST_CASE("a durable engine keeps its event until another node has it") {
     std::string heard;
     REQUIRE(t.words().subscribe([&heard](const std::string& word) { heard += word; }));
     t.w.run_for(3000);
-    t.w.wires().disturb({sim::action_kind::loss, "a", "client", 1000, t.w.now_ms() + 3000});
+    t.w.wires().disturb({sim::fault_kind::loss, "a", "client", 1000, t.w.now_ms() + 3000});
     t.w.call<std::string>(t.w["a"].remote<scripted_actor>(t.w.key("engine a").identity()), run_atom_v,
                           std::string{"say hello"});
     t.w.run_for(3000);

@@ -6,7 +6,7 @@
 // first node that reports a decision is not heard until another node has reached that decision without it.
 #pragma once
 
-#include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/faults/asynchrony_faults.hpp"
 
 #include <functional>
 #include <memory>
@@ -41,7 +41,7 @@ class adversary {
 public:
   virtual ~adversary() = default;
 
-  /// Performs an action of the kind `adversary`, which is due `now`. A later one goes on from the present state, with
+  /// Performs an adversary_fault, which is due `now`. A later one goes on from the present state, with
   /// its own seed and end.
   virtual void begin(const action& a, time_ms now) = 0;
 

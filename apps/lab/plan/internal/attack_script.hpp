@@ -1,7 +1,7 @@
 // Sums up what has happened to single messages as a few actions, which a user can read and the shrinker can leave out.
 #pragma once
 
-#include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/faults/replica_faults.hpp"
 
 namespace hanse::sim {
 

@@ -1,7 +1,7 @@
 // Notes the messages that one action hits, to state the action again by their handlers and positions.
 #pragma once
 
-#include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/faults/replica_faults.hpp"
 #include "hanse/lab/replicas/internal/message_fields.hpp"
 
 namespace hanse::test {
@@ -12,17 +12,17 @@ bool is_at(const std::vector<sim::field_test>& where, const message_fields& fiel
 class attack_hits {
 public:
   /// `change` is null unless the action has changed the message.
-  void add(const sim::action& a, const std::string& handler, std::uint32_t receiver, const message_fields& fields,
+  void add(const sim::interception& a, const std::string& handler, std::uint32_t receiver, const message_fields& fields,
            const changed_message* change = nullptr);
 
   std::uint64_t count() const noexcept { return count_; }
 
   /// Returns an action for each handler that `a` has hit, and for each change that it has made. They name the receivers
   /// and the positions. Returns `a` itself if they would be too many or too long.
-  std::vector<sim::action> restate(const sim::action& a) const;
+  std::vector<sim::interception> restate(const sim::interception& a) const;
 
 private:
-  std::vector<sim::action> parts_;
+  std::vector<sim::interception> parts_;
   std::uint64_t count_ = 0;
   bool is_too_varied_ = false;
 };

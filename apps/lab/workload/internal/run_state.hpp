@@ -4,8 +4,8 @@
 #include "hanse/lab/simulation.hpp"
 #include "hanse/lab/workload/internal/domain_setup.hpp"
 #include "hanse/lab/workload/internal/workload_host.hpp"
-#include "hanse/lab/world/fault_driver.hpp"
 #include "hanse/lab/world/world.hpp"
+#include "hanse/lab/world/world_stage.hpp"
 
 #include <unordered_map>
 
@@ -18,17 +18,17 @@ inline std::uint64_t run_stream(std::uint64_t seed, std::uint64_t purpose) {
   return (seed << 20) ^ (purpose + 0x5349'4d00'0000'0000); // "SIM" keeps them apart from those of plan.cpp
 }
 
-/// Where a run happens. The world and the driver must outlive it.
-struct run_stage {
+/// Where a run happens. The world and its stage must outlive it.
+struct run_place {
   test::world& world;
-  test::fault_driver& faults;
+  test::world_stage& stage;
   std::vector<std::string> hosts; ///< the world's name of each node
   bool is_guest = false;          ///< the caller starts the nodes, and they have other engines, too
   bool has_work = true;           ///< false: the judges only watch what the nodes do for others
 };
 
-struct run_state : run_stage {
-  run_state(const scenario& s, std::uint64_t seed, const run_stage& stage);
+struct run_state : run_place {
+  run_state(const scenario& s, std::uint64_t seed, const run_place& place);
   ~run_state();
 
   time_ms now() const noexcept { return world.now_ms(); }

@@ -26,7 +26,7 @@ public:
 
   /// Starts the schedule. With work, everything heals after `duration_ms`. Without, call `heal` after the faults.
   void begin();
-  bool has_faults_left() const { return run_.has_work ? !run_.healed : faults_.is_running(); }
+  bool has_faults_left() const { return run_.has_work ? !run_.healed : stage_.runner.is_running(); }
   void heal();   ///< ends the work and the faults
   void settle(); ///< lets each node try its work once more, after which all must converge
   time_ms settling_max_ms() const;
@@ -41,12 +41,12 @@ public:
   counts checked() const;
   run_result result(); ///< may be called once
 
-  /// Is told of each fault when it has been begun.
-  performer on_fault = [](const auto&, bool) {};
+  /// Is told of each fault that an event has set off.
+  std::function<void(const action&)> on_caused_fault = [](const action&) {};
 
 private:
   void perform(const action& a);
-  void send(const action& a);
+  void send(const send_work& work);
   void probe();
   void check();
   void call_idle_engines();
@@ -59,7 +59,7 @@ private:
   const bool has_real_signatures_, waits_for_steps_;
   const std::shared_ptr<void> signatures_; ///< gives this thread stand-ins, if the run uses them
   test::world world_;
-  test::fault_driver faults_;
+  test::world_stage stage_;
   run_state run_;
   std::vector<action> schedule_;     ///< until `begin`
   std::set<std::uint32_t> hindered_; ///< the nodes whose engines the schedule hits

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/lab/plan/work.hpp"
 #include "hanse/lab/workload/internal/run_state.hpp"
 
 namespace hanse::sim {
@@ -30,7 +31,7 @@ public:
   void board(node& started);
 
   void meet();                                     ///< gives it the tickets of its contacts
-  void suffers(trace_kind fault, std::uint64_t x); ///< see fault_driver::report
+  void suffers(trace_kind fault, std::uint64_t x); ///< see world_stage::report
   void power_off();
   void destroy(); ///< a guest only leaves the node alone from now on
   void turn(byzantine_behaviour b);
@@ -91,9 +92,11 @@ private:
   void operate();
   void operate_again();
   void come_back_after(time_ms away_ms);
-  void rule(const action& a);
+  void promote(const promote_work& work);
+  void expel(const expel_work& work);
   void put(std::uint64_t key);
-  void count_operation(const expected<unit>& done, std::string_view counter, action_kind what, std::uint64_t number);
+  void count_operation(const expected<unit>& done, std::string_view counter, std::string_view what,
+                       std::uint64_t number);
   void publish(std::size_t topic, std::size_t size, bool ordered);
   void event_delivered(const topic_delivery& event);
 

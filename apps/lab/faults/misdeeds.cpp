@@ -1,4 +1,4 @@
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/faults/misdeeds.hpp"
 
 #include <algorithm>
 
@@ -17,6 +17,12 @@ std::vector<misdeed_kind> allowed_ways(const fault_rule& rule) {
   return ways;
 }
 
+/// A misdeed while it is drawn.
+struct timed_misdeed {
+  time_ms at = 0;
+  interception what = {};
+};
+
 class byzantine_action_generator {
 public:
   byzantine_action_generator(const scenario& s, const fault_rule& rule, time_ms from, time_ms to, random_source& random)
@@ -30,24 +36,26 @@ public:
     for (const auto way : some_ways()) {
       if (way == misdeed_kind::twins) add_splits();
       for (const auto node : way == misdeed_kind::twins ? std::vector<std::uint32_t>{} : faulty_)
-        for (auto n = 1 + random_.below(actions_per_way_max); n > 0; --n) out_.push_back(draw_action(way, node));
+        for (auto n = 1 + random_.below(actions_per_way_max); n > 0; --n) add(draw_action(way, node));
     }
     if (rule_.stays) add_lasting_actions();
     return std::move(out_);
   }
 
-  action draw_action(misdeed_kind way, std::uint32_t node) {
-    auto a = way != misdeed_kind::forget && goes_by_rounds() ? for_rounds(random_.below(rule_.rounds), some_rounds())
-                                                             : for_a_time();
-    a.a = node;
-    a.x = static_cast<std::uint64_t>(way);
-    if (way == misdeed_kind::forget) return a;
-    if (way != misdeed_kind::omit && (way != misdeed_kind::change || coin())) a.z = length(delay_halvings_max);
-    a.handler = rule_.handler;
-    a.flag = a.handler.empty() && coin();
-    a.aim.pick = random_.below(UINT32_MAX);
-    if (!coin()) a.aim.nodes = some_receivers(node);
-    return a;
+  timed_misdeed draw_action(misdeed_kind way, std::uint32_t node) {
+    auto drawn = way != misdeed_kind::forget && goes_by_rounds()
+                     ? for_rounds(random_.below(rule_.rounds), some_rounds())
+                     : for_a_time();
+    auto& m = drawn.what;
+    m.node = node;
+    m.way = way;
+    if (way == misdeed_kind::forget) return drawn;
+    if (way != misdeed_kind::omit && (way != misdeed_kind::change || coin())) m.late_ms = length(delay_halvings_max);
+    m.aim.handler = rule_.handler;
+    m.aim.some_handlers = m.aim.handler.empty() && coin();
+    m.pick = random_.below(UINT32_MAX);
+    if (!coin()) m.aim.nodes = some_receivers(node);
+    return drawn;
   }
 
   /// All of them hit every receiver or only some, and come in the message's place or after it.
@@ -57,16 +65,16 @@ public:
     const auto total = has_rounds ? std::uint64_t{rule_.rounds} : to_ - from_;
     const auto step = 1 + (total - 1) / actions_in_a_row_max;
     for (std::uint64_t next = 0; next < total; next += step) {
-      auto a = has_rounds
-                   ? for_rounds(next, step)
-                   : action{.at = from_ + next, .what = action_kind::faulty, .y = std::min(to_, from_ + next + step)};
-      a.a = node;
-      a.x = static_cast<std::uint64_t>(way);
-      if (way != misdeed_kind::omit && is_late) a.z = length(delay_halvings_max);
-      a.handler = rule_.handler;
-      a.aim.pick = random_.below(UINT32_MAX);
-      if (!hits_all) a.aim.nodes = some_receivers(node);
-      out_.push_back(std::move(a));
+      auto drawn = has_rounds ? for_rounds(next, step)
+                              : timed_misdeed{from_ + next, {.until_ms = std::min(to_, from_ + next + step)}};
+      auto& m = drawn.what;
+      m.node = node;
+      m.way = way;
+      if (way != misdeed_kind::omit && is_late) m.late_ms = length(delay_halvings_max);
+      m.aim.handler = rule_.handler;
+      m.pick = random_.below(UINT32_MAX);
+      if (!hits_all) m.aim.nodes = some_receivers(node);
+      add(std::move(drawn));
     }
     return std::move(out_);
   }
@@ -74,6 +82,7 @@ public:
 private:
   enum class side : std::uint8_t { first, twin, both, alone };
 
+  void add(timed_misdeed drawn) { out_.emplace_back(drawn.at, std::move(drawn.what)); }
   bool coin() { return random_.below(2) == 0; }
   bool goes_by_rounds() { return !rule_.round.empty() && coin(); }
   time_ms length(std::uint64_t halvings_max = length_halvings_max) {
@@ -98,17 +107,13 @@ private:
     return ways;
   }
 
-  action for_a_time() {
-    action a{.at = random_.below(4) == 0 ? from_ : from_ + random_.below(to_ - from_), .what = action_kind::faulty};
-    a.y = std::min(to_, a.at + length());
-    return a;
+  timed_misdeed for_a_time() {
+    const auto at = random_.below(4) == 0 ? from_ : from_ + random_.below(to_ - from_);
+    return {at, {.until_ms = std::min(to_, at + length())}};
   }
 
-  action for_rounds(std::uint64_t first, std::uint64_t count) const {
-    action a{.at = from_, .what = action_kind::faulty, .y = to_};
-    a.aim.round = rule_.round;
-    a.aim.rounds = {first, first + count - 1};
-    return a;
+  timed_misdeed for_rounds(std::uint64_t first, std::uint64_t count) const {
+    return {from_, {.until_ms = to_, .aim = {.round = rule_.round, .rounds = {first, first + count - 1}}}};
   }
 
   /// Each faulty node gets a Byzantine action that never ends. Half of them are silence, if the rule allows that.
@@ -117,13 +122,14 @@ private:
     std::erase_if(ways, [](auto way) { return way == misdeed_kind::twins || way == misdeed_kind::forget; });
     for (const auto node : ways.empty() ? std::vector<std::uint32_t>{} : faulty_) {
       const bool is_silent = std::ranges::count(ways, misdeed_kind::omit) > 0 && coin();
-      auto a = draw_action(is_silent ? misdeed_kind::omit : ways[random_.below(ways.size())], node);
-      if (is_silent) a.flag = false;
-      a.y = to_;
-      a.aim = {.nodes = is_silent && rule_.to == "*" ? std::vector<std::uint32_t>{} : a.aim.nodes,
-               .pick = a.aim.pick,
-               .stays = true};
-      out_.push_back(std::move(a));
+      auto drawn = draw_action(is_silent ? misdeed_kind::omit : ways[random_.below(ways.size())], node);
+      auto& m = drawn.what;
+      m.until_ms = to_;
+      m.stays = true;
+      m.aim = {.nodes = is_silent && rule_.to == "*" ? std::vector<std::uint32_t>{} : m.aim.nodes,
+               .handler = m.aim.handler,
+               .some_handlers = m.aim.some_handlers && !is_silent};
+      add(std::move(drawn));
     }
   }
 
@@ -135,20 +141,21 @@ private:
     if (sides_.empty()) return;
     draw_sides();
     if (!goes_by_rounds()) {
-      auto a = for_a_time();
-      for (auto n = 1 + random_.below(actions_per_way_max); n > 0 && a.at < to_; --n, a.at = a.y) {
-        a.y = std::min(to_, a.at + std::max({length(), length()}));
-        add_split(a);
+      auto split = for_a_time();
+      for (auto n = 1 + random_.below(actions_per_way_max); n > 0 && split.at < to_; --n) {
+        split.what.until_ms = std::min(to_, split.at + std::max({length(), length()}));
+        add_split(split);
+        split.at = split.what.until_ms;
       }
       return;
     }
     const bool is_per_round = coin();
     auto round = random_.below(1 + random_.below(rule_.rounds));
     for (const auto last = round + random_.below(rule_.rounds); round <= last;) {
-      auto a = for_rounds(round, is_per_round ? 1 : some_rounds());
-      a.z = length();
-      round = a.aim.rounds.max + 1;
-      add_split(std::move(a));
+      auto split = for_rounds(round, is_per_round ? 1 : some_rounds());
+      split.what.late_ms = length();
+      round = split.what.aim.rounds.max + 1;
+      add_split(std::move(split));
     }
   }
 
@@ -165,15 +172,16 @@ private:
   side& any_side() { return sides_[random_.below(sides_.size())].second; }
 
   /// All faulty nodes share the sides, so that their twins act together. The next split moves one node, or all.
-  void add_split(action a) {
+  void add_split(timed_misdeed split) {
+    auto& aim = split.what.aim;
     for (const auto& [node, where] : sides_) {
-      if (where == side::first || where == side::alone) a.aim.nodes.push_back(node);
-      if (where == side::twin || where == side::alone) a.aim.with_twin.push_back(node);
+      if (where == side::first || where == side::alone) aim.nodes.push_back(node);
+      if (where == side::twin || where == side::alone) aim.with_twin.push_back(node);
     }
-    a.x = static_cast<std::uint64_t>(misdeed_kind::twins);
+    split.what.way = misdeed_kind::twins;
     for (const auto node : faulty_) {
-      a.a = node;
-      out_.push_back(a);
+      split.what.node = node;
+      add(split);
     }
     if (coin()) return draw_sides();
     const auto where = static_cast<side>(random_.below(4));
@@ -212,9 +220,9 @@ std::optional<fault_rule> narrowed_rule(const scenario& s, std::uint32_t node, c
   return rule;
 }
 
-void exchange_nodes(action& a, std::uint32_t surplus, std::uint32_t faulty) {
-  a.a = faulty;
-  for (auto* nodes : {&a.aim.nodes, &a.aim.with_twin}) std::ranges::replace(*nodes, faulty, surplus);
+void give_to(std::uint32_t faulty, interception& misdeed) {
+  const auto surplus = std::exchange(misdeed.node, faulty);
+  for (auto* nodes : {&misdeed.aim.nodes, &misdeed.aim.with_twin}) std::ranges::replace(*nodes, faulty, surplus);
 }
 
 } // namespace
@@ -223,10 +231,9 @@ std::vector<std::uint32_t> suspects_of(const scenario& s, const fault_rule& rule
   return nodes_of(s, rule.from);
 }
 
-std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, time_ms from, time_ms to,
-                                  random_source& random) {
-  return from < to ? byzantine_action_generator{s, rule, from, to, random}.draw(suspects_of(s, rule))
-                   : std::vector<action>{};
+std::vector<action> draw_misdeeds(const occurrence& o) {
+  if (o.length == 0) return {};
+  return byzantine_action_generator{o.in, o.rule, o.at, o.end(), o.random}.draw(suspects_of(o.in, o.rule));
 }
 
 std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& schedule, time_ms at,
@@ -235,9 +242,7 @@ std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& 
   if (!rule || rule->when.from_ms > at || std::ranges::count(faulty_nodes(schedule), node) == 0) return std::nullopt;
   rule->round.clear();
   const auto way = rule->ways[random.below(rule->ways.size())];
-  auto a = byzantine_action_generator{s, *rule, at, rule->when.to_ms, random}.draw_action(way, node);
-  a.at = at;
-  return a;
+  return action{at, byzantine_action_generator{s, *rule, at, rule->when.to_ms, random}.draw_action(way, node).what};
 }
 
 std::vector<action> misdeeds_in_a_row(const scenario& s, std::uint32_t node, const std::string& handler, time_ms from,
@@ -256,13 +261,10 @@ std::vector<action> lasting_silence(const scenario& s, const std::vector<action>
     const auto rule = narrowed_rule(s, node, "", from, to);
     if (!rule || faulty_rule_of(s, node)->when.to_ms != 0 || std::ranges::count(rule->ways, misdeed_kind::omit) == 0)
       continue;
-    silence.push_back({.at = rule->when.from_ms,
-                       .what = action_kind::faulty,
-                       .a = node,
-                       .x = static_cast<std::uint64_t>(misdeed_kind::omit),
-                       .y = to,
-                       .handler = rule->handler,
-                       .aim = {.stays = true}});
+    silence.emplace_back(
+        rule->when.from_ms,
+        interception{
+            .node = node, .until_ms = to, .way = misdeed_kind::omit, .stays = true, .aim = {.handler = rule->handler}});
   }
   return silence;
 }
@@ -270,21 +272,22 @@ std::vector<action> lasting_silence(const scenario& s, const std::vector<action>
 void limit_faulty_nodes(const scenario& s, std::vector<action>& schedule) {
   std::map<const fault_rule*, std::vector<std::uint32_t>> chosen;
   for (auto& a : schedule) {
-    const auto* rule = a.what == action_kind::faulty ? faulty_rule_of(s, a.a) : nullptr;
+    const auto node = a.node();
+    const auto* rule = as_misdeed(a) ? faulty_rule_of(s, node) : nullptr;
     if (!rule) continue;
     auto& faulty = chosen[rule];
-    if (std::ranges::count(faulty, a.a) > 0) continue;
+    if (std::ranges::count(faulty, node) > 0) continue;
     if (faulty.size() < rule->count)
-      faulty.push_back(a.a);
+      faulty.push_back(node);
     else
-      exchange_nodes(a, a.a, faulty[a.a % faulty.size()]);
+      give_to(faulty[node % faulty.size()], *a.as<interception>());
   }
 }
 
 std::vector<std::uint32_t> faulty_nodes(const std::vector<action>& schedule) {
   std::vector<std::uint32_t> nodes;
   for (const auto& a : schedule)
-    if (a.what == action_kind::faulty && std::ranges::count(nodes, a.a) == 0) nodes.push_back(a.a);
+    if (as_misdeed(a) && std::ranges::count(nodes, a.node()) == 0) nodes.push_back(a.node());
   std::ranges::sort(nodes);
   return nodes;
 }

@@ -1,28 +1,21 @@
-// The runner: performs each action of a schedule at its time, and the faults that follow the events of engines.
-// Simulations, clusters of processes and tests in C++ all use it, and differ only in their `plan_stage`.
+// Says when each action of a schedule is due, and when the faults are that follow the events of engines.
 #pragma once
 
 #include "hanse/lab/plan/event_faults.hpp"
+#include "hanse/lab/plan/stage.hpp"
 
 #include <list>
 
 namespace hanse::sim {
 
-/// Begins one piece of work, or one fault with all its paths. `is_caused`: an event has set it off.
-using performer = std::function<void(const std::vector<action>& actions, bool is_caused)>;
+/// Begins a piece of work or a fault. `is_caused`: an event has set it off.
+using performer = std::function<void(const action& a, bool is_caused)>;
 
-/// What the runner needs of the place where the nodes run.
-struct plan_stage {
-  std::function<time_ms()> now;
-  std::function<void(time_ms delay, std::function<void()>)> after;
-  performer perform;
-};
-
-/// Not thread-safe. What it has left with `after` does nothing once the object is gone.
-class plan_runner {
+/// Not thread-safe. What it has left with the stage does nothing once the object is gone.
+class timetable {
 public:
   /// `schedule` is ascending by time. `s` has the rules that follow events, and must outlive the object.
-  plan_runner(const scenario& s, std::uint64_t seed, std::vector<action> schedule, plan_stage stage);
+  timetable(const scenario& s, std::uint64_t seed, std::vector<action> schedule, stage& clock, performer perform);
 
   /// Starts the clock of the schedule, and performs what is due at once.
   void start();
@@ -37,13 +30,14 @@ private:
   time_ms elapsed_ms() const { return stage_.now() - *begin_ms_; }
   void later(time_ms delay, std::function<void()> action);
   void last_until(time_ms end_ms);
-  void perform(const std::vector<action>& actions, bool is_caused);
+  void perform(const action& a, bool is_caused);
   void perform_due();
   void strike(event_faults& faults, std::uint32_t reporter);
 
   const scenario& scenario_;
   const std::vector<action> schedule_;
-  const plan_stage stage_;
+  stage& stage_;
+  const performer perform_;
   std::list<event_faults> followed_;
   std::map<std::string, std::uint32_t> last_reporters_; ///< by event
   std::optional<time_ms> begin_ms_;

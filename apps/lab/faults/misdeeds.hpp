@@ -1,28 +1,20 @@
-// Draws the byzantine actions of faulty replicas, their *misdeeds*. Each one has the kind `faulty`, and any
-// subset of them is a valid schedule. replicas/faulty_replicas.hpp performs them.
+// Draws the misdeeds of faulty replicas. Any subset of them is a valid schedule.
 #pragma once
 
-#include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/faults/replica_faults.hpp"
 
 namespace hanse::sim {
 
-inline misdeed_kind misdeed_of(const action& a) {
-  return static_cast<misdeed_kind>(a.x);
-}
-
 /// Returns whether an action is an attack, or a misdeed that names a handler or a position.
 inline bool names_messages(const action& a) {
-  if (is_attack(a) || a.what != action_kind::faulty) return is_attack(a);
-  const bool hits_single_messages = misdeed_of(a) != misdeed_kind::twins && misdeed_of(a) != misdeed_kind::forget;
-  return hits_single_messages && (!a.handler.empty() || !a.aim.where.empty());
+  const auto* hit = a.as<interception>();
+  if (!hit || is_attack(a)) return hit != nullptr;
+  const bool hits_single_messages = hit->way != misdeed_kind::twins && hit->way != misdeed_kind::forget;
+  return hits_single_messages && (!hit->aim.handler.empty() || !hit->aim.where.empty());
 }
 
 /// Returns the nodes that the `from` of a faulty rule names: a group, or one node.
 std::vector<std::uint32_t> suspects_of(const scenario& s, const fault_rule& rule);
-
-/// Chooses the faulty nodes of a rule, and returns their misdeeds between two times.
-std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, time_ms from, time_ms to,
-                                  random_source& random);
 
 /// Returns a misdeed that hits what `node` sends to `handler` from `at` on, or nothing if the node is correct in
 /// `schedule`.
