@@ -46,7 +46,7 @@ std::vector<std::string> split_type_names(std::string_view names) {
   return all;
 }
 
-class header_writer {
+class header_writer final : code_writer {
 public:
   header_writer(const interface& engine, const protocol_id& protocol)
       : engine_(engine), protocol_(protocol), space_(name_scope{cpp_keywords}.take(namespace_of(engine, protocol))),
@@ -116,16 +116,7 @@ private:
     return std::format("std::{}<{}>", name, inside);
   }
 
-  expected<std::string> types_of(std::span<const part> parts, const std::string& hint) {
-    std::vector<std::string> types;
-    for (const auto& p : parts) {
-      HANSE_TRY(types.emplace_back(), type_of(p, hint));
-    }
-    return joined(types, ", ");
-  }
-
-  /// Returns the type of a part that is no field.
-  expected<std::string> type_of(const part& p, const std::string& hint) {
+  expected<std::string> type_of(const part& p, const std::string& hint) override {
     HANSE_TRY(const auto type, type_of(*p.type, hint));
     return p.is_nullable ? "hanse::nullable<" + type + '>' : type;
   }

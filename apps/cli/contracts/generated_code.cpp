@@ -1,5 +1,7 @@
 #include "hanse/cli/contracts/generated_code.hpp"
 
+#include "hanse/text/text_table.hpp"
+
 #include <algorithm>
 #include <format>
 #include <locale>
@@ -50,6 +52,14 @@ std::string name_scope::take(const std::string& wanted) {
   auto name = reserved_.contains(wanted) ? wanted + '_' : wanted;
   for (int number = 2; !taken_.insert(name).second; ++number) name = std::format("{}_{}", wanted, number);
   return name;
+}
+
+expected<std::string> code_writer::types_of(std::span<const part> parts, const std::string& hint) {
+  std::vector<std::string> types;
+  for (const auto& p : parts) {
+    HANSE_TRY(types.emplace_back(), type_of(p, hint));
+  }
+  return joined(types);
 }
 
 std::string fingerprint_of(const shape& type) {

@@ -42,6 +42,18 @@ private:
   std::set<std::string, std::less<>> reserved_, taken_;
 };
 
+/// What the writers of both languages have in common.
+class code_writer {
+protected:
+  ~code_writer() = default;
+
+  /// Returns the type of a part that is no field. `hint` names a struct that has no name.
+  virtual expected<std::string> type_of(const part& p, const std::string& hint) = 0;
+
+  /// Returns the types of the parts, with commas between them.
+  expected<std::string> types_of(std::span<const part> parts, const std::string& hint);
+};
+
 /// Returns a text that is equal for two shapes if they describe the same type.
 std::string fingerprint_of(const shape& type);
 

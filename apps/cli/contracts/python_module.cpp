@@ -29,7 +29,7 @@ std::string class_name_of(std::string_view name) {
   return made;
 }
 
-class module_writer {
+class module_writer final : code_writer {
 public:
   module_writer(const interface& engine, const protocol_id& protocol)
       : engine_(engine), protocol_(protocol), name_(classes_.take(class_name_of(protocol.name) + "Handlers")),
@@ -69,15 +69,7 @@ class {}:
 private:
   static name_scope new_scope() { return name_scope{std::string{python_keywords} += python_names}; }
 
-  expected<std::string> types_of(std::span<const part> parts, const std::string& hint) {
-    std::vector<std::string> types;
-    for (const auto& p : parts) {
-      HANSE_TRY(types.emplace_back(), type_of(p, hint));
-    }
-    return joined(types, ", ");
-  }
-
-  expected<std::string> type_of(const part& p, const std::string& hint) {
+  expected<std::string> type_of(const part& p, const std::string& hint) override {
     if (!p.literals.empty())
       return "typing.Literal[" +
              joined(std::ranges::to<std::vector>(p.literals | std::views::transform(literal_of)), ", ") + ']';
