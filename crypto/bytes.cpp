@@ -1,6 +1,8 @@
 // Hexadecimal. Not constant-time, so use it for public bytes only, never for secrets.
 #include "hanse/crypto/bytes.hpp"
 
+#include <algorithm>
+
 namespace hanse {
 
 namespace {
@@ -17,6 +19,8 @@ int digit_value(char c) noexcept {
 
 // Where this is inlined, GCC warns of overflows that are not there.
 [[gnu::noinline]] void append(bytes& out, byte_view more) {
+  // `reserve` moves the old bytes with memmove. When `insert` grows a vector, libstdc++ moves them one by one.
+  if (out.capacity() - out.size() < more.size()) out.reserve(out.size() + std::max(out.size(), more.size()));
   out.insert(out.end(), more.data(), more.data() + more.size());
 }
 

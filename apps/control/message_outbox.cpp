@@ -28,7 +28,7 @@ bool message_outbox::add(const nlohmann::json& message) {
   std::unique_lock lock{mutex_};
   if (!await_capacity(lock)) return false;
   if (!waiting_.empty()) {
-    waiting_.insert(waiting_.end(), encoded.begin(), encoded.end());
+    append(waiting_, encoded);
     return true;
   }
   if (!is_delivering_ && !fiber_loop::current()) { // waking the loop would take a system call, too

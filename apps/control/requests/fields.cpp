@@ -179,7 +179,8 @@ void read_fields(const json& from, const field_list& fields, const field_reading
     if (found->is_null() && !reading.is_request) continue;
     auto inner = reading.at(rule.key);
     inner.rule = &rule;
-    if (is_required && rule.form == &form_of<std::string>() && *found == "")
+    if (is_required && rule.form == &form_of<std::string>() && found->is_string() &&
+        found->get_ref<const std::string&>().empty())
       inner.problem("expected a string, found an empty one");
     rule.form->read(*found, rule.value, inner);
   }

@@ -107,6 +107,7 @@ std::uint64_t read_unsigned(const nlohmann::json& from, std::uint64_t max, const
 template <has_fields T>
 field_list fields_of(T& value) {
   field_list f;
+  f.rules.reserve(12); // one allocation for most structs; each call of a program makes four such lists
   value.fields(f);
   return f;
 }

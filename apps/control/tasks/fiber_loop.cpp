@@ -172,6 +172,10 @@ expected<unit> run_blocking(const std::function<void()>& work) {
 
 bool task_condition::wait(std::unique_lock<std::mutex>& lock, const std::function<bool()>& done, steady_time deadline) {
   auto* loop = fiber_loop::current();
+  if (!loop && deadline == steady_time::max()) { // libstdc++ may convert it to the system's clock, overflow, and spin
+    threads_.wait(lock, done);
+    return true;
+  }
   if (!loop) return threads_.wait_until(lock, deadline, done);
   while (!done()) {
     if (steady_now() >= deadline) return false;
