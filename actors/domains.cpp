@@ -25,6 +25,7 @@ std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) 
   std::vector<bytes> adverts;
   for (auto& i : near)
     if (i.node != self) adverts.push_back(std::move(i.advert));
+  adverts.append_range(e.moved_introducers);
   return adverts;
 }
 

@@ -14,7 +14,8 @@ inline const protocol_id& domain_protocol() {
 }
 
 /// What a node's advert lists. The minor version 1 says that the node can verify a large event whose secret is derived
-/// from no pre-shared key (domain_node::secrets). The bodies are those of 1.0.
+/// from no pre-shared key (domain_node::secrets), and can read values that share a signature. The bodies are those of
+/// 1.0.
 inline protocol_id advertised_domain_protocol() {
   return {domain_protocol().name, 1, 1};
 }

@@ -121,7 +121,8 @@ domain_node::entry& domain_node::make_entry(const identity& domain) {
 expected<std::unique_ptr<membership_protocol>> domain_node::make_membership(const identity& domain,
                                                                             const protocol_stack& stack, bool is_new) {
   const auto judge = [domain](byte_view data) { return judge_advert(domain, data); };
-  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms});
+  const auto release = [this, domain](const identity& member) { return release_in(domain, member); };
+  return protocols_.open(stack, {domain, own_, judge, random_, is_new, config_.clock_lead_ms, release});
 }
 
 expected<unit> domain_node::open_membership(entry& e, bool is_new) {
@@ -569,19 +570,36 @@ expected<unit> domain_node::replace(const identity& domain, const identity& memb
 
 expected<unit> domain_node::put(const identity& domain, std::string key, bytes value, time_ms now,
                                 domain_effects& out) {
-  HANSE_TRY(auto* e, find_writable(domain));
-  HANSE_CHECK(check_value_key(key));
-  if (value.size() > map_value_max)
-    return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value.size()) +
-                                     " bytes. Store it as content, and set its capability"};
-  return e->membership->put(std::move(key), std::move(value), now, taking<membership_effects>{*this, now, out, e});
+  auto written = gather(domain, std::move(key), std::move(value), now, out);
+  end_gathering(now, out);
+  return written;
 }
 
 expected<unit> domain_node::erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out) {
+  auto written = gather(domain, key, std::nullopt, now, out);
+  end_gathering(now, out);
+  return written;
+}
+
+expected<unit> domain_node::gather(const identity& domain, std::string key, std::optional<bytes> value, time_ms now,
+                                   domain_effects& out) {
   HANSE_TRY(auto* e, find_writable(domain));
   HANSE_CHECK(check_value_key(key));
-  if (!e->membership->value_of(key)) return ok();
-  return e->membership->erase(key, now, taking<membership_effects>{*this, now, out, e});
+  if (value && value->size() > map_value_max)
+    return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value->size()) +
+                                     " bytes. Store it as content, and set its capability"};
+  if (!value && !e->membership->value_of(key)) return ok();
+  e->has_gathered = true;
+  membership_effects effects;
+  auto written = e->membership->gather(std::move(key), std::move(value), now, effects);
+  if (!effects.empty()) take(*e, std::move(effects), now, out);
+  return written;
+}
+
+void domain_node::end_gathering(time_ms now, domain_effects& out) {
+  for (auto& [domain, e] : entries_)
+    if (std::exchange(e->has_gathered, false))
+      e->membership->end_gathering(now, taking<membership_effects>{*this, now, out, e.get()});
 }
 
 expected<checkpoint_proposal> domain_node::propose_checkpoint(const identity& domain) const {

@@ -51,6 +51,7 @@ struct enrolment {
   /// A member keeps the keys that it has, unless these are a rotation of them. Otherwise an old invitation would undo a
   /// rotation.
   bool keeps_own_keys = false;
+  std::vector<bytes> moved_introducers = {}; ///< as in an invitation; the host gives them to its router
 };
 
 /// Not thread-safe. `random` must outlive the machine.
@@ -97,6 +98,12 @@ public:
                          domain_effects& out);
   expected<unit> put(const identity& domain, std::string key, bytes value, time_ms now, domain_effects& out);
   expected<unit> erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out);
+
+  /// Does a `put`, or an `erase` if there is no value. The write shows at once, but its effects may wait for
+  /// `end_gathering`, so that many writes share signatures.
+  expected<unit> gather(const identity& domain, std::string key, std::optional<bytes> value, time_ms now,
+                        domain_effects& out);
+  void end_gathering(time_ms now, domain_effects& out);
 
   /// Gives the level of `member` to `successor`, and expels `member`. The replicas of its content stay. Errors: those
   /// of `promote` and `expel`, `bad_value` (the two are the same).
@@ -193,6 +200,9 @@ public:
   expected<unit> check_history(const identity& domain) const;
   std::string key_file(const identity& domain) const;
   psk_list keys(const identity& domain) const;
+
+  /// Returns the adverts for an invitation, as far as this node has links to the introducers or is one itself.
+  std::vector<bytes> moved_introducers(const identity& domain, const bytes& own_advert) const;
   const identity& self() const noexcept { return self_; }
 
 private:
@@ -262,6 +272,8 @@ private:
   const entry* heir_of(const identity& domain) const;
   void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
+  member_release release_of(entry& e, const identity& member, byte_view admitted_with) const;
+  member_release release_in(const identity& domain, const identity& member) const;
   bool may_have_members_of_0_9(entry& e) const;
   bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;

@@ -166,8 +166,26 @@ psk_list domain_node::keys(const identity& domain) const {
   return e ? e->keys : psk_list{};
 }
 
-/// Judges each member by the advert of its link, or else by the one with which it was admitted or named an introducer.
-bool domain_node::may_have_members_of_0_9(entry& e) const {
+std::vector<bytes> domain_node::moved_introducers(const identity& domain, const bytes& own_advert) const {
+  std::vector<bytes> moved;
+  const auto* advert = adverts_.find(domain);
+  for (const auto& i : advert ? introducers_of(advert->value) : std::vector<introducer>{}) {
+    const auto linked = node_adverts_.find(i.node);
+    if (i.node != self_ && linked == node_adverts_.end()) continue;
+    const auto& wire = i.node == self_ ? own_advert : linked->second;
+    const auto then = decode_node_advert(i.advert), now = decode_node_advert(wire);
+    if (!now || now->value.addresses.empty()) continue;
+    const auto remains = [&now](const auto& address) { return std::ranges::contains(now->value.addresses, address); };
+    const bool has_stayed =
+        then && !then->value.addresses.empty() && std::ranges::all_of(then->value.addresses, remains);
+    if (!has_stayed && !std::ranges::contains(moved, wire)) moved.push_back(wire);
+  }
+  return moved;
+}
+
+/// Judges a member by the advert of its link, or else by the one with which it was admitted or named an introducer.
+member_release domain_node::release_of(entry& e, const identity& member, byte_view admitted_with) const {
+  if (member == self_ || e.upgraded_members.contains(member)) return member_release::later;
   const auto is_upgraded = [](byte_view wire) {
     const auto advert = decode_node_advert(wire);
     const auto wanted = advertised_domain_protocol();
@@ -175,20 +193,29 @@ bool domain_node::may_have_members_of_0_9(entry& e) const {
              return p.name == wanted.name && p.major == wanted.major && p.minor >= wanted.minor;
            });
   };
-  const auto introducers = introducers_of(adverts_.find(e.domain)->value);
-  const auto before = std::exchange(e.upgraded_members, {}); // verifying an advert is slow
-  const auto members = e.membership->members();
-  for (const auto& m : members) {
-    const auto& id = m.view.member;
-    const auto linked = node_adverts_.find(id);
-    const auto named = std::ranges::find(introducers, id, &introducer::node);
-    if (id == self_ || std::ranges::binary_search(before, id) ||
-        (linked != node_adverts_.end() && is_upgraded(linked->second)) ||
-        (named != introducers.end() && is_upgraded(named->advert)) || is_upgraded(m.view.value))
-      e.upgraded_members.push_back(id);
+  if (const auto linked = node_adverts_.find(member); linked != node_adverts_.end()) {
+    if (!is_upgraded(linked->second)) return member_release::of_0_9;
+  } else if (!is_upgraded(admitted_with)) {
+    const auto* advert = adverts_.find(e.domain);
+    const auto introducers = advert ? introducers_of(advert->value) : std::vector<introducer>{};
+    const auto named = std::ranges::find(introducers, member, &introducer::node);
+    if (named == introducers.end() || !is_upgraded(named->advert)) return member_release::perhaps_0_9;
   }
-  std::ranges::sort(e.upgraded_members);
-  return !e.is_complete || e.upgraded_members.size() < members.size();
+  if (e.membership->is_member(member)) e.upgraded_members.insert(member);
+  return member_release::later;
+}
+
+member_release domain_node::release_in(const identity& domain, const identity& member) const {
+  auto* e = find_entry(domain);
+  if (e == nullptr || !e->membership) return member_release::perhaps_0_9;
+  const auto* lattice = e->upgraded_members.contains(member) ? nullptr : e->lattice();
+  return release_of(*e, member, lattice ? lattice->map().advert_of(member) : bytes{});
+}
+
+bool domain_node::may_have_members_of_0_9(entry& e) const {
+  return !e.is_complete || std::ranges::any_of(e.membership->members(), [&](const lattice_member& m) {
+    return release_of(e, m.view.member, m.view.value) != member_release::later;
+  });
 }
 
 expected<std::vector<eris_key>> domain_node::secrets(const identity& domain) {

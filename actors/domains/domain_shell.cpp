@@ -215,7 +215,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         if (advert == nullptr || node().membership(domain) == nullptr)
           return to_caf(error{errc::not_found, "this node is not in that domain"});
         reread_keys(domain);
-        return enrolment{*advert, node().keys(domain), node().key_file(domain)};
+        return enrolment{.advert = *advert,
+                         .keys = node().keys(domain),
+                         .key_file = node().key_file(domain),
+                         .moved_introducers = node().moved_introducers(domain, core_->advert.wire)};
       },
       [this](find_domain_atom, const identity& domain) { return find(domain); },
       [this](find_atom, const identity& destination) {
@@ -498,6 +501,7 @@ void domain_shell::perform(domain_effects effects) {
   effects.insert(effects.begin(), std::make_move_iterator(gathered_effects_.begin()),
                  std::make_move_iterator(gathered_effects_.end()));
   gathered_effects_.clear();
+  node().end_gathering(now(), effects);
   auto writers = std::exchange(gathered_writers_, {});
   if (!writers.empty()) ++unstored_changes_;
   for (auto* observer : core_->services->observers()) observer->performs(node(), effects);

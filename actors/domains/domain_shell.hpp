@@ -90,7 +90,7 @@ private:
   expected<std::string> get_value(const identity& domain, const std::string& key);
   expected<key_page> list_keys(const key_query& query);
   caf::result<void> write_value(const identity& domain, value_change change, std::uint32_t wait_ms);
-  expected<unit> apply_change(const identity& domain, const value_change& change, domain_effects& out);
+  expected<unit> gather_change(const identity& domain, const value_change& change, domain_effects& out);
   expected<unit> change_value(const identity& domain, const value_change& change);
   void gather_write(const identity& domain, waiting_write w);
   void perform_gathered();

@@ -1,7 +1,7 @@
 // The values of a node's domains: reads, writes that wait until the node may write, and watches that wait for a change.
 //
 // A write takes effect at once. If a commit of values is under way, the write shares the next one with those that
-// follow.
+// follow, and also their signatures.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
@@ -74,14 +74,14 @@ caf::result<void> domain_shell::write_value(const identity& domain, value_change
   return promise;
 }
 
-expected<unit> domain_shell::apply_change(const identity& domain, const value_change& change, domain_effects& out) {
+expected<unit> domain_shell::gather_change(const identity& domain, const value_change& change, domain_effects& out) {
   const auto& [key, value] = change;
-  return value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+  return node().gather(domain, key, value ? std::optional{to_bytes(*value)} : std::nullopt, now(), out);
 }
 
 expected<unit> domain_shell::change_value(const identity& domain, const value_change& change) {
   domain_effects out;
-  auto done = apply_change(domain, change, out);
+  auto done = gather_change(domain, change, out);
   ++unstored_changes_;
   perform(std::move(out));
   answer_after_commit({});
@@ -89,7 +89,7 @@ expected<unit> domain_shell::change_value(const identity& domain, const value_ch
 }
 
 void domain_shell::gather_write(const identity& domain, waiting_write w) {
-  if (const auto done = apply_change(domain, w.change, gathered_effects_); !done)
+  if (const auto done = gather_change(domain, w.change, gathered_effects_); !done)
     return w.promise.deliver(to_caf(done.error()));
   gathered_writers_.push_back(std::move(w.promise));
   if (gathered_writers_.size() >= gathered_writes_max) perform_gathered();

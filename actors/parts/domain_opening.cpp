@@ -92,8 +92,9 @@ void open_when_ready(const operation& op, const identity& domain, std::uint32_t 
     look_up_domain(op, domain, [=](const domain_report& summary, const signed_domain_advert* advert) {
       if (!advert) return op.fail({errc::not_found, "this node is not in that domain"});
       op.ask<enrolment>(op.actors().domains, std::tuple{get_enrolment_atom_v, domain}, [=](const enrolment& now) {
-        done(std::make_shared<internal::domain_state>(internal::domain_state{
-            op.parts, domain, now.advert.value.name, text_to_join({now.advert, now.keys}), summary.origin()}));
+        const auto ticket = text_to_join({now.advert, now.keys, now.moved_introducers});
+        done(std::make_shared<internal::domain_state>(
+            internal::domain_state{op.parts, domain, now.advert.value.name, ticket, summary.origin()}));
       });
     });
   });
@@ -180,6 +181,8 @@ entrance joining(std::string ticket, join_options options) {
   return [ticket = std::move(ticket), options = std::move(options)](const operation& op, const opened_domain& done) {
     const auto invited = parse_invitation(ticket);
     if (!invited) return op.fail(invited.error());
+    if (!invited->moved_introducers.empty())
+      compat::anon_send(op.core().router, learn_atom_v, identity{}, invited->moved_introducers);
     const auto given = std::make_shared<const signed_domain_advert>(invited->advert);
     look_up_domain(op, given->value.domain, [=](const domain_report& summary, const signed_domain_advert* known) {
       const auto role = summary.role;

@@ -11,21 +11,24 @@ inline constexpr std::string_view invitation_prefix = "hinvite";
 
 struct invitation {
   signed_domain_advert advert;
-  psk_list keys = {}; ///< empty: it is a plain ticket
+  psk_list keys = {};
+  /// The present node adverts of the introducers that no longer have the addresses that `advert` names. The inviter
+  /// cannot correct `advert`, because only the domain's owner can sign one.
+  std::vector<bytes> moved_introducers = {};
 };
 
-/// Returns "hinvite1…", or the plain ticket if there are no keys or the domain is open.
+/// Returns "hinvite1…", or the plain ticket if that says the same.
 std::string to_string(const invitation& invited);
 
-/// Returns what a program hands to the nodes that should join. That is the invitation if Hanse has generated the
-/// newest key, because nobody else knows that key. Otherwise it is the plain ticket.
+/// Returns what a program hands to the nodes that should join. It has the keys only if Hanse has generated the newest
+/// one, because nobody else knows that key.
 std::string text_to_join(const invitation& invited);
 
 /// Whether the text begins like an invitation. Verifies nothing.
 bool is_invitation(std::string_view text);
 
 /// Reads and verifies an invitation or a plain ticket. An error never repeats the text.
-/// Errors: those of parse_domain_ticket and parse_psk_text, `bad_version`.
+/// Errors: those of parse_domain_ticket, decode_node_advert and parse_psk_text, `bad_version`.
 expected<invitation> parse_invitation(std::string_view text);
 
 } // namespace hanse

@@ -24,6 +24,7 @@ expected<std::unique_ptr<membership_protocol>> make_lattice(const membership_set
   HANSE_CHECK(in.finish());
   if (setup.is_new) c.lace.tip_answers_min = 1;
   c.clock_lead_ms = setup.clock_lead_ms;
+  c.release_of = setup.release_of;
   return std::unique_ptr<membership_protocol>{
       std::make_unique<domain_lattice>(setup.domain, setup.own, setup.adverts, setup.random, c)};
 }
@@ -79,8 +80,7 @@ membership_factory internal::with_waiting_blocks_within(membership_factory facto
 domain_lattice::domain_lattice(const identity& domain, const key_pair& own, advert_judge adverts, random_source& random,
                                const lattice_config& config)
     : map_(domain, std::move(adverts)), lace_(domain, own, map_, config.lace), sync_(lace_, random, config.sync),
-      values_(std::make_unique<internal::shared_values>(domain, own, map_, sync_, config.clock_lead_ms)),
-      config_(config) {
+      values_(std::make_unique<internal::shared_values>(domain, own, map_, sync_, random, config)), config_(config) {
   sync_.on_compare = [this](const identity& peer) { values_->compare(peer); };
 }
 
@@ -203,6 +203,8 @@ void domain_lattice::follow_values(membership_effects& changes, bool is_own_bloc
   const auto is_advert = [](const membership_effect& e) { return std::holds_alternative<config_changed>(e); };
   if (!is_own_block && std::ranges::any_of(changes, is_advert)) values_->doubt(now);
   values_->follow_map(is_own_block, now);
+  for (const auto& change : changes)
+    if (const auto* added = std::get_if<member_added>(&change)) values_->note_member(added->member, now);
   std::erase_if(changes, [this](const membership_effect& e) {
     const auto* change = std::get_if<value_changed>(&e);
     const auto* key = change ? std::get_if<std::string>(&change->key) : nullptr;
@@ -316,22 +318,28 @@ expected<unit> domain_lattice::close_old_branches(time_ms now, membership_effect
 }
 
 expected<unit> domain_lattice::put(std::string key, bytes value, time_ms now, membership_effects& out) {
-  if (map_.has_entries()) return write_value(key, std::move(value), now, out);
-  return write(put_op(std::move(key), std::move(value), now), now, out);
+  auto written = gather(std::move(key), std::move(value), now, out);
+  end_gathering(now, out);
+  return written;
 }
 
 expected<unit> domain_lattice::erase(const std::string& key, time_ms now, membership_effects& out) {
-  if (map_.has_entries()) return write_value(key, std::nullopt, now, out);
-  return write(remove_op(key, now), now, out);
+  auto written = gather(key, std::nullopt, now, out);
+  end_gathering(now, out);
+  return written;
 }
 
-expected<unit> domain_lattice::write_value(const std::string& key, std::optional<bytes> value, time_ms now,
-                                           membership_effects& out) {
+expected<unit> domain_lattice::gather(std::string key, std::optional<bytes> value, time_ms now,
+                                      membership_effects& out) {
+  if (!map_.has_entries())
+    return write(value ? put_op(std::move(key), *std::move(value), now) : remove_op(key, now), now, out);
   if (key.empty() || !is_utf8(key)) return error{errc::bad_value, "a key is UTF-8 text, and not empty"};
   if (key.size() > map_text_max || (value && value->size() > map_value_max)) return errc::too_long;
-  auto written = values_->write(key, value, now);
+  return values_->write(key, value, now);
+}
+
+void domain_lattice::end_gathering(time_ms now, membership_effects& out) {
   values_->flush(now, out);
-  return written;
 }
 
 bool domain_lattice::takes_power(const map_op& op) const {

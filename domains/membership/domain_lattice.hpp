@@ -30,6 +30,7 @@ struct lattice_config {
   std::uint32_t archive_ms = 30'000;           ///< an archive that has not arrived after this time is given up
   std::size_t archive_step_bytes = 128 * 1024; ///< bytes of an archive that one tick processes
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
+  release_finder release_of = {};              ///< none: each member may run 0.9
 };
 
 /// `random` must outlive the machine.
@@ -79,6 +80,8 @@ public:
   expected<unit> check_expulsion(const identity& member, time_ms now) const override;
   expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override;
   expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override;
+  expected<unit> gather(std::string key, std::optional<bytes> value, time_ms now, membership_effects& out) override;
+  void end_gathering(time_ms now, membership_effects& out) override;
   void assume_current(time_ms now, membership_effects& out) override;
 
   /// Takes over the expulsions, levels and values of a predecessor, and records `adverts`, which prove the succession.
@@ -144,7 +147,6 @@ private:
   expected<unit> expel_marked(const identity& member, std::string_view mark, time_ms now, membership_effects& out);
   void perform(time_ms now, membership_effects& out, bool is_own_block = false);
   void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
-  expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);
   void begin_values(bool is_own_block, time_ms now);
   expected<unit> append(const map_op& op, time_ms now, membership_effects& out);
   void restore_levels(time_ms now, membership_effects& out);

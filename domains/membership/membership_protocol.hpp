@@ -172,6 +172,13 @@ public:
     return error{errc::unsupported_protocol, "the domain's membership protocol cannot erase values"};
   }
 
+  /// Does a `put`, or an `erase` if there is no value. Its effects may wait for `end_gathering` or any other call, so
+  /// that many writes can share their cost. Optional.
+  virtual expected<unit> gather(std::string key, std::optional<bytes> value, time_ms now, membership_effects& out) {
+    return value ? put(std::move(key), *std::move(value), now, out) : erase(key, now, out);
+  }
+  virtual void end_gathering(time_ms /*now*/, membership_effects& /*out*/) {}
+
   /// The operator confirms that everything that this node has ever written is here.
   virtual void assume_current(time_ms now, membership_effects& out) = 0;
 
@@ -228,6 +235,10 @@ public:
 
 std::string_view to_string(map_op_kind k) noexcept;
 
+/// What a node knows about the release that a member runs. Only a link tells for certain that it is 0.9.
+enum class member_release : std::uint8_t { of_0_9, perhaps_0_9, later };
+using release_finder = std::function<member_release(const identity& member)>;
+
 /// What an implementation is created with. `random` outlives it.
 struct membership_setup {
   const identity& domain;
@@ -236,6 +247,7 @@ struct membership_setup {
   random_source& random;
   bool is_new = true; ///< this node has not written here yet, so a single answer may confirm its tip
   std::function<time_ms()> clock_lead_ms = {}; ///< by how much the clock may be ahead; none: it is trusted
+  release_finder release_of = {};
 };
 
 using protocol_parameters = std::map<std::string, std::string>;

@@ -1,4 +1,4 @@
-// Writes, rights and rows. The messages are in value_traffic.cpp.
+// Writes, rights and rows. The messages are in value_traffic.cpp, and the signing in value_signatures.cpp.
 #include "hanse/domains/values/internal/shared_values.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -46,9 +46,9 @@ bool has_new_date(const value_entry& entry) {
 } // namespace
 
 shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
-                             std::function<time_ms()> clock_lead_ms)
-    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), table_(domain, std::move(clock_lead_ms)),
-      rounds_(lace_sync_config{}.forward_ms) {
+                             random_source& random, const lattice_config& config)
+    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), random_(random), release_of_(config.release_of),
+      table_(domain, config.clock_lead_ms), verifier_(domain), rounds_(lace_sync_config{}.forward_ms) {
   table_.on_change = [this](std::string_view key) {
     if (!before_.contains(key)) before_.emplace(key, value_of(key));
   };
@@ -111,6 +111,7 @@ void shared_values::flush_rows(membership_effects& out) {
 void shared_values::flush(time_ms now, membership_effects& out) {
   if (!is_started_) return;
   if (!refused_.empty() && !pull_ && (has_compared() || are_all_others_newcomers())) date_refused_anew(now);
+  sign_drafts();
   flush_rows(out);
   send_updates(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
@@ -154,7 +155,7 @@ bool shared_values::fits_share(const value_entry& entry, time_ms now) const {
 void shared_values::sign(value_statement statement, const value_list& replaced, time_ms now) {
   statement.stamp = std::max(statement.stamp, latest_stamp(replaced) + 1);
   statement.seen = seen_in(replaced, own_.identity());
-  const auto entry = sign_entry(domain_, own_, statement);
+  const value_ptr entry = drafts_.emplace_back(draft_entry(domain_, own_.identity(), statement)).entry;
   table_.add(entry, now);
   add_update(entry, {});
 }
@@ -299,6 +300,7 @@ void shared_values::end_fading() {
 
 void shared_values::follow_map(bool is_own_block, time_ms now) {
   if (!is_started_) return;
+  may_have_shared_ = true;
   const auto& self = own_.identity();
   if (const auto founded = map_.founded_ms(); founded < std::exchange(founded_ms_, founded)) {
     awaits_older_ = true;
@@ -348,7 +350,7 @@ void shared_values::check_some(time_ms now) {
   for (std::size_t i = 0; i < checked_at_once && !unchecked_.empty(); ++i) {
     const auto entry = std::move(unchecked_.back());
     unchecked_.pop_back();
-    if (has_good_signature(domain_, *entry)) continue;
+    if (verifier_.accepts(*entry)) continue;
     table_.remove(entry);
     if (const auto asleep = dormant_.find(entry->author); asleep != dormant_.end())
       if (std::erase(asleep->second, entry) != 0) table_.erase_row(*entry);

@@ -1,7 +1,9 @@
 // See internal/value_entry.hpp.
 #include "hanse/domains/values/internal/value_entry.hpp"
 
-#include "hanse/crypto/signatures/signature.hpp"
+#include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/crypto/sha256.hpp"
+#include "hanse/crypto/signatures/internal/merkle.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -9,6 +11,10 @@
 // An entry is `[key, author, stamp, [seen, …], nil / value, nil / original, signature bin 64]`. Without a value, it is
 // the *tombstone* of an erasure. The author signs the BLAKE2b-256 of `hanse-value-v1`, the domain, and the entry
 // without its last 64 bytes. The first 16 bytes of that hash are the entry's id.
+//
+// An entry with a *shared* signature is `[entry bin, count, index, salt bin 16, [sibling bin 32, …]]`. The inner entry
+// ends with the signature of a batch of such hashes, and the other fields prove its place there (signature.hpp). So
+// each entry can still travel and be replaced alone.
 //
 // The *stamp* is the author's time in microseconds, or just above the stamps of the entries that the author has seen.
 //
@@ -32,6 +38,62 @@ constexpr auto entry_fields = [](auto& e, auto& author, auto& signature, const a
   f(key, author, e.stamp, list_of(e.seen, value_authors_max, seen_fields), field(e.value, map_value_max),
     field(e.original, seen_fields), signature);
 };
+
+constexpr auto shared_entry_fields = [](auto& inner, auto& proof, const auto& f) {
+  f(field(inner, value_entry_size_max), proof.count, proof.index, proof.salt, list_of(proof.path, batch_path_max));
+};
+
+constexpr std::byte shared_entry_head{0x95}; // an array of five
+
+/// Returns the inner entry, and fills in all of `proof`.
+expected<byte_view> unwrap_entry(byte_view wire, batch_proof& proof) {
+  byte_view inner;
+  msgpack_reader in{wire};
+  shared_entry_fields(inner, proof, [&in](auto&&... fields) { read_array(in, fields...); });
+  HANSE_CHECK(in.finish());
+  if (inner.size() < signature_size || proof.index >= proof.count ||
+      proof.path.size() != merkle_path_length(proof.count, proof.index))
+    return error{errc::bad_value, "the proof of a value's entry"};
+  std::ranges::copy(inner.last(signature_size), proof.signature.begin());
+  return inner;
+}
+
+/// Sets all fields of `e` but its id, and returns the entry within `e.wire` that ends with the signature.
+expected<byte_view> parse_entry(bytes wire, value_entry& e) {
+  e.wire = shared_bytes{std::move(wire)};
+  auto inner = e.wire.view();
+  const bool is_shared = !inner.empty() && inner.front() == shared_entry_head;
+  if (batch_proof proof; is_shared) {
+    HANSE_TRY(inner, unwrap_entry(inner, proof));
+  }
+  e.signature = is_shared ? entry_signature::shared : entry_signature::own;
+  e.size = inner.size();
+  e.seen.clear();
+  msgpack_reader in{inner};
+  signature_bytes signature;
+  const auto key = [&e](msgpack_reader& reader) { e.key = reader.text(map_text_max); };
+  entry_fields(e, e.author, signature, key, [&in](auto&&... fields) { read_array(in, fields...); });
+  HANSE_CHECK(in.finish());
+  const bool is_ordered =
+      std::ranges::is_sorted(e.seen, std::greater{}) && (e.seen.empty() || e.seen.front().stamp < e.stamp);
+  if (e.key.empty() || !is_ordered) return error{errc::bad_value, "an entry of a value"};
+  return inner;
+}
+
+void set_own_wire(value_entry& e, bytes wire) {
+  const bool is_sound = parse_entry(std::move(wire), e).has_value();
+  assert_that(is_sound, "a node writes only entries that it can read");
+}
+
+bytes with_signature(const value_entry& draft, const signature_bytes& signature) {
+  auto wire = to_bytes(draft.wire.view());
+  std::ranges::copy(signature, wire.end() - signature_size);
+  return wire;
+}
+
+void sign_alone(const key_pair& author, const value_draft& draft) {
+  set_own_wire(*draft.entry, with_signature(*draft.entry, sign_single(author, draft.hash)));
+}
 
 /// The signature is the last field, and covers everything before its bytes.
 digest statement_hash(const identity& domain, byte_view wire) {
@@ -71,39 +133,65 @@ bool value_entry::replaces(const value_entry& other) const {
   return has_seen(other.as_seen()) || (other.original && other.original != original && has_seen(*other.original));
 }
 
-value_ptr sign_entry(const identity& domain, const key_pair& author, const value_statement& statement) {
+value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement) {
   bytes wire;
   const signature_bytes blank{};
-  entry_fields(statement, author.identity(), blank, statement.key,
+  entry_fields(statement, author, blank, statement.key,
                [&wire](const auto&... fields) { wire = encode_array(fields...); });
-  const auto signature = sign_single(author, statement_hash(domain, wire));
-  std::copy(signature.begin(), signature.end(), wire.end() - signature_size);
-  auto entry = read_entry(domain, wire);
-  assert(entry);
-  return *std::move(entry);
+  value_draft draft{std::make_shared<value_entry>(), statement_hash(domain, wire)};
+  set_own_wire(*draft.entry, std::move(wire));
+  draft.entry->id = shortened(draft.hash);
+  draft.entry->signature = entry_signature::missing;
+  return draft;
+}
+
+void sign_drafts(const key_pair& author, std::span<const value_draft> drafts, random_source& random) {
+  if (drafts.size() == 1) return sign_alone(author, drafts.front());
+  std::vector<digest> hashes;
+  for (const auto& draft : drafts) hashes.push_back(draft.hash);
+  const auto batch = sign_batch(author, hashes, random);
+  const merkle_tree tree{hashes, batch.salts};
+  const auto count = static_cast<std::uint32_t>(drafts.size());
+  for (std::uint32_t i = 0; i < count; ++i) {
+    auto& entry = *drafts[i].entry;
+    const auto inner = with_signature(entry, batch.signature);
+    const batch_proof proof{count, i, batch.salts[i], tree.path(i)};
+    shared_entry_fields(inner, proof, [&](const auto&... fields) { set_own_wire(entry, encode_array(fields...)); });
+  }
+}
+
+value_ptr sign_entry(const identity& domain, const key_pair& author, const value_statement& statement) {
+  const auto draft = draft_entry(domain, author.identity(), statement);
+  sign_alone(author, draft);
+  return draft.entry;
 }
 
 expected<value_ptr> read_entry(const identity& domain, byte_view wire) {
   if (wire.size() > value_entry_size_max) return error{errc::too_long, "an entry of a value"};
   auto e = std::make_shared<value_entry>();
-  e->wire = shared_bytes::copy_of(wire);
-  msgpack_reader in{e->wire.view()};
-  signature_bytes signature;
-  const auto key = [&e](msgpack_reader& reader) { e->key = reader.text(map_text_max); };
-  entry_fields(*e, e->author, signature, key, [&in](auto&&... fields) { read_array(in, fields...); });
-  HANSE_CHECK(in.finish());
-  const bool is_ordered = std::is_sorted(e->seen.begin(), e->seen.end(), std::greater<>{}) &&
-                          (e->seen.empty() || e->seen.front().stamp < e->stamp);
-  if (e->key.empty() || !is_ordered) return error{errc::bad_value, "an entry of a value"};
-  e->id = shortened(statement_hash(domain, wire));
+  HANSE_TRY(const auto inner, parse_entry(to_bytes(wire), *e));
+  e->id = shortened(statement_hash(domain, inner));
   return value_ptr{std::move(e)};
 }
 
-bool has_good_signature(const identity& domain, const value_entry& entry) {
+bool entry_verifier::accepts(const value_entry& entry) {
   const auto wire = entry.wire.view();
-  signature_bytes signature;
-  std::copy(wire.end() - signature_size, wire.end(), signature.begin());
-  return verify_single(entry.author, statement_hash(domain, wire), signature);
+  batch_proof proof;
+  if (entry.signature != entry_signature::shared) {
+    std::ranges::copy(wire.last(signature_size), proof.signature.begin());
+    return verify_single(entry.author, statement_hash(domain_, wire), proof.signature);
+  }
+  const auto inner = unwrap_entry(wire, proof);
+  if (!inner) return false;
+  const auto hash = statement_hash(domain_, *inner);
+  const auto root = merkle_root_of(merkle_leaf(proof.salt, hash), proof.count, proof.index, proof.path);
+  // The batch's name covers all that its signature does, so whatever passes here passes at every other member.
+  const auto batch = sha256({entry.author.wire(), root.view(), proof.signature, encode_array(proof.count)});
+  if (batches_.contains(batch)) return true;
+  if (!verify_proof(entry.author, hash, proof)) return false;
+  if (batches_.size() >= verified_batches_max) batches_.clear();
+  batches_.insert(batch);
+  return true;
 }
 
 std::vector<seen_entry> seen_in(const value_list& entries, const identity& author) {

@@ -55,13 +55,21 @@ value_table::position value_table::position_of(std::string_view key) const {
 }
 
 /// The place comes first, so that a newcomer writes its rows in their order.
-bytes value_table::row_of(const value_entry& entry) const {
+bytes value_table::row_of(const position& at, const value_entry& entry) const {
   auto row = to_bytes(domain_.wire());
-  const auto place = position_of(entry.key).first;
-  for (int shift = 56; shift >= 0; shift -= 8) row.push_back(static_cast<std::byte>(place >> shift));
+  for (int shift = 56; shift >= 0; shift -= 8) row.push_back(static_cast<std::byte>(at.first >> shift));
   append(row, entry.author.wire());
   append(row, as_byte_view(entry.key));
   return row;
+}
+
+std::vector<key_value_write> value_table::take_writes() {
+  std::vector<key_value_write> all;
+  for (auto& [row, entry] : std::exchange(writes_, {})) {
+    assert(!entry || entry->signature != entry_signature::missing);
+    all.push_back({std::move(row), entry ? std::optional{to_bytes(entry->wire.view())} : std::nullopt});
+  }
+  return all;
 }
 
 void value_table::replace(const position& at, value_list next, bool erases_rows) {
@@ -98,7 +106,7 @@ void value_table::add(const value_ptr& entry, time_ms now, bool is_stored) {
   auto next = slot == slots_.end() ? value_list{entry} : pruned(with(slot->second, entry), expiry_time(now));
   if (has(next, entry)) {
     replace(at, std::move(next), true);
-    if (!is_stored) writes_.push_back({row_of(*entry), to_bytes(entry->wire.view())});
+    if (!is_stored) writes_.emplace_back(row_of(at, *entry), entry);
   } else if (is_stored && !find(entry->key, entry->author)) {
     erase_row(*entry);
   }

@@ -175,7 +175,8 @@ void enter(command_context& c, const enter_options& o) {
     // A node that runs as a service or on another machine cannot read that file, so it gets the keys, too.
     auto keys = load_psk_file(generated);
     if (!keys) return c.fail("read " + generated.string(), keys.error());
-    if (auto read = parse_invitation(*ticket)) request.advert = to_string(invitation{read->advert, *std::move(keys)});
+    if (auto read = parse_invitation(*ticket))
+      request.advert = to_string(invitation{read->advert, *std::move(keys), read->moved_introducers});
   }
   if (o.publishes) {
     if (const auto published = c.ask("publish the domain", domain_publish_request{request}))

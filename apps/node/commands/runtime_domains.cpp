@@ -159,7 +159,7 @@ expected<domain_invite_request::reply> domain_invite(const node_parts& n, const 
   if (report.role != domain_role::member)
     return error{errc::not_found, "this node is not in that domain; ask one of its members"};
   HANSE_TRY(const auto own, n.domains->enrolment_of(domain));
-  const invitation invited{own.advert, own.keys};
+  const invitation invited{own.advert, own.keys, own.moved_introducers};
   const bool lacks_key = report.auth == auth_mechanism::psk && own.keys.empty();
   domain_invite_request::reply reply{.domain = domain, .ticket = text_to_join(invited)};
   if (!lacks_key) reply.invitation = to_string(invited);

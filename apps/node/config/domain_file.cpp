@@ -392,10 +392,11 @@ std::filesystem::path psk_file_beside(const std::filesystem::path& domain_file) 
 
 enrolment enrolment_of(invitation invited, const std::string& key_file, const std::string& default_key_file,
                        const std::string& instance) {
-  if (!key_file.empty()) return {std::move(invited.advert), {}, key_file, instance};
+  if (!key_file.empty()) return {std::move(invited.advert), {}, key_file, instance, false, invited.moved_introducers};
   const bool reads_file = invited.advert.value.auth == auth_mechanism::psk && !default_key_file.empty() &&
                           (invited.keys.empty() || load_psk_file(default_key_file));
-  return {std::move(invited.advert), std::move(invited.keys), reads_file ? default_key_file : "", instance, true};
+  return {std::move(invited.advert), std::move(invited.keys), reads_file ? default_key_file : "", instance, true,
+          invited.moved_introducers};
 }
 
 } // namespace hanse::app

@@ -186,11 +186,11 @@ class Node(Administration):
     async def domain(self, name: str) -> Domain:
         """Returns a domain that the node is in, by name or identity."""
         status = (await self._link.look("domain_status", domain=name))["domains"][0]
-        if status["auth"] == "psk" and status["role"] == "member":
+        if status["role"] == "member":
             try:
                 status["ticket"] = (await self._link.look("domain_invite", domain=status["domain"]))["ticket"]
             except Error as e:
-                if e.code != "permission_denied":  # only the node's owner may invite
+                if e.code not in ("permission_denied", "unsupported_version"):  # only the owner may invite, and not at a node of 0.9
                     raise
         return Domain(self, status)
 

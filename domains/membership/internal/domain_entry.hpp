@@ -24,11 +24,12 @@ struct domain_node::entry {
   std::string instance;
   std::string key_file;
   psk_list keys;
-  std::vector<identity> upgraded_members; ///< known to be newer than 0.9 at the last `secrets`; ascending
+  std::set<identity> upgraded_members; ///< known to be newer than 0.9, because verifying an advert is slow
   std::unique_ptr<membership_protocol> membership;
   std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
   bytes roster;                            ///< for the overlay, whenever it starts
   bool started = false;
+  bool has_gathered = false;   ///< writes wait for `end_gathering`
   bool awaits_history = false; ///< an introducer that has lost its data admits nobody and writes nothing meanwhile
   bool publishes = false;      ///< the operator gave a newer advert: write it when possible
   std::uint64_t token = 0, durable = 0;

@@ -25,12 +25,13 @@ inline constexpr std::size_t value_update_bytes_max = std::size_t{64} * 1024;  /
 inline constexpr std::size_t value_served_bytes_per_s = std::size_t{64} << 20; ///< in answers to one member
 inline constexpr std::size_t value_peers_waiting_max = 8;                      ///< to be compared with after a pull
 
-/// Not thread-safe. Call `flush` after every other call that is not const.
+/// Not thread-safe. Call `flush` after every other call that is not const. The writes before one flush share
+/// signatures.
 class shared_values {
 public:
-  /// `map` and `sync` must outlive it. For `clock_lead_ms`, see value_table.
-  shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync,
-                std::function<time_ms()> clock_lead_ms);
+  /// `map`, `sync` and `random` must outlive it.
+  shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync, random_source& random,
+                const lattice_config& config);
   shared_values(const shared_values&) = delete;
   shared_values& operator=(const shared_values&) = delete;
 
@@ -64,6 +65,12 @@ public:
 
   /// The map has changed. `is_own_block`: by this node, which therefore signs for the members that it has silenced.
   void follow_map(bool is_own_block, time_ms now);
+
+  /// The map has a new member, perhaps one that cannot read shared signatures.
+  void note_member(const identity& member, time_ms now);
+
+  /// Whether all members are known to read shared signatures.
+  bool may_share_signatures() const;
 
   /// A new advert has arrived, perhaps before the values that were written under it.
   void doubt(time_ms now);
@@ -134,6 +141,11 @@ private:
   void check_some(time_ms now);
   void flush_rows(membership_effects& out);
 
+  // value_signatures.cpp
+  member_release release_of(const identity& member) const;
+  void sign_drafts();
+  void stop_sharing_signatures(time_ms now);
+
   // value_traffic.cpp
   void send_summary(const identity& to, bool is_reply);
   void on(const identity& from, const values_summary& summary, time_ms now);
@@ -153,7 +165,12 @@ private:
   key_pair own_;
   const membership_map& map_;
   lace_sync& sync_;
+  random_source& random_;
+  release_finder release_of_;
   value_table table_;
+  entry_verifier verifier_;
+  std::vector<value_draft> drafts_; ///< in the table, and signed by the next flush
+  bool may_have_shared_ = true;     ///< false: nothing has changed since `stop_sharing_signatures`
   bool is_started_ = false;
   value_list restored_;
   std::map<identity, value_list> dormant_; ///< entries that count again if their author regains its right

@@ -4,9 +4,11 @@
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
+#include "hanse/crypto/random.hpp"
 #include "hanse/domains/membership/map_op.hpp"
 
 #include <memory>
+#include <set>
 
 namespace hanse::internal {
 
@@ -15,6 +17,12 @@ namespace hanse::internal {
 inline constexpr std::size_t value_authors_max = 8;
 
 inline constexpr std::size_t value_entry_size_max = map_value_max + 1024;
+
+/// So many entries share a signature at most. Larger: each entry carries a longer proof. Smaller: more signatures.
+inline constexpr std::size_t value_batch_max = 32;
+
+/// So many verified batches are remembered. Smaller: a newcomer to a large domain verifies signatures again.
+inline constexpr std::size_t verified_batches_max = 32'768;
 
 /// Entries are dated in microseconds, so that a burst of writes to one key stays close to the clock.
 using value_stamp = std::uint64_t;
@@ -48,11 +56,19 @@ struct value_statement {
   std::optional<seen_entry> original = {};
 };
 
+enum class entry_signature : std::uint8_t {
+  missing, ///< the entry is a draft, which must not leave this node
+  own,
+  shared, ///< with the other entries of a batch. Release 0.9 cannot read such an entry.
+};
+
 /// A statement with its signature. Its views point into `wire`.
 struct value_entry : value_statement {
   shared_bytes wire;
   identity author;
-  short_hash id = {}; ///< does not depend on the signature
+  short_hash id = {};   ///< does not depend on the signature
+  std::size_t size = 0; ///< of `wire`, without the proof of a shared signature
+  entry_signature signature = entry_signature::own;
 
   seen_entry as_seen() const;
 
@@ -67,13 +83,35 @@ struct value_entry : value_statement {
 using value_ptr = std::shared_ptr<const value_entry>;
 using value_list = std::vector<value_ptr>;
 
+/// An entry that already counts at its author, and still waits for its signature.
+struct value_draft {
+  std::shared_ptr<value_entry> entry;
+  digest hash;
+};
+
 /// Precondition: the statement is within the limits that `read_entry` checks.
+value_draft draft_entry(const identity& domain, const identity& author, const value_statement& statement);
+
+/// Gives 1 to `value_batch_max` drafts one signature. This moves their keys and values, so views of them end.
+void sign_drafts(const key_pair& author, std::span<const value_draft> drafts, random_source& random);
+
+/// Returns an entry with its own signature. The precondition is that of `draft_entry`.
 value_ptr sign_entry(const identity& domain, const key_pair& author, const value_statement& statement);
 
 /// Does not verify the signature. Errors: those of msgpack_reader, `bad_value`.
 expected<value_ptr> read_entry(const identity& domain, byte_view wire);
 
-bool has_good_signature(const identity& domain, const value_entry& entry);
+/// Verifies the entries of a domain. It verifies a shared signature once, and from then on only the entries' proofs.
+class entry_verifier {
+public:
+  explicit entry_verifier(const identity& domain) : domain_(domain) {}
+
+  bool accepts(const value_entry& entry);
+
+private:
+  identity domain_;
+  std::set<digest> batches_;
+};
 
 /// Returns what a new entry of `author` has seen if it replaces all of `entries`.
 std::vector<seen_entry> seen_in(const value_list& entries, const identity& author);

@@ -74,16 +74,16 @@ public:
   /// Zeros if the range is empty.
   short_hash hash_of(const value_range& range) const;
 
-  /// The rows that have changed since the last call.
-  std::vector<key_value_write> take_writes() { return std::exchange(writes_, {}); }
-  void erase_row(const value_entry& entry) { writes_.push_back({row_of(entry), std::nullopt}); }
+  /// The rows that have changed since the last call. Precondition: their entries are signed.
+  std::vector<key_value_write> take_writes();
+  void erase_row(const value_entry& entry) { writes_.emplace_back(row_of(position_of(entry.key), entry), nullptr); }
 
 private:
   using position = std::pair<std::uint64_t, std::string>;
 
   time_ms expiry_time(time_ms now) const;
   position position_of(std::string_view key) const;
-  bytes row_of(const value_entry& entry) const;
+  bytes row_of(const position& at, const value_entry& entry) const;
   void replace(const position& at, value_list next, bool erases_rows);
 
   identity domain_;
@@ -91,11 +91,11 @@ private:
   std::map<position, value_list> slots_;
   std::map<identity, std::size_t> authors_;
   mutable std::map<value_range, short_hash> hashes_; ///< of the ranges that have not changed since they were hashed
-  std::vector<key_value_write> writes_;
+  std::vector<std::pair<bytes, value_ptr>> writes_;  ///< null erases the row
 };
 
 inline std::size_t charge_of(const value_entry& entry) {
-  return entry.wire.size() + value_overhead_bytes;
+  return entry.size + value_overhead_bytes;
 }
 
 } // namespace hanse::internal

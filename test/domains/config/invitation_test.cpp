@@ -40,6 +40,18 @@ TEST_CASE("a program hands out a key only if Hanse has generated it, and only fo
   CHECK(text_to_join({open, {generated}}) == to_ticket(open));
 }
 
+TEST_CASE("an invitation carries the tickets of introducers that have moved, and of no other node") {
+  const std::vector<bytes> moved{test::node_advert_of(11, 2).wire};
+  for (const auto& advert : {private_advert(), sign(test::sample_config(), test::key(1))}) {
+    const auto read = parse_invitation(text_to_join({advert, {chosen_key}, moved}));
+    REQUIRE(read);
+    CHECK(read->moved_introducers == moved);
+    CHECK(read->keys.empty());
+  }
+  const invitation with_stranger{private_advert(), {chosen_key}, {test::node_advert_of(99).wire}};
+  CHECK(parse_invitation(to_string(with_stranger)).code() == errc::bad_value);
+}
+
 TEST_CASE("a configuration that a program fills in is private unless it says otherwise") {
   CHECK(domain_config{}.auth == auth_mechanism::psk);
 }
