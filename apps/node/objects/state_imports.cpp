@@ -17,7 +17,13 @@ namespace fs = std::filesystem;
 
 constexpr std::size_t replaced_files_max = 32; ///< of one engine; a nightly script must not fill the disk
 constexpr std::uint32_t state_check_timeout_ms = 5000;
+constexpr std::size_t state_check_bytes = 64 * 1024; ///< in one question; more would keep the engine's callers waiting
+constexpr std::size_t state_check_overhead_bytes = 64;
 constexpr time_ms unfinished_import_ms = 600'000;
+
+protocol_id state_check_protocol() {
+  return {"hanse.description", 1, 0};
+}
 
 const past_export* export_of(const std::string& key_digest, const std::vector<past_export>& exports) {
   const auto found =
@@ -25,37 +31,70 @@ const past_export* export_of(const std::string& key_digest, const std::vector<pa
   return found == exports.end() ? nullptr : &*found;
 }
 
-/// Asks the engine whether a state fits its types. A program that does not know this request answers with its
-/// description.
-expected<unit> check_type(node& n, const engine_entry& engine, const object_state& object) {
-  const protocol_id description{"hanse.description", 1, 0};
-  if (std::ranges::count(engine.protocols, description) == 0)
-    return internal::check_state_types(n, engine.id, {object});
-  auto request =
-      note_to(n.id(), engine.id, description, shared_bytes{internal::encode_array("?", object.key, object.state)});
+bool checks_own_states(const engine_entry& engine) {
+  return std::ranges::contains(engine.protocols, state_check_protocol());
+}
+
+/// Asks the engine whether states fit its types, and returns whether it has confirmed that with their number. A program
+/// that does not know this request answers with its description.
+expected<bool> ask_about_types(node& n, const engine_entry& engine, std::span<const object_state> objects) {
+  msgpack_writer body;
+  body.array(1 + (2 * objects.size()));
+  body.text("?");
+  for (const auto& object : objects) internal::write_values(body, object.key, object.state);
+  auto request = note_to(n.id(), engine.id, state_check_protocol(), shared_bytes{std::move(body).take()});
   request.message.kind = message_kind::ask;
   request.message.ttl_ms = state_check_timeout_ms;
   if (request.message.body.size() > body_size_max) return errc::too_long;
-  if (const auto fault = n.send(std::move(request)).get().fault) return error{fault->code, fault->detail};
+  const auto answer = n.send(std::move(request)).get();
+  if (answer.fault) return error{answer.fault->code, answer.fault->detail};
+  return std::ranges::equal(answer.body.view(), internal::encode_array(objects.size()));
+}
+
+expected<unit> check_type(node& n, const engine_entry& engine, const object_state& object) {
+  if (!checks_own_states(engine)) return internal::check_state_types(n, engine.id, {object});
+  HANSE_CHECK(ask_about_types(n, engine, {&object, 1}));
   return ok();
+}
+
+bool do_all_fit(node& n, const engine_entry& engine, std::span<const object_state> objects) {
+  if (!checks_own_states(engine))
+    return internal::check_state_types(n, engine.id, {objects.begin(), objects.end()}).has_value();
+  const auto is_confirmed = ask_about_types(n, engine, objects);
+  return is_confirmed && *is_confirmed;
+}
+
+/// Takes the states for one question from the front of `rest`.
+std::span<const object_state> take_checked_part(std::span<const object_state>& rest) {
+  std::size_t count = 0;
+  for (std::size_t size = 0; count < rest.size() && size < state_check_bytes; ++count)
+    size += rest[count].key.size() + rest[count].state.size() + state_check_overhead_bytes;
+  return std::exchange(rest, rest.subspan(count)).first(count);
+}
+
+bool are_equal_states(byte_view stored, byte_view next) {
+  return std::ranges::equal(stored, next) || (!stored.empty() && digest_of_state(stored) == digest_of_state(next));
 }
 
 /// An engine may hold states that do not fit its types, and these must load again wherever they do no harm. So this
 /// refuses only a state that would spoil a sound object, and describes the first other one that does not fit.
-expected<std::string> check_types(node& n, const identity& id, const std::vector<object_state>& edited,
-                                  bool is_forced) {
+expected<std::string> check_types(node& n, const identity& id, std::span<const object_state> edited, bool is_forced) {
   HANSE_TRY(const auto running, n.local_engines());
   const auto engine = std::ranges::find(running, id, &engine_entry::id);
   std::string misfit;
-  if (engine == running.end()) return misfit;
-  for (const auto& next : edited) {
-    HANSE_TRY(const auto stored, read_object_state(n, id, next.key));
-    if (!stored.empty() && digest_of_state(stored) == digest_of_state(next.state)) continue;
-    const auto fits = check_type(n, *engine, next);
-    if (fits) continue;
-    const bool would_spoil = !is_forced && !stored.empty() && check_type(n, *engine, {next.key, stored}).has_value();
-    if (would_spoil || fits.code() != errc::schema_mismatch) return fits.error();
-    if (misfit.empty()) misfit = fits.error().detail;
+  while (engine != running.end() && !edited.empty()) {
+    const auto part = take_checked_part(edited);
+    if (do_all_fit(n, *engine, part)) continue;
+    for (const auto& next : part) {
+      HANSE_TRY(const auto stored, read_object_state(n, id, next.key));
+      const bool may_spoil = !is_forced && !stored.empty();
+      if ((!may_spoil && !misfit.empty()) || are_equal_states(stored, next.state)) continue;
+      const auto fits = check_type(n, *engine, next);
+      if (fits) continue;
+      if (fits.code() != errc::schema_mismatch || (may_spoil && check_type(n, *engine, {next.key, stored})))
+        return fits.error();
+      if (misfit.empty()) misfit = fits.error().detail;
+    }
   }
   return misfit;
 }
@@ -63,8 +102,8 @@ expected<std::string> check_types(node& n, const identity& id, const std::vector
 /// `wanted` says what the objects must still be. An object without a digest there may be anything.
 expected<unit> check_unchanged(const line_digests& wanted, const object_state& next, byte_view stored) {
   const auto before = wanted.find(digest_of_key(next.key));
-  const auto now = digest_of_state(stored);
-  if (before == wanted.end() || now == before->second || now == digest_of_state(next.state)) return ok();
+  if (before == wanted.end() || digest_of_state(stored) == before->second || are_equal_states(stored, next.state))
+    return ok();
   return error{errc::stale, "the object \"" + next.key +
                                 "\" has changed since its export; leave it out, repair a new export of `hanse engine "
                                 "states --digests`, or use --force to overwrite the change"};
@@ -136,7 +175,7 @@ expected<import_warnings> import_states(node& n, const identity& engine, std::ve
     std::string replaced;
     for (std::size_t i = 0; i < next.size(); ++i) {
       HANSE_CHECK(check_unchanged(wanted, next[i], stored[i]));
-      if (!saves || stored[i].empty() || digest_of_state(stored[i]) == digest_of_state(next[i].state)) continue;
+      if (!saves || stored[i].empty() || are_equal_states(stored[i], next[i].state)) continue;
       HANSE_TRY(const auto line, line_to_undo(next[i], stored[i]));
       replaced += line;
     }

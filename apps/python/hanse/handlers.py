@@ -68,9 +68,10 @@ class Handlers:
         because only the node knows whether they are open to the caller."""
         if not message.get("protocol", "").startswith(_DESCRIPTION_PREFIX):
             return self.run(message)
-        if message.get("by_operator") and len(request := unpack_checked(message["msgpack"])) == 3:
-            self.check_state(*request[1:])
-            return None
+        if message.get("by_operator") and len(request := unpack_checked(message["msgpack"])) >= 3:
+            for key, state in zip(request[1::2], request[2::2]):
+                self.check_state(key, state)
+            return len(request) // 2
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
                         self.of_objects() if message.get("by_operator") else {})
 

@@ -427,6 +427,16 @@ class ObjectsTest(NodeTest):
         self.assertEqual(await asyncio.gather(*calls), [3, 2])
         self.assertEqual(await tanks.drain("west"), 2**63)
 
+    async def test_the_types_of_many_states_are_checked_in_few_questions_and_none_spoils_an_object(self):
+        tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
+        lines = [json.dumps({"key": str(number), "state": [number]}) for number in range(5000)]
+        with unittest.mock.patch("hanse.handlers.unpack_checked", wraps=hanse.handlers.unpack_checked) as questions:
+            await self.shell("engine", "set-states", "tanks", "-", given="\n".join(lines))
+        self.assertIn(questions.call_count, range(1, 50))
+        lines[4321] = json.dumps({"key": "4321", "state": "no list"})
+        self.assertIn('"4321" does not fit', await self.shell("engine", "set-states", "tanks", "-", given="\n".join(lines), fails=True))
+        self.assertEqual(await tanks.drain("4321"), 4321)
+
     async def test_a_callers_question_for_a_description_is_no_undone_turn(self):
         await self.node.remote(await self.open_supply("stock")).look()
         self.assertNotIn("turn_undone", (self.folder / "a/log").read_text())
